@@ -1129,6 +1129,8 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                trash:
+                  type: boolean
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -1335,6 +1337,170 @@ paths:
                     properties:
                       row:
                         $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /trash:
+    post:
+      operationId: trash
+      summary: Lists the trash
+      description: "Lists the trash. `which`: the id of an item, or the name of a VIOLIN."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                which:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    $ref: "#/components/schemas/TrashList"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /emptyTrash:
+    post:
+      operationId: emptyTrash
+      summary: Deletes the items that `trash` lists, and returns them
+      description: Deletes the items that `trash` lists, and returns them.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                which:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    $ref: "#/components/schemas/TrashList"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /restoreTrash:
+    post:
+      operationId: restoreTrash
+      summary: Gives kept files to a machine, which restarts, or a checkpoint to a VIOLIN
+      description: Gives kept files to a machine, which restarts, or a checkpoint to a VIOLIN. The default is the
+        former name.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                id:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                timeoutMs:
+                  type: integer
+                  minimum: 0
+                  maximum: 86400000
+              required:
+                - id
+                - timeoutMs
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /readTrash:
+    post:
+      operationId: readTrash
+      summary: Returns a shared folder or replaced edits as a tar archive, in pieces of base64
+      description: Returns a shared folder or replaced edits as a tar archive, in pieces of base64. A guest controls
+        its content.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                id:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - id
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        type: object
+                        required:
+                          - data
+                        properties:
+                          data:
+                            type: string
                   - type: object
                     required:
                       - ok
@@ -3083,6 +3249,8 @@ paths:
                   type: boolean
                 reset:
                   type: boolean
+                trash:
+                  type: boolean
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -3604,6 +3772,8 @@ paths:
               type: object
               properties:
                 stop:
+                  type: boolean
+                trash:
                   type: boolean
               required:
                 - stop
@@ -8233,6 +8403,56 @@ components:
           anyOf:
             - type: string
             - type: "null"
+    TrashList:
+      type: object
+      required:
+        - items
+        - unreachable
+      properties:
+        items:
+          description: Oldest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/TrashRow"
+        unreachable:
+          description: The hosts that did not answer.
+          type: array
+          items:
+            type: string
+    TrashRow:
+      type: object
+      required:
+        - id
+        - host
+        - violin
+        - kind
+        - name
+        - bytes
+        - at
+        - expiresAt
+      properties:
+        id:
+          type: string
+        host:
+          type: string
+        violin:
+          type: string
+        kind:
+          enum:
+            - checkpoint
+            - edits
+            - kept
+            - shared
+        name:
+          description: The machine, the path of the shared folder, or the checkpoint.
+          type: string
+        bytes:
+          type: number
+        at:
+          description: ISO 8601.
+          type: string
+        expiresAt:
+          type: string
     ViolinState:
       enum:
         - degraded

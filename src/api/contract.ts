@@ -40,6 +40,7 @@ import type {
   RemovedImage,
   CaptureHostsRow
 } from './results.ts'
+import type { TrashService } from './trash.ts'
 
 export interface InviteRequest {
   readonly expiresMs: number
@@ -101,7 +102,7 @@ export interface CheckRequest {
 }
 
 /** The methods of the local API. Methods throw ViolinError; streams may also throw later. */
-export interface Service extends DeviceService {
+export interface Service extends DeviceService, TrashService {
   /** Returns who this daemon is, and where it listens. */
   about(request: Record<string, never>): Promise<About>
   /** Lists the members of the mesh with their states as this host sees them. */
@@ -198,7 +199,12 @@ export interface Service extends DeviceService {
     readonly timeoutMs: number
   }): Promise<{ readonly state: ViolinState }>
   /** Deletes a VIOLIN from all hosts. */
-  delete(request: { readonly name: string; readonly timeoutMs: number }): AsyncIterable<Progress>
+  delete(request: {
+    readonly name: string
+    /** False: deletes the files at once, instead of moving them to the trash. */
+    readonly trash?: boolean
+    readonly timeoutMs: number
+  }): AsyncIterable<Progress>
   /** Saves the kept files of all machines, and the disks and memory of those under QEMU, as one consistent cut. */
   checkpoint(request: {
     readonly violin: string
@@ -330,8 +336,10 @@ export interface Service extends DeviceService {
     readonly violin: string
     readonly entity: string | readonly string[]
     readonly on: boolean
-    /** Also deletes the files that the entity keeps. */
+    /** Also gives up the files that the entity keeps. */
     readonly reset?: boolean
+    /** False: deletes the files at once, instead of moving them to the trash. */
+    readonly trash?: boolean
     readonly timeoutMs: number
   }): Promise<{
     readonly version: number
@@ -382,7 +390,11 @@ export interface Service extends DeviceService {
   /** Moves all entities to other hosts and accepts no new ones; `off` accepts entities again. */
   drain(request: { readonly off: boolean; readonly timeoutMs: number }): AsyncIterable<Progress>
   /** Moves all entities to other hosts, then leaves the mesh; `stop` stops entities that cannot move. */
-  leave(request: { readonly stop: boolean }): AsyncIterable<Progress>
+  leave(request: {
+    readonly stop: boolean
+    /** False: deletes the files at once, instead of moving them to the trash. */
+    readonly trash?: boolean
+  }): AsyncIterable<Progress>
   /**
    * Returns the hosts that run the entities to capture. Returns them again whenever they may have changed, until the
    * VIOLIN is deleted.

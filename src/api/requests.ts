@@ -224,7 +224,9 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   wait: z.strictObject({ name, for: z.enum(['running', 'gone']), timeoutMs } satisfies Shape<
     Request<'wait'>
   >),
-  delete: z.strictObject({ name, timeoutMs } satisfies Shape<Request<'delete'>>),
+  delete: z.strictObject({ name, trash: z.boolean().exactOptional(), timeoutMs } satisfies Shape<
+    Request<'delete'>
+  >),
   checkpoint: z.strictObject({
     violin: name,
     name: name.exactOptional(),
@@ -236,6 +238,15 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   rollback: z.strictObject({ violin: name, name: name.exactOptional(), timeoutMs } satisfies Shape<
     Request<'rollback'>
   >),
+  trash: z.strictObject({ which: name.exactOptional() } satisfies Shape<Request<'trash'>>),
+  emptyTrash: z.strictObject({ which: name.exactOptional() } satisfies Shape<Request<'emptyTrash'>>),
+  restoreTrash: z.strictObject({
+    id: name,
+    violin: name.exactOptional(),
+    name: name.exactOptional(),
+    timeoutMs
+  } satisfies Shape<Request<'restoreTrash'>>),
+  readTrash: z.strictObject({ id: name } satisfies Shape<Request<'readTrash'>>),
   migrate: z.strictObject({ violin: name, lan: name, to: name.exactOptional() } satisfies Shape<
     Request<'migrate'>
   >),
@@ -347,6 +358,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     entity: z.union([name, z.array(name).min(1).max(specLimits.entities)]),
     on: z.boolean(),
     reset: z.boolean().exactOptional(),
+    trash: z.boolean().exactOptional(),
     timeoutMs
   } satisfies Shape<Request<'power'>>),
   link: z.strictObject({
@@ -363,7 +375,9 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   events: z.strictObject({ follow: z.boolean(), violin: name.exactOptional() } satisfies Shape<
     Request<'events'>
   >),
-  leave: z.strictObject({ stop: z.boolean() } satisfies Shape<Request<'leave'>>),
+  leave: z.strictObject({ stop: z.boolean(), trash: z.boolean().exactOptional() } satisfies Shape<
+    Request<'leave'>
+  >),
   trace: z.strictObject({
     violin: name,
     from: name,

@@ -75,6 +75,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   save: async () => (await import('./verbs/save.ts')).save,
   nic: async () => (await import('./verbs/nic.ts')).nic,
   delete: async () => (await import('./verbs/delete.ts')).deleteVerb,
+  trash: async () => (await import('./verbs/trash.ts')).trash,
   bridge: async () => (await import('./verbs/bridge.ts')).bridge,
   demo: async () => (await import('./verbs/demo.ts')).demo,
   lab: async () => (await import('./verbs/demo.ts')).lab

@@ -54,7 +54,8 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'link',
       'save',
       'share',
-      'delete'
+      'delete',
+      'trash'
     ]
   },
   { title: 'Experiments', verbs: ['run', 'bridge'] },

@@ -24,6 +24,7 @@ import type { Jetways } from './violins/jetways.ts'
 import type { ViolinEvents } from './status/violin-events.ts'
 import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './peers/host.ts'
 import type { DeviceService } from '#api/devices.ts'
+import type { TrashService } from '#api/trash.ts'
 import { accelerationOf } from './peers/drivers.ts'
 import type { Departure } from './violins/departure.ts'
 import type { Images } from './images/images.ts'
@@ -64,6 +65,7 @@ import type { Sharing } from './violins/sharing.ts'
 import type { Checkpoints } from './violins/checkpoints.ts'
 import type { ViolinEditor } from './violins/editor.ts'
 import type { Moves } from './violins/moves.ts'
+import type { TrashCommands } from './violins/trash-commands.ts'
 import type { StateWaiter } from './status/state-waiter.ts'
 import type { Slices } from './slices/slices.ts'
 import type { Statuses } from './status/statuses.ts'
@@ -96,6 +98,7 @@ export interface ServiceParts extends ConfirmationParts {
   readonly changes: ViolinEditor
   readonly moves: Moves
   readonly checkpoints: Checkpoints
+  readonly trash: TrashCommands
   readonly sessions: Sessions
   readonly jetways: Jetways
   readonly entityChanges: EntityChanges
@@ -146,7 +149,6 @@ function methodsOf(parts: ServiceParts): Service {
     missingFiles: ({ hashes }) => parts.images.topologyFiles.missing(hashes),
     putFiles: (request) => parts.images.topologyFiles.put(request.parts).then(() => ({})),
     plan: ({ topology, update }) => changes.plan(topology, update),
-    apply: ({ topology, wait, timeoutMs, update }) => changes.apply(topology, wait, timeoutMs, update),
     topology: ({ name, withOwnLab = false }) => localTopology(parts, name, withOwnLab),
     list: () => violins.list(),
     show: ({ name, here = false }) => (here ? violins.show(name) : show(parts, name)),
@@ -154,9 +156,8 @@ function methodsOf(parts: ServiceParts): Service {
     stats: ({ name }) => violins.stats(name),
     config: ({ name }) => Promise.resolve(violins.config(name)),
     wait: (request) => wait(parts, request),
-    delete: ({ name, timeoutMs }) => changes.delete(name, timeoutMs),
     migrate: ({ violin, lan, to }) => parts.moves.moveVswitch(violin, lan, to),
-    move: ({ violin, entity, to, timeoutMs }) => parts.moves.moveEntity(violin, entity, to, timeoutMs),
+    ...trashMethods(parts),
     ...entityMethods(parts),
     images: () => parts.images.rows(),
     pullImage: ({ image, from }) => parts.images.pull(image, from),
@@ -182,7 +183,7 @@ function methodsOf(parts: ServiceParts): Service {
     drain: ({ off, timeoutMs }) => (off ? parts.departure.undrain() : parts.departure.drain(timeoutMs)),
     events: ({ follow, violin }) =>
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
-    leave: ({ stop }) => unlessCloned(parts, leaveMesh(parts, stop)),
+    leave: ({ stop, trash = true }) => unlessCloned(parts, leaveMesh(parts, stop, trash)),
     ...probeMethods(parts),
     ...checkpointMethods(parts),
     ...parts.deviceService,
@@ -191,26 +192,45 @@ function methodsOf(parts: ServiceParts): Service {
   }
 }
 
-function entityMethods({
-  entityChanges
-}: ServiceParts): Pick<Service, 'addNic' | 'removeNic' | 'link' | 'power'> {
+/** Returns the methods of the trash, and changes that can fill it. */
+function trashMethods({
+  trash,
+  changes,
+  moves
+}: ServiceParts): TrashService & Pick<Service, 'apply' | 'delete' | 'move' | 'power'> {
+  return {
+    trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
+    emptyTrash: (request) => trash.onAllHosts({ ...request, action: 'delete' }),
+    restoreTrash: (request) => trash.restore(request),
+    readTrash: ({ id }) => trash.read(id),
+    apply: ({ topology, wait, timeoutMs, update }) =>
+      trash.reporting(topology.name, changes.apply(topology, wait, timeoutMs, update)),
+    delete: ({ name, timeoutMs, trash: keeps }) =>
+      trash.reporting(name, changes.delete(name, timeoutMs), keeps),
+    move: ({ violin, entity, to, timeoutMs }) =>
+      trash.reporting(violin, moves.moveEntity(violin, entity, to, timeoutMs)),
+    power: (request) => trash.power(request)
+  }
+}
+
+function entityMethods({ entityChanges }: ServiceParts): Pick<Service, 'addNic' | 'removeNic' | 'link'> {
   return {
     addNic: ({ lan, ip, ...request }) =>
       entityChanges.changeNics(request, { lan, ...(ip === undefined ? {} : { ip }) }),
     removeNic: (request) => entityChanges.changeNics(request, request.nic),
-    link: (request) => entityChanges.link(request),
-    power: (request) => entityChanges.power(request)
+    link: (request) => entityChanges.link(request)
   }
 }
 
 function checkpointMethods({
-  checkpoints
+  checkpoints,
+  trash
 }: ServiceParts): Pick<Service, 'checkpoint' | 'checkpoints' | 'deleteCheckpoint' | 'rollback'> {
   return {
-    checkpoint: (request) => checkpoints.save(request),
+    checkpoint: (request) => trash.reporting(request.violin, checkpoints.save(request)),
     checkpoints: ({ violin }) => Promise.resolve(checkpoints.list(violin)),
-    deleteCheckpoint: (request) => checkpoints.delete(request),
-    rollback: (request) => checkpoints.rollBack(request)
+    deleteCheckpoint: (request) => trash.reporting(request.violin, checkpoints.delete(request)),
+    rollback: (request) => trash.reporting(request.violin, checkpoints.rollBack(request))
   }
 }
 
@@ -292,10 +312,11 @@ async function* unlessCloned(
 
 async function* leaveMesh(
   { networks, departure }: ServiceParts,
-  stop: boolean
+  stop: boolean,
+  usesTrash: boolean
 ): AsyncGenerator<Progress, void, void> {
   if (stop) yield* networks.leaveAll()
-  yield* departure.leave(stop)
+  yield* departure.leave(stop, usesTrash)
 }
 
 /** Shows a VIOLIN. If this host does not know it, finds it through the pointers that its owner publishes. */

@@ -43,6 +43,9 @@ export interface Protocols {
   'kept-files': 'these files'
   'kept-release': 'completes their handover'
   checkpoint: 'a step of a checkpoint or a rollback'
+  trash: 'lists, restores or deletes items of the trash'
+  'trash-files': 'the files of an item'
+  'kept-reclaim': 'takes kept files back from the trash after a merge'
   // State of a VIOLIN
   status: 'its entities and vSwitches on a host, as a long poll'
   'trunk-status': 'its trunks'

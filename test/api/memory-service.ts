@@ -159,6 +159,14 @@ export function createMemoryService(): MemoryService {
     async *checkpoint({ violin }) {
       yield { kind: 'done', text: `saved a checkpoint of ${violin}` }
     },
+    trash: () => Promise.resolve({ items: [], unreachable: [] }),
+    emptyTrash: () => Promise.resolve({ items: [], unreachable: [] }),
+    async *restoreTrash({ id }) {
+      yield { kind: 'done', text: `restored ${id}` }
+    },
+    async *readTrash() {
+      yield { data: '' }
+    },
     checkpoints: () => Promise.resolve([]),
     async *deleteCheckpoint({ name }) {
       yield { kind: 'done', text: `deleted the checkpoint ${name}` }

@@ -271,10 +271,12 @@ test('a plan says whether kept files stay', () => {
   assert.deepEqual(changesTo({ ...x, run: 'true' }), ['restart entity x: changed: run; keeps its files'])
   const changed = topology(lans, [{ ...x, run: 'true' }])
   const placement = placeEntities(changed, hosts, before, rank)
-  const [, lost] = planChanges(before, settle(changed, hosts, before), placement, undefined, () => true)
+  const [, lost] = planChanges(before, settle(changed, hosts, before), placement, undefined, () => 'gone')
   assert.equal(lost?.why, 'changed: run; its kept files are lost with their host')
-  assert.deepEqual(changesTo(plain), ['restart entity x: changed: restart, keep; its kept files are deleted'])
-  assert.deepEqual(changesTo(), ['remove entity x: no longer in the file; its kept files are deleted'])
+  assert.deepEqual(changesTo(plain), [
+    'restart entity x: changed: restart, keep; its kept files go to the trash'
+  ])
+  assert.deepEqual(changesTo(), ['remove entity x: no longer in the file; its kept files go to the trash'])
 })
 
 test('a plan names `snapshot:`, `mtu:` and `placement:`, and only the MTU restarts a machine', () => {

@@ -7,6 +7,7 @@ import { basename, join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import type { CheckpointRow } from '#api/results.ts'
+import type { TrashList } from '#api/trash.ts'
 import { type LabHost, type Outcome, outcomeOf } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { readProc } from '#process/process-id.ts'
@@ -264,6 +265,11 @@ test('deleting a checkpoint or its VIOLIN frees the space', async () => {
     () => Promise.resolve(lab.hosts.flatMap(partsOn)),
     (all) => all.length === 2
   )
+  // The trash of p2 is on another file system than its checkpoints.
+  const { items } = (await home.json('trash')) as TrashList
+  await home.violin('trash', 'restore', items.find(({ name }) => name === 'first')?.id ?? '')
+  await home.violin('rollback', 'net', 'first')
+  assert.deepEqual(await inBoth(describeFiles), saved)
   await remove(home, 'net')
   assert.deepEqual(
     lab.hosts.flatMap(({ folder }) => globSync(join(folder, '{checkpoints,kept}', '*'))),

@@ -126,11 +126,10 @@ test('a changed image and changed files of the topology leave the other files', 
   )
   await inBoth('echo edit >/etc/changed')
   await apply(home, changed)
-  const script =
-    'cat /etc/changed /var/lib/violin/replaced/etc/changed; [ ! -e /etc/removed ]; which vtysh; rm -f /etc/shells'
+  const script = 'cat /etc/changed; [ ! -e /etc/removed ]; which vtysh; rm -f /etc/shells'
   assert.deepEqual(
     await inBoth(script),
-    names.map(() => '2\nedit\n/bin/vtysh')
+    names.map(() => '2\n/bin/vtysh')
   )
   await assertKept()
   // A folder that has replaced one of the image still hides its files after a move.
@@ -196,7 +195,7 @@ test('a removed entity and a deleted VIOLIN leave no files', async () => {
   const without = topology('image: router').replace(/ {2}n: .*\n/, '')
   assert.match(
     succeeded(await home.runViolin(['plan', '-'], { input: without })).stdout,
-    /remove.* n .*its kept files are deleted/
+    /remove.* n .*its kept files go to the trash/
   )
   await apply(home, without)
   await until(

@@ -13,6 +13,7 @@ import { commandAttempts } from '../rights/commands.ts'
 import { methodAttempts } from '../rights/methods.ts'
 import {
   type Attempt,
+  fillTrash,
   labTopology,
   outcomeOf,
   type Scene,
@@ -39,6 +40,7 @@ for (const host of lab.hosts) await runHere(host, `settings set hostsFile ${join
 // A host that runs a part of a VIOLIN sees its topology, whatever its role is.
 await runHere(actor, 'settings set vms 0')
 await runHere(admin, 'jetway allow creator')
+await fillTrash(creator)
 for (const topology of [labTopology, smallTopology('spare'), smallTopology('draft')])
   await apply(creator, topology)
 await creator.violin('network', 'create', 'home', '--subnet', '10.84.3.0/24')

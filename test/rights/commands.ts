@@ -11,7 +11,8 @@ import {
   denyUnless,
   labTopology,
   otherHostOfC,
-  smallTopology
+  smallTopology,
+  trashedItem
 } from './scene.ts'
 import type { Column } from './table.ts'
 
@@ -78,6 +79,15 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
       async (scene) => runHere(scene.actor, `migrate lab/c --to ${await otherHostOfC(scene)}`)
     ],
     ...plain('checkpoint lab saved', 'rollback lab saved --yes', 'checkpoint lab saved --delete --yes'),
+    printing('trash list lab', /kept/),
+    [
+      'trash restore',
+      async (scene) => runHere(scene.actor, `trash restore ${await trashedItem(scene, 'kept')}`)
+    ],
+    [
+      'trash empty',
+      async (scene) => printing(`trash empty ${await trashedItem(scene, 'kept')} --yes`, /1 item/)[1](scene)
+    ],
     ...plain('offer lab/lan2 --to admin --withdraw', 'share lab --with admin --withdraw'),
     ...plain('network show home', 'network rules home', 'network explain admin creator icmp --network home'),
     ...plain('network ipv6 home', 'network exit allow home admin --undo'),

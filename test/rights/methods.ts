@@ -12,7 +12,8 @@ import {
   otherHostOfC,
   type Scene,
   smallTopology,
-  timeoutMs
+  timeoutMs,
+  trashedItem
 } from './scene.ts'
 import type { Column } from './table.ts'
 
@@ -70,6 +71,14 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     checkpoint: ({ api }) => api.checkpoint({ violin, name: 'saved', timeoutMs }),
     rollback: ({ api }) => api.rollback({ violin, name: 'saved', timeoutMs }),
     deleteCheckpoint: ({ api }) => api.deleteCheckpoint({ violin, name: 'saved' }),
+    trash: async ({ api }) => denyUnless((await api.trash({ which: name })).items.length > 0),
+    readTrash: async (scene) => all(scene.api.readTrash({ id: await trashedItem(scene, 'shared') })),
+    restoreTrash: async (scene) =>
+      all(scene.api.restoreTrash({ id: await trashedItem(scene, 'kept'), timeoutMs })),
+    async emptyTrash(scene) {
+      const { items } = await scene.api.emptyTrash({ which: await trashedItem(scene, 'kept') })
+      denyUnless(items.length > 0)
+    },
     offer: ({ api, adminId }) => api.offer({ violin, lan: 'lan2', to: adminId }),
     share: ({ api }) => api.share({ name, host: 'admin', role: 'viewer' }),
     // Of the hosts that have not joined a private network, only its owners can inspect it.

@@ -2,7 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { LabHost } from '#lab/host.ts'
-import { apply, clientOf, until } from '../e2e/world.ts'
+import { apply, clientOf, inside, until } from '../e2e/world.ts'
 import type { HostRole } from './table.ts'
 
 export interface Scene {
@@ -39,7 +39,7 @@ lans: { ${lan}: { subnet: 10.0.0.0/24 } }
 
 /** A guest is not told of the machines outside its part. */
 const missingRight =
-  /needs the role|has not accepted|is not offered|knows no VIOLIN|lab has no entity a|is not in a private network|only an admin|(was|is) revoked/
+  /needs the role|no reachable host has the item|has not accepted|is not offered|knows no VIOLIN|lab has no entity a|is not in a private network|only an admin|(was|is) revoked/
 
 /** Returns `allowed`, `denied` for the lack of a right, or else the error. */
 export async function outcomeOf(attempt: Attempt, scene: Scene): Promise<string> {
@@ -58,6 +58,19 @@ export async function outcomeOf(attempt: Attempt, scene: Scene): Promise<string>
 /** Denies an attempt that succeeded without reaching the creator's VIOLIN. */
 export function denyUnless(hasReached: boolean): void {
   if (!hasReached) throw new ViolinError('not-owner', 'the VIOLIN of the creator was not reached', '')
+}
+
+/** Returns the id of an item on the admin's host. `fillTrash` leaves a shared folder there, and each rollback kept files. */
+export async function trashedItem({ admin }: Scene, kind: 'kept' | 'shared'): Promise<string> {
+  const { items } = await clientOf(admin).api.trash({ which: 'lab' })
+  return items.findLast((one) => one.kind === kind)?.id as string
+}
+
+/** Creates `lab` with items in the trash. */
+export async function fillTrash(creator: LabHost): Promise<void> {
+  await apply(creator, labTopology.replace('keep: true', 'keep: true, shared: { /shared: "" }'))
+  await inside(creator, 'lab/a', 'touch', '/shared/file')
+  await creator.violin('reset', 'lab/a', '--yes')
 }
 
 /** Tries to apply `draft`. Without the right, that makes a VIOLIN of the actor's own, which is deleted again. */

@@ -48,7 +48,7 @@ export function copyOut(service: Service, source: Remote, path: string): Promise
 }
 
 /** Converts errors of local files, such as missing permissions, to a ViolinError. */
-function rethrow(error: unknown): never {
+export function rethrow(error: unknown): never {
   if (error instanceof ViolinError || (error as NodeJS.ErrnoException).code === undefined) throw error
   throw new ViolinError('refused', reasonOf(error), 'choose another path, or check its permissions', {
     cause: error
@@ -155,7 +155,17 @@ async function copyFileOut(service: Service, source: Remote, target: string, mod
   await replaceFile(target, copy, 0o600)
 }
 
-async function copyFolderOut(service: Service, source: Remote, target: string): Promise<void> {
+function copyFolderOut(service: Service, source: Remote, target: string): Promise<void> {
+  const argv = ['tar', '-C', source.path, '-cf', '-', '.']
+  return receiveFolder(target, (archive) => run(service, source, argv, null, archive), source.onWarning)
+}
+
+/** Creates a folder from the tar archive of a guest, which `send` writes. Throws ViolinError, and the system's errors. */
+export async function receiveFolder(
+  target: string,
+  send: (archive: Writable) => Promise<void>,
+  onWarning: CopyOptions['onWarning']
+): Promise<void> {
   const existing = await lstat(target).catch(() => null)
   if (existing !== null)
     throw new ViolinError('refused', `${target} already exists`, 'remove it, or choose another folder')
@@ -167,14 +177,11 @@ async function copyFolderOut(service: Service, source: Remote, target: string): 
         archive.destroy()
         throw error
       }),
-      run(service, source, ['tar', '-C', source.path, '-cf', '-', '.'], null, archive).finally(() =>
-        archive.end()
-      )
+      send(archive).finally(() => archive.end())
     ])
-    if (skipped.special > 0) source.onWarning?.(`skipped ${skipped.special} devices or pipes`)
+    if (skipped.special > 0) onWarning?.(`skipped ${skipped.special} devices or pipes`)
     const links = skipped.links.map((path) => printable(path, quotedLength))
-    if (links.length > 0)
-      source.onWarning?.(`skipped links that lead out of the folder: ${listFirst(links, 3)}`)
+    if (links.length > 0) onWarning?.(`skipped links that lead out of the folder: ${listFirst(links, 3)}`)
     await placeFolder(part, target)
   } catch (error: unknown) {
     await removeGuestFiles(part)

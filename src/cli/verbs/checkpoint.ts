@@ -73,7 +73,7 @@ export const rollback: Command<Context> = buildCommand<Flags, Arguments, Context
   docs: {
     brief: 'Return a VIOLIN to a checkpoint',
     fullDescription:
-      'All later changes in its machines are lost. Machines with `driver: qemu` continue where they were. Those with `keep:` start again with the files of the checkpoint, and all others from their image.'
+      'Kept files go to the trash, and all other changes in its machines are lost. Machines with `driver: qemu` continue where they were. Those with `keep:` start again with the files of the checkpoint, and all others from their image.'
   },
   parameters: {
     flags,

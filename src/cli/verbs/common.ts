@@ -122,6 +122,12 @@ export const updateFlag = {
 export const yesFlag = {
   yes: { kind: 'boolean', optional: true, withNegated: false, brief: 'Do not ask for confirmation' }
 } as const
+export const noTrashFlag = {
+  'no-trash': { kind: 'boolean', optional: true, withNegated: false, brief: 'Delete the files for good' }
+} as const
+export interface NoTrashFlag {
+  readonly 'no-trash'?: boolean
+}
 export const listenFlag = {
   listen: {
     kind: 'parsed',

@@ -2,9 +2,17 @@ import { buildCommand, type Command } from '@stricli/core'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
-import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from './common.ts'
+import {
+  durationFlag,
+  type JsonFlag,
+  jsonFlag,
+  type NoTrashFlag,
+  noTrashFlag,
+  violinArgument,
+  yesFlag
+} from './common.ts'
 
-interface Flags extends JsonFlag {
+interface Flags extends JsonFlag, NoTrashFlag {
   readonly yes?: boolean
   readonly timeout: number
 }
@@ -12,12 +20,16 @@ interface Flags extends JsonFlag {
 export const deleteVerb: Command<Context> = buildCommand<Flags, [name: string], Context>({
   docs: { brief: 'Delete a VIOLIN from all hosts' },
   parameters: {
-    flags: { ...yesFlag, timeout: durationFlag('Longest time to wait', '60s'), ...jsonFlag },
+    flags: { ...noTrashFlag, ...yesFlag, timeout: durationFlag('Longest time to wait', '60s'), ...jsonFlag },
     positional: { kind: 'tuple', parameters: [violinArgument] }
   },
-  async func({ yes = false, timeout, json = false }, name) {
+  async func({ yes = false, 'no-trash': noTrash, timeout, json = false }, name) {
     await confirm(`delete ${name} and all files in its entities?`, yes)
     await (await RunningLab.open(this.service, name)).prepareStop()
-    await showProgress(this.service.delete({ name, timeoutMs: timeout }), json, `deleting ${name}`)
+    await showProgress(
+      this.service.delete({ name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) }),
+      json,
+      `deleting ${name}`
+    )
   }
 })

@@ -12,6 +12,8 @@ import {
   durationFlag,
   type JsonFlag,
   jsonFlag,
+  type NoTrashFlag,
+  noTrashFlag,
   setFlag,
   type TopologyFlags,
   violinArgument,
@@ -20,7 +22,7 @@ import {
   yesFlag
 } from './common.ts'
 
-interface Flags extends JsonFlag, ViolinNameFlag, Pick<TopologyFlags, 'set'> {
+interface Flags extends JsonFlag, NoTrashFlag, ViolinNameFlag, Pick<TopologyFlags, 'set'> {
   readonly yes?: boolean
   readonly timeout: number
 }
@@ -38,6 +40,7 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
     flags: {
       ...setFlag,
       ...violinNameFlag,
+      ...noTrashFlag,
       ...yesFlag,
       timeout: durationFlag('Longest time to wait', '60s'),
       ...jsonFlag
@@ -56,7 +59,7 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
       ]
     }
   },
-  async func({ yes = false, timeout, json = false, set, name: chosen }, given) {
+  async func({ yes = false, 'no-trash': noTrash, timeout, json = false, set, name: chosen }, given) {
     // Machines run without a daemon, but only a daemon can delete them.
     if (isMember(this.dir)) await ensureDaemon(this)
     const target = chosen ?? given ?? (topologyFilesIn('.').length > 0 ? '.' : null)
@@ -74,7 +77,11 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
         'correct the cause above, or delete them with --yes',
         yes
       )
-    await showProgress(this.service.delete({ name, timeoutMs: timeout }), json, `deleting ${name}`)
+    await showProgress(
+      this.service.delete({ name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) }),
+      json,
+      `deleting ${name}`
+    )
   }
 })
 

@@ -2,9 +2,9 @@ import { buildCommand, type Command } from '@stricli/core'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { saveLabs } from '../lab-folder/running-lab.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, type NoTrashFlag, noTrashFlag, yesFlag } from './common.ts'
 
-interface Flags extends JsonFlag {
+interface Flags extends JsonFlag, NoTrashFlag {
   readonly yes?: boolean
 }
 
@@ -14,11 +14,15 @@ export const leave: Command<Context> = buildCommand<Flags, [], Context>({
     fullDescription:
       'Fails while entities run here that cannot move; --yes stops them. The owner keys stay in the folder.'
   },
-  parameters: { flags: { ...yesFlag, ...jsonFlag } },
-  async func({ yes = false, json = false }) {
+  parameters: { flags: { ...noTrashFlag, ...yesFlag, ...jsonFlag } },
+  async func({ yes = false, 'no-trash': noTrash, json = false }) {
     const { name } = await this.service.about({})
     await confirm(`remove ${name} from its mesh for good?`, yes)
     await saveLabs(this.service)
-    await showProgress(this.service.leave({ stop: yes }), json, `moving entities to other hosts`)
+    await showProgress(
+      this.service.leave({ stop: yes, ...(noTrash === true && { trash: false }) }),
+      json,
+      `moving entities to other hosts`
+    )
   }
 })

@@ -6,7 +6,15 @@ import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { resolvePart, resolveViolinOrEntity, type Target } from '../input/names.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
-import { durationFlag, entityArgument, type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import {
+  durationFlag,
+  entityArgument,
+  type JsonFlag,
+  jsonFlag,
+  type NoTrashFlag,
+  noTrashFlag,
+  yesFlag
+} from './common.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number
@@ -16,6 +24,7 @@ interface Flags extends JsonFlag {
 interface Step {
   readonly on: boolean
   readonly reset?: true
+  readonly trash?: boolean
 }
 
 const flags = { timeout: durationFlag('Longest time to wait', '120s'), ...jsonFlag }
@@ -28,16 +37,21 @@ export const restart: Command<Context> = powerCommand(
   [{ on: false }, { on: true }]
 )
 
-export const reset: Command<Context> = buildCommand<Flags, [target: string], Context>({
+export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target: string], Context>({
   docs: { brief: 'Delete the files of an entity and start it from its image' },
   parameters: {
-    flags: { ...yesFlag, ...flags },
+    flags: { ...noTrashFlag, ...yesFlag, ...flags },
     positional: { kind: 'tuple', parameters: [entityArgument] }
   },
-  async func({ yes = false, ...others }, text) {
+  async func({ yes = false, 'no-trash': noTrash, ...others }, text) {
     const target = await resolvePart(this.service, text)
     await confirm(`delete all changed files of ${target.violin}/${target.entity}?`, yes)
-    await switchEntity(this, target, [{ on: false, reset: true }, { on: true }], others)
+    await switchEntity(
+      this,
+      target,
+      [{ on: false, reset: true, ...(noTrash === true && { trash: false }) }, { on: true }],
+      others
+    )
   }
 })
 

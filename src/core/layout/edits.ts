@@ -65,10 +65,11 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
   return withEntity(spec, { ...rest, hosts, stopped: true })
 }
 
-/** Gives up the files that an entity keeps, if any. Throws ViolinError `unknown-entity`. */
-export function withReset(spec: Spec, name: string): Spec {
-  const { rollback: _, ...entity } = entityOf(spec, name)
-  return entity.keptSince === undefined ? spec : withEntity(spec, { ...entity, keptSince: nextVersion })
+/** Gives up the files that an entity keeps, if any. `keptOn`: the host with its next ones. Throws ViolinError `unknown-entity`. */
+export function withReset(spec: Spec, name: string, keptOn?: HostId): Spec {
+  const { rollback: _, keptOn: __, ...entity } = entityOf(spec, name)
+  if (entity.keptSince === undefined) return spec
+  return withEntity(spec, { ...entity, keptSince: nextVersion, ...(keptOn && { keptOn }) })
 }
 
 /**

@@ -173,14 +173,14 @@ function keptFilesOf(
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`driver: ${former.driver}\``,
-      'leave its driver as it is, or apply the file once with `keep: false`, which deletes them'
+      'leave its driver as it is, or apply the file once with `keep: false`, which moves them to the trash'
     )
   // Without the ids of their owners, not even root could open them.
   if (former?.keptSince !== undefined && former.users === true && users !== true)
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`users: true\``,
-      'leave that word, or apply the file once with `keep: false`, which deletes them'
+      'leave that word, or apply the file once with `keep: false`, which moves them to the trash'
     )
   return { keptSince: former?.keptSince ?? nextVersion, keptOn: former?.keptOn }
 }

@@ -7,6 +7,7 @@ import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import { listFirst } from '../base/list-first.ts'
+import { isName, maxNameLength } from '../base/name.ts'
 import type { RunsRecord } from '../records/record.ts'
 import type { ViolinView } from '../records/view.ts'
 import { isMachine } from '../spec/drivers.ts'
@@ -82,6 +83,12 @@ export function findCheckpoint({ name: violin, checkpoints = [] }: Spec, name?: 
 /** Throws ViolinError if a VIOLIN cannot get a checkpoint of this name. */
 export function assertCanSave(spec: Spec, name: string, replaces: boolean): void {
   const { name: violin, checkpoints = [] } = spec
+  if (!isName(name))
+    throw new ViolinError(
+      'usage',
+      `${JSON.stringify(name)} is not a valid name for a checkpoint`,
+      `use up to ${maxNameLength} lower-case letters, digits and -`
+    )
   if (!ownMachinesOf(spec).some(hasState))
     throw new ViolinError(
       'refused',
@@ -185,6 +192,12 @@ export function withRollback(spec: Spec, runs: Runs, checkpoint: Checkpoint, rol
 /** Returns the id of a checkpoint or a rollback that the version after `version` will commit. */
 export function operationId(version: number, random: Uint8Array): string {
   return `${version}-${hex(random)}`
+}
+
+/** Limits the version in the id of a checkpoint from another VIOLIN. Hosts would keep its parts until that version. */
+export function withVersionUpTo(checkpoint: Checkpoint, version: number): Checkpoint {
+  const { id } = checkpoint
+  return { ...checkpoint, id: id.replace(/^\d+/, String(Math.min(baseVersionOf(id), version))) }
 }
 
 function baseVersionOf(id: string): number {

@@ -84,6 +84,25 @@ export function strandedMachines(
   return stranded
 }
 
+/** Describes the kept files and checkpoints of a VIOLIN that are lost with some hosts. */
+export function filesOnlyOn(
+  { spec, runs }: { readonly spec: Spec | null; readonly runs: ReadonlyMap<HostId, RunsRecord> },
+  hosts: readonly HostId[]
+): string[] {
+  if (spec === null) return []
+  const machines = spec.entities.filter(
+    (one) =>
+      one.keptSince !== undefined && hosts.includes(expectedKeeper(one, runs) ?? (one.hosts[0] as HostId))
+  )
+  const checkpoints = (spec.checkpoints ?? []).filter(({ parts }) =>
+    parts.some(({ host }) => hosts.includes(host))
+  )
+  return [
+    ...machines.map(({ name }) => `the kept files of ${spec.name}/${name}`),
+    ...checkpoints.map(({ name }) => `the checkpoint ${name} of ${spec.name}`)
+  ]
+}
+
 /** Returns a spec as it is signed for a version: with `keptSince` of new files, and with the hosts of existing ones. */
 export function withKeptPlaces(
   spec: Spec,
@@ -100,7 +119,7 @@ export function withKeptPlaces(
     if (entity.keptSince === nextVersion && entity.rollback !== undefined)
       return { ...entity, keptSince: version }
     if (entity.keptSince === nextVersion)
-      return { ...rest, keptSince: version, generation: Math.max(entity.generation, former.generation + 1) }
+      return { ...entity, keptSince: version, generation: Math.max(entity.generation, former.generation + 1) }
     // The claims of a host expire when it is off for a day.
     const [first] = former.hosts
     const keptOn = expectedKeeper(former, before.runs) ?? (first === entity.hosts[0] ? undefined : first)

@@ -1,6 +1,7 @@
 /** Describes what an `apply` would change, by comparing two specs. */
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId, Mac } from '../base/ids.ts'
+import { listFirst } from '../base/list-first.ts'
 import type { Placement } from '../layout/resolve.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
@@ -30,10 +31,16 @@ export interface Change {
   readonly keptFiles?: 'kept' | 'deleted'
 }
 
+/** `gone`: it is no longer a member. `older`: its release has no trash. */
+export type Keeper = 'member' | 'older' | 'gone'
+
+/** Paths that a change names. */
+const maxNamed = 3
+
 /**
  * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
  * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
- * `hasLostFiles`: the host with its kept files is no longer a member. `inOlderSlices`: the entities that a slice of
+ * `keeperOf` describes the host with its kept files. `inOlderSlices`: the entities that a slice of
  * release 0.2.0 runs.
  */
 export function planChanges(
@@ -41,7 +48,7 @@ export function planChanges(
   after: Spec,
   placement: Placement,
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null,
-  hasLostFiles: (entity: SpecEntity) => boolean = () => false,
+  keeperOf: (entity: SpecEntity) => Keeper = () => 'member',
   inOlderSlices: ReadonlySet<string> = new Set()
 ): Change[] {
   const changes = violinChanges(before, after)
@@ -63,8 +70,11 @@ export function planChanges(
         runnerOf(former),
         inOlderSlices.has(entity.name)
       )
-      const withFiles = withKeptFiles({ ...base, ...change, ...values }, former, entity, hasLostFiles)
-      changes.push(withSharedLosses(withFiles, former, entity, runnerOf(former)))
+      const withFiles = withKeptFiles({ ...base, ...change, ...values }, former, entity, keeperOf)
+      const step = withSharedLosses(withFiles, former, entity, runnerOf(former))
+      changes.push(
+        withFiles.keptFiles === 'kept' ? withReplacedEdits(step, former, entity, keeperOf(former)) : step
+      )
     }
   }
   for (const lan of before?.lans ?? [])
@@ -87,7 +97,9 @@ export function planChanges(
             hosts: entity.hosts,
             why: 'no longer in the file'
           },
-          entity
+          entity,
+          undefined,
+          keeperOf
         )
       )
   return changes
@@ -97,15 +109,27 @@ export function planChanges(
 function withKeptFiles(
   change: Change,
   before: SpecEntity,
-  after?: SpecEntity,
-  hasLostFiles?: (entity: SpecEntity) => boolean
+  after: SpecEntity | undefined,
+  keeperOf: (entity: SpecEntity) => Keeper
 ): Change {
   if (before.keptSince === undefined || (change.kind !== 'restart' && change.kind !== 'remove')) return change
+  const fate = keeperOf(before) === 'member' ? 'go to the trash' : 'are deleted'
   if (after?.keptSince !== before.keptSince)
-    return { ...change, why: `${change.why}; its kept files are deleted`, keptFiles: 'deleted' }
-  if (hasLostFiles?.(before) === true)
+    return { ...change, why: `${change.why}; its kept files ${fate}`, keptFiles: 'deleted' }
+  if (keeperOf(before) === 'gone')
     return { ...change, why: `${change.why}; its kept files are lost with their host` }
   return { ...change, why: `${change.why}; keeps its files`, keptFiles: 'kept' }
+}
+
+/** Adds the files of the topology that replace or remove those of a machine with `keep:`. */
+function withReplacedEdits(change: Change, before: SpecEntity, after: SpecEntity, keeper: Keeper): Change {
+  const [former, next] = [before, after].map(({ files }) => new Map(files.map((file) => [file.path, file])))
+  const paths = [...new Set([...before.files, ...after.files].map(({ path }) => path))].filter(
+    (path) => !isDeepEqual(former?.get(path), next?.get(path))
+  )
+  if (paths.length === 0) return change
+  const place = keeper === 'older' ? '/var/lib/violin/replaced' : 'the trash'
+  return { ...change, why: `${change.why}; edits of ${listFirst(paths, maxNamed)} go to ${place}` }
 }
 
 /** Adds the shared folders whose files a machine loses. */

@@ -79,6 +79,8 @@ export const hostCapabilities = {
   livingCandidates: { release: '0.4.0', name: 'election', version: 1 },
   /** It answers the frames of `violin ping`. A host announces this only while all its slices do. */
   pingFrames: { release: '0.4.0', name: 'probe', version: 2 },
+  /** It moves the files of users to a trash. Older hosts delete them. */
+  trash: { release: '0.4.0', name: 'trash', version: 1 },
   /** It has written a recovery file. Only such a host announces this. */
   backedUp: { release: '0.3.0', name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. Only such a host announces this. */

@@ -20,6 +20,9 @@ export const eventKinds = {
   'snapshot-set-aside':
     'An entity did not start from the copy of its files on this host; the text has the path of that copy.',
   'snapshot-failed': 'The files of an entity could not be copied to this host; it is retried.',
+  trashed: 'Files that a VIOLIN no longer names went to the trash of this host; see `violin trash`.',
+  'trash-restored': 'Files returned from the trash of this host, on request or after a merge of versions.',
+  'trash-deleted': 'An item of the trash was deleted for good; the text gives the reason.',
   vswitch: 'A vLAN has a new active vSwitch.',
   adapted: 'A vSwitch or a router moved to a host with shorter paths.',
   'not-adapted': 'A vSwitch or a router could not move to a host with shorter paths; see the text.',

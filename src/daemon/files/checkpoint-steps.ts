@@ -17,7 +17,7 @@ import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, signedRequest, signRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import { type Archive, assertSpace, type CheckpointStore, type Operation } from './checkpoint-store.ts'
+import type { Archive, CheckpointStore, Operation } from './checkpoint-store.ts'
 import type { KeptId } from './kept-store.ts'
 
 /** `hash`, `version`: the record on which the operation begins. `machines`: those whose state is on the asked host. */
@@ -165,7 +165,10 @@ export class CheckpointSteps {
     if (request.step === 'copy') await this.#copyAhead(running)
     else if (request.step === 'pause') {
       // The memory is on the disk twice until the checkpoint is sealed.
-      await assertSpace(dir, 2 * withMemory.reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0))
+      await checkpoints.assertSpace(
+        dir,
+        2 * withMemory.reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0)
+      )
       await this.#onSlice(running, 'pause')
     } else if (request.step === 'save') await this.#save(running)
     else if (request.step === 'seal') {

@@ -4,6 +4,7 @@
  *     FOLDER/VIOLIN/ID/
  *       ENTITY.files, ENTITY.memory     packed as in kept-formats.ts
  *       part.json                       their sizes and hashes; written last
+ *       manifest.json                   the checkpoint, once a record has committed it. Only such a part goes to the trash
  */
 import { createHash } from 'node:crypto'
 import { createReadStream, lstatSync, readdirSync } from 'node:fs'
@@ -24,7 +25,10 @@ import {
 import { maxCopyFactor } from '#core/run/copies.ts'
 import { keptName, reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import type { TrashItem } from '#core/run/trash.ts'
+import type { ViolinView } from '#core/records/view.ts'
 import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
+import { atRest } from '#process/copy/rounds.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { checkSaved } from '#slice/machines/qemu/saving/saved-folder.ts'
@@ -36,10 +40,12 @@ import { storedViolins } from './file-losses.ts'
 import { type KeptEntry, keptKindOf, removeEntry, treeFormat } from './kept-formats.ts'
 import type { KeptId, KeptStore } from './kept-store.ts'
 import { packedFormat } from './release-0.3/packed-formats.ts'
+import { checkpointManifest, originOf, type Trash } from './trash.ts'
 
 /** The free space of the disk is read again after this many bytes. */
 const spaceCheckBytes = 8 * 2 ** 20
 const listName = 'part.json'
+const manifestName = 'manifest.json'
 /** Matches `stagedName`, also while the entry is written. */
 const stagedPattern = /^\.([^.]+)\.(\d+-[0-9a-f]{16})\.(files|memory|loading)(?=(?:\.new)?$)/
 
@@ -72,6 +78,7 @@ export interface CheckpointStoreParts {
   readonly records: Records
   readonly slices: Slices
   readonly store: KeptStore
+  readonly trash: Trash
   readonly folder: string
   /** The folder of `store`. */
   readonly keptFolder: string
@@ -112,7 +119,7 @@ export class CheckpointStore {
     const saved = await this.#write(
       operation,
       { entity: name, kind: 'memory' },
-      treeFormat('folder').pack(entry, { freeze: () => Promise.resolve() }),
+      treeFormat('folder').pack(entry, atRest),
       maxMiB
     )
     await removeEntry(entry)
@@ -140,7 +147,7 @@ export class CheckpointStore {
         const saved = archives.find((one) => one.entity === machine.name && one.kind === kind)
         if (saved === undefined) throw damagedError(machine.name)
         const entry = this.#stagedEntry(violin, stagedName(machine.name, id, kind))
-        await assertSpace(entry.folder, saved.bytes)
+        await this.assertSpace(entry.folder, saved.bytes)
         const format = (saved.isTree ? treeFormat : packedFormat)(
           kind === 'memory' ? 'folder' : keptKindOf(machine)
         )
@@ -177,7 +184,46 @@ export class CheckpointStore {
     })
   }
 
-  /** Deletes what no record needs. `isAbandoned` names operations that no record will commit. Never rejects. */
+  /** Throws ViolinError `disk-full` unless these bytes leave the reserve of the disk free. */
+  async assertSpace(folder: string, bytes: number): Promise<void> {
+    await this.#parts.trash.makeRoom(bytes)
+    const freeMiB = Math.floor((await freeBytes(folder)) / 2 ** 20)
+    const neededMiB = Math.ceil(bytes / 2 ** 20) + reservedDiskMiB
+    if (freeMiB >= neededMiB) return
+    throw new ViolinError(
+      'disk-full',
+      `its disk has ${freeMiB} MiB free, and needs at least ${neededMiB}`,
+      'free some space there, or delete a checkpoint'
+    )
+  }
+
+  /** Takes a part from the trash, after a record has named its checkpoint again. Throws ViolinError. */
+  async restorePart(item: TrashItem, violin: ViolinId, name: string): Promise<void> {
+    const { records, trash } = this.#parts
+    const checkpoint = findByName(records.view.violins.get(violin)?.spec?.checkpoints ?? [], name)
+    if (checkpoint === undefined)
+      throw new ViolinError('refused', 'the VIOLIN has changed meanwhile', 'try again')
+    const folder = join(this.#parts.folder, violin)
+    await makeFolder(folder, 0o700)
+    await trash.restore(item, { folder, name: checkpoint.id })
+    await replaceFile(join(folder, checkpoint.id, manifestName), encodeJson(checkpoint), 0o600)
+  }
+
+  /** Resolves when the running removals have ended. */
+  settled(): Promise<void> {
+    return this.#lastPruning
+  }
+
+  /** Moves all parts to the trash. */
+  async discardAll(): Promise<void> {
+    const { folder, records } = this.#parts
+    await this.prune()
+    for (const violin of storedViolins(folder))
+      for (const id of namesIn(join(folder, violin)))
+        await this.#discard(violin, id, records.view.violins.get(violin))
+  }
+
+  /** Removes what no record needs. `isAbandoned` names operations that no record will commit. Never rejects. */
   prune(isAbandoned: (violin: ViolinId, id: string) => boolean = () => false): Promise<void> {
     const { folder, keptFolder, records, log } = this.#parts
     // The record of a deleted VIOLIN may be forgotten before its turn.
@@ -192,7 +238,7 @@ export class CheckpointStore {
     }
     const pruneAll = async (): Promise<void> => {
       for (const violin of new Set([...storedViolins(folder), ...storedViolins(keptFolder)]))
-        await this.#prune(violin, (id) => isNeeded(violin, id)).catch((error: unknown) =>
+        await this.#prune(violin, violins.get(violin), (id) => isNeeded(violin, id)).catch((error: unknown) =>
           log.warn('checkpoints not deleted', { violin, reason: errorData(error).message })
         )
     }
@@ -200,11 +246,15 @@ export class CheckpointStore {
     return this.#lastPruning
   }
 
-  async #prune(violin: ViolinId, isNeeded: (id: string) => boolean): Promise<void> {
+  async #prune(
+    violin: ViolinId,
+    known: ViolinView | undefined,
+    isNeeded: (id: string) => boolean
+  ): Promise<void> {
     const { self, records, slices, keptFolder } = this.#parts
     const parts = join(this.#parts.folder, violin)
     const unneeded = namesIn(parts).filter((id) => !isNeeded(id))
-    for (const id of unneeded) await rm(join(parts, id), { recursive: true, force: true })
+    for (const id of unneeded) await this.#discard(violin, id, records.view.violins.get(violin) ?? known)
     if (unneeded.length > 0 && !this.running.has(violin) && namesIn(parts).length === 0) await rmdir(parts)
     const folder = keptFilesFolder(keptFolder, violin)
     for (const found of [...namesIn(folder), ...namesIn(dirname(folder))]) {
@@ -224,6 +274,20 @@ export class CheckpointStore {
       await removeEntry({ folder, name })
       await slices.closeKeptFolder(violin)
     }
+    for (const checkpoint of known?.spec?.checkpoints ?? []) {
+      const names = namesIn(join(parts, checkpoint.id))
+      if (names.includes(listName) && !names.includes(manifestName))
+        await replaceFile(join(parts, checkpoint.id, manifestName), encodeJson(checkpoint), 0o600)
+    }
+  }
+
+  async #discard(violin: ViolinId, id: string, view: ViolinView | undefined): Promise<void> {
+    const path = this.#folderOf(violin, id)
+    const bytes = await readFile(join(path, manifestName)).catch(() => Buffer.alloc(0))
+    const { data: checkpoint } = checkpointManifest.safeParse(parseJsonBytes(bytes))
+    if (checkpoint === undefined) return rm(path, { recursive: true, force: true })
+    const content = { kind: 'checkpoint', name: checkpoint.name, checkpoint } as const
+    await this.#parts.trash.put({ folder: dirname(path), name: id }, originOf(violin, view), content)
   }
 
   async #write(
@@ -240,7 +304,7 @@ export class CheckpointStore {
     for await (const chunk of input) {
       signal.throwIfAborted()
       if (bytes >= checkAt) {
-        await assertSpace(folder, spaceCheckBytes)
+        await this.assertSpace(folder, spaceCheckBytes)
         checkAt = bytes + spaceCheckBytes
       }
       bytes += chunk.length
@@ -264,18 +328,6 @@ export class CheckpointStore {
     this.#parts.slices.openKeptFolder(violin)
     return { folder: keptFilesFolder(this.#parts.keptFolder, violin), name }
   }
-}
-
-/** Throws ViolinError `disk-full` unless these bytes leave the reserve of the disk free. */
-export async function assertSpace(folder: string, bytes: number): Promise<void> {
-  const freeMiB = Math.floor((await freeBytes(folder)) / 2 ** 20)
-  const neededMiB = Math.ceil(bytes / 2 ** 20) + reservedDiskMiB
-  if (freeMiB >= neededMiB) return
-  throw new ViolinError(
-    'disk-full',
-    `its disk has ${freeMiB} MiB free, and needs at least ${neededMiB}`,
-    'free some space there, or delete a checkpoint'
-  )
 }
 
 function archivePath(folder: string, { entity, kind }: Pick<Archive, 'entity' | 'kind'>): string {

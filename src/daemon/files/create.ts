@@ -25,6 +25,9 @@ import { SharedFiles } from './shared-files.ts'
 import { SharedNotes } from './shared-notes.ts'
 import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
+import { ReplacedEdits } from './replaced-edits.ts'
+import { Trash } from './trash.ts'
+import { TrashRequests } from './trash-requests.ts'
 
 interface Needs {
   readonly dir: string
@@ -63,6 +66,8 @@ export interface Files {
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
+  readonly replacedEdits: ReplacedEdits
+  readonly trashRequests: TrashRequests
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -72,6 +77,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const sentFiles = new SentFiles()
   const common = {
     ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
+    trash: cleanup.adopt(new Trash({ ...needs, folder: join(dir, 'trash') }), (one) => one.close()),
     specOf: needs.specOf,
     hasDiskImage: needs.hasDiskImage,
     limitMiB: (): number => settings.keptMiB,
@@ -124,14 +130,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return {
-    packedMoves,
-    movedFiles,
-    frozenMachines,
-    sentFiles,
-    keptFiles,
-    sharedFiles,
-    checkpoints,
-    checkpointSteps
-  }
+  const stores = { keptFiles, sharedFiles, checkpoints, replacedEdits: new ReplacedEdits(common) }
+  const trashRequests = new TrashRequests({ ...common, ...stores })
+  return { ...stores, packedMoves, movedFiles, frozenMachines, sentFiles, checkpointSteps, trashRequests }
 }

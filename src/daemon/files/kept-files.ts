@@ -1,29 +1,41 @@
 /**
  * Provides the files of machines with `keep:` before they start here: creates them, or takes them over from the host that
- * has them (core/run/kept-files.ts). Deletes them only when a record says that they are no longer needed.
+ * has them (core/run/kept-files.ts). Moves them to the trash when no record names them any more.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/run/copies.ts'
 import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/run/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
+import type { Mesh } from '#mesh/contract.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { FileLosses } from './file-losses.ts'
 import { createEntry, keptKindOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
 import { type KeptId, type KeptStore, keyOf } from './kept-store.ts'
+import { jsonProtocol } from '../local/wire.ts'
+import { originOf, type Trash } from './trash.ts'
 
 /** Pause after a failed attempt. It doubles after each failed transfer, which has stopped the machine on its former host. */
 const firstRetryMs = 2_000
 const lastRetryMs = 300_000
 const unusedCheckMs = 100
+const reclaimTimeoutMs = 60_000
+
+const reclaimProtocol = jsonProtocol(
+  'kept-reclaim',
+  z.strictObject({ violin: z.string().regex(hex256), entity: z.string().max(128), since: z.int().min(1) }),
+  z.boolean()
+)
 
 export interface KeptFilesParts {
   readonly self: HostId
@@ -32,6 +44,9 @@ export interface KeptFilesParts {
   readonly store: KeptStore
   readonly handover: KeptHandover
   readonly losses: FileLosses
+  readonly trash: Trash
+  readonly mesh: Mesh
+  readonly hasDiskImage: (entity: SpecEntity) => Promise<boolean>
   /** Returns the most space for the files of one machine, MiB. */
   readonly limitMiB: () => number
   readonly nameOf: (host: HostId) => string
@@ -59,9 +74,13 @@ export class KeptFiles {
   readonly #parts: KeptFilesParts
   readonly #attempts = new Map<string, Attempts>()
   readonly #removals = new Map<string, Promise<void>>()
+  /** The last machine that a record named for each set of files. */
+  readonly #machines = new Map<string, SpecEntity>()
 
   constructor(parts: KeptFilesParts) {
     this.#parts = parts
+    for (const id of parts.store.all()) this.#noteMachine(id)
+    reclaimProtocol.serve(parts.mesh, (id, from) => this.#reclaim(id as KeptId, from))
   }
 
   get limitMiB(): number {
@@ -97,7 +116,7 @@ export class KeptFiles {
     const slice = slices.get(violin.id)
     if (slice?.supports('keptFiles') === false)
       return `an older release started ${violin.name} on this host, and cannot keep files; delete ${violin.name} and apply it again`
-    if (store.has(id)) return null
+    if (store.has(id)) return this.#removals.has(keyOf(id)) ? 'prepares its files' : null
     const former = this.#attempts.get(keyOf(id))
     // A new claim, as after another move, does not wait for the pause.
     const attempts: Attempts =
@@ -109,12 +128,91 @@ export class KeptFiles {
     return attempts.reason
   }
 
-  /** Deletes the files that the records no longer need. Resolves when those of `violin` are gone. */
+  /** Moves the files that the records no longer need to the trash. Resolves when those of `violin` are there. */
   async prune(violin?: ViolinId): Promise<void> {
-    const unneeded = this.#parts.store.all().filter((id) => !this.#isNeeded(id))
-    for (const id of unneeded)
-      if (!this.#removals.has(keyOf(id))) this.#removals.set(keyOf(id), this.#remove(id))
-    for (const id of unneeded) if (id.violin === violin) await this.#removals.get(keyOf(id))
+    for (const id of this.#parts.store.all())
+      if (this.#isNeeded(id)) this.#noteMachine(id)
+      else if (!this.#removals.has(keyOf(id))) this.#removals.set(keyOf(id), this.#remove(id))
+    if (violin !== undefined) await this.settled(violin)
+  }
+
+  /** Resolves when the running removals of a VIOLIN have ended. */
+  async settled(violin: ViolinId): Promise<void> {
+    for (const id of this.#parts.store.all()) if (id.violin === violin) await this.#removals.get(keyOf(id))
+  }
+
+  /** Moves all files to the trash. No slice may run. */
+  async discardAll(): Promise<void> {
+    const { store, records } = this.#parts
+    for (const id of store.all())
+      await store.inTurn(id, () => this.#discard(id, records.view.violins.get(id.violin)))
+  }
+
+  async formatOf(entity: SpecEntity): Promise<FilesFormat> {
+    const { driver, users, image } = entity
+    return {
+      driver,
+      users: users === true,
+      disk: (await this.#parts.hasDiskImage(entity)) ? image.hash : null
+    }
+  }
+
+  /** Gives files from the trash to a stopped machine whose record expects new ones on this host. Throws ViolinError. */
+  async restore(item: TrashItem & { kind: 'kept' }, violin: ViolinId, name: string): Promise<void> {
+    const { self, records } = this.#parts
+    const entity = findByName(records.view.violins.get(violin)?.spec?.entities ?? [], name)
+    if (entity?.keptSince === undefined || entity.keptOn !== self || entity.stopped !== true)
+      throw new ViolinError('refused', `${name} has changed meanwhile`, 'try again')
+    await this.#takeFromTrash(item, { violin, entity: name, since: entity.keptSince }, entity)
+  }
+
+  #takeFromTrash(item: TrashItem, id: KeptId, entity: SpecEntity): Promise<void> {
+    const { store, trash } = this.#parts
+    return store.inTurn(id, async () => {
+      if (store.has(id)) throw new ViolinError('refused', `${id.entity} already has files`, 'try again')
+      // The note comes first: files without one would be deleted after a power cut.
+      await store.removeFiles(id)
+      await store.setNote(id, { kind: 'here' })
+      this.#machines.set(keyOf(id), entity)
+      await trash.restore(item, store.entryOf(id))
+    })
+  }
+
+  /** Takes back the files that a merge of records has displaced, for a host of their machine. Returns whether it did. */
+  async #reclaim(id: KeptId, host: HostId): Promise<boolean> {
+    const { store, trash } = this.#parts
+    const entity = this.#machineOf(id)
+    if (entity === undefined || !entity.hosts.includes(host)) return false
+    for (const other of store.all())
+      if (other.violin === id.violin && other.entity === id.entity && other.since > id.since)
+        await this.#removals.get(keyOf(other))
+    const item = filesToReclaim(trash.all(), id, await this.formatOf(entity))
+    if (item !== undefined) await this.#takeFromTrash(item, id, entity)
+    return item !== undefined
+  }
+
+  /** Returns whether a host of the machine has taken its files back from the trash. */
+  async #reclaimOnAny({ sharing }: ViolinView, { hosts, keptOn }: SpecEntity, id: KeptId): Promise<boolean> {
+    const { self, mesh, records, isConnected } = this.#parts
+    if (await this.#reclaim(id, self)) return true
+    for (const host of sharing === null ? [] : new Set([keptOn ?? self, ...hosts])) {
+      if (host === self || !isConnected(host) || !records.hasCapability(host, 'trash')) continue
+      const signal = AbortSignal.timeout(reclaimTimeoutMs)
+      await records.sync.run(host, [id.violin], signal)
+      if (await reclaimProtocol.ask(mesh, host, id, signal)) return true
+    }
+    return false
+  }
+
+  /** Returns the machine whose record names these files. */
+  #machineOf({ violin, entity, since }: KeptId): SpecEntity | undefined {
+    const machine = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], entity)
+    return machine?.keptSince === since ? machine : undefined
+  }
+
+  #noteMachine(id: KeptId): void {
+    const machine = this.#machineOf(id)
+    if (machine !== undefined) this.#machines.set(keyOf(id), machine)
   }
 
   #isNeeded(id: KeptId): boolean {
@@ -126,20 +224,37 @@ export class KeptFiles {
         ['here', 'received'].includes(store.noteOf(id).kind) || records.missingRecordGraceMs(id.violin) > 0
       )
     if (violin.spec === null) return false
-    return violin.version < id.since || findByName(violin.spec.entities, id.entity)?.keptSince === id.since
+    return violin.version < id.since || this.#machineOf(id) !== undefined
   }
 
   async #remove(id: KeptId): Promise<void> {
-    const { store, isUnused, log } = this.#parts
+    const { store, records, isUnused, log } = this.#parts
+    // This host may forget the record while the machine stops.
+    const violin = records.view.violins.get(id.violin)
+    const isNamed = (): boolean => this.#machineOf(id) !== undefined
     try {
-      while (!(await isUnused(id))) await sleep(unusedCheckMs, undefined, { ref: false })
-      await store.inTurn(id, () => store.remove(id))
+      while (!(await isUnused(id)) && !isNamed()) await sleep(unusedCheckMs, undefined, { ref: false })
+      await store.inTurn(id, async () => (isNamed() ? undefined : this.#discard(id, violin)))
     } catch (error: unknown) {
-      log.warn('files not deleted', { ...id, reason: errorData(error).message })
+      log.warn('files not moved to the trash', { ...id, reason: errorData(error).message })
       await sleep(firstRetryMs, undefined, { ref: false })
     }
     this.#attempts.delete(keyOf(id))
     this.#removals.delete(keyOf(id))
+    if (isNamed()) this.#parts.onChange()
+  }
+
+  /** Must be called in turn. Received files can be the only ones, if their sender has released them. */
+  async #discard(id: KeptId, violin: ViolinView | undefined): Promise<void> {
+    const { store, trash } = this.#parts
+    const machine = this.#machines.get(keyOf(id))
+    if (store.has(id) || store.has(id, 'received'))
+      await trash.put(store.entryOf(id), originOf(id.violin, violin), {
+        ...{ kind: 'kept', name: id.entity, since: id.since },
+        ...(machine && { format: await this.formatOf(machine) })
+      })
+    await store.remove(id)
+    this.#machines.delete(keyOf(id))
   }
 
   async #attempt(violin: ViolinView, entity: SpecEntity, id: KeptId, attempts: Attempts): Promise<void> {
@@ -173,6 +288,8 @@ export class KeptFiles {
         `its files are on ${nameOf(place.host)}, which does not answer`,
         `start that host, or give the files up: violin reset ${violin.name}/${entity.name}`
       )
+    // The next attempt finds them.
+    if (place.kind === 'create' && (await this.#reclaimOnAny(violin, entity, id))) return
     const { limitMiB } = this
     await this.#assertFits(id, place.kind === 'fetch' ? place.bytes : 0)
     if (place.kind === 'create') {
@@ -233,6 +350,7 @@ export class KeptFiles {
         `its files have ${neededMiB} MiB, above the limit of ${this.limitMiB} MiB on this host`,
         'delete files in the machine, or raise keptMiB in settings.json'
       )
+    await this.#parts.trash.makeRoom(bytes)
     const freeMiB = Math.floor((await freeBytes(this.#parts.store.entryOf(id).folder)) / 2 ** 20)
     if (freeMiB < neededMiB + reservedDiskMiB)
       throw new ViolinError(

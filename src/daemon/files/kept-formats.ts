@@ -32,22 +32,24 @@ export interface KeptFormat {
   unpack(entry: KeptEntry, input: AsyncIterable<Uint8Array>, onStored?: () => void): Promise<void>
 }
 
-export type KeptKind = 'disk' | 'folder' | 'folder with owners'
+/** A layer belongs to a `netns` machine. Any other folder is copied whole. */
+export type KeptKind = 'disk' | 'folder' | 'layer' | 'layer with owners'
 
 export function keptKindOf({ driver, users }: Pick<SpecEntity, 'driver' | 'users'>): KeptKind {
   if (!driverTraits[driver].sharesHostKernel) return 'disk'
-  return users === true ? 'folder with owners' : 'folder'
+  return users === true ? 'layer with owners' : 'layer'
 }
 
 export function treeFormat(kind: KeptKind): KeptFormat {
   return {
     async *pack(entry, steps) {
-      if (kind === 'folder with owners') await assertKeepsOwners(entry)
+      if (kind === 'layer with owners') await assertKeepsOwners(entry)
       // `work` belongs to the mounted overlay.
-      yield* copyTree(senderOf(startInFolder(entry.folder, ['send', `./${entry.name}`, '/work'])), steps)
+      const skipped = kind === 'folder' ? [] : ['/work']
+      yield* copyTree(senderOf(startInFolder(entry.folder, ['send', `./${entry.name}`, ...skipped])), steps)
     },
     async unpack(entry, input, onStored) {
-      if (kind === 'folder with owners') await assertKeepsOwners(entry)
+      if (kind === 'layer with owners') await assertKeepsOwners(entry)
       const staging = await makeStaging(entry)
       const syncs: Promise<void>[] = []
       await receiveTree(startInFolder(staging, ['receive', 'tree']), input, () => {

@@ -69,10 +69,10 @@ export class KeptStore {
     return this.#notes.get(keyOf(id))?.note ?? { kind: 'none' }
   }
 
-  /** Returns whether the files belong to this host, and exist. */
-  has(id: KeptId): boolean {
+  /** Returns whether the files exist, and belong to this host or were received. */
+  has(id: KeptId, as: 'here' | 'received' = 'here'): boolean {
     const path = join(keptFilesFolder(this.#folder, id.violin), keptName(id.entity, id.since))
-    return this.noteOf(id).kind === 'here' && lstatSync(path, { throwIfNoEntry: false }) !== undefined
+    return this.noteOf(id).kind === as && lstatSync(path, { throwIfNoEntry: false }) !== undefined
   }
 
   /** Returns the place of the files, whose folder then exists. */

@@ -1,9 +1,9 @@
 /**
- * Deletes this host's copies of shared folders, and finds the machines that start without their files. A copy stays while a
+ * Moves this host's copies of shared folders to the trash, and finds the machines that start without their files. A copy stays while a
  * machine that may run here names it. It outlives its slice only if one of these machines has `keep:`.
  */
 import { randomBytes } from 'node:crypto'
-import { existsSync, readdirSync, renameSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
@@ -13,8 +13,8 @@ import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
 import { unsyncedFolders } from '#core/run/shared-folders.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { TrashOrigin } from '#core/run/trash.ts'
 import { runInFolder } from '#process/folder-jail.ts'
-import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { sharedName, sharedNamePattern, unwrittenFraction } from '#slice/shared-name.ts'
 import type { Records } from '../records/records.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
@@ -22,6 +22,7 @@ import type { Slices } from '../slices/slices.ts'
 import { storedViolins } from './file-losses.ts'
 import type { KeptStore } from './kept-store.ts'
 import type { SharedNotes } from './shared-notes.ts'
+import { originOf, removeContent, type Trash } from './trash.ts'
 
 /** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
 const findWrite = `/busybox find "$1" -exec /busybox stat -c %y {} + 2>&1 |
@@ -33,6 +34,7 @@ export interface SharedFilesParts {
   readonly slices: Slices
   readonly store: KeptStore
   readonly notes: SharedNotes
+  readonly trash: Trash
   readonly keptFolder: string
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
@@ -72,24 +74,41 @@ export class SharedFiles {
     }
   }
 
-  /** Deletes the copies that are no longer needed. They lose their names at once, so no machine starts with a part of one. */
-  async prune(violin: ViolinId): Promise<void> {
-    const { slices, notes, keptFolder } = this.#parts
+  /** Removes the copies that are no longer needed. They lose their names at once, so no machine starts with a part of one. */
+  async prune(violin: ViolinId, keepsNone: boolean = false): Promise<void> {
+    const { records, slices, notes, keptFolder } = this.#parts
+    const view = records.view.violins.get(violin)
+    const former = (this.#pruned.get(violin)?.spec?.entities ?? []).flatMap(({ shared = [] }) => shared)
+    const paths = [
+      ...former.map((one) => ({ name: sharedName(one), path: one.path })),
+      ...[...notes.of(violin).values()].flatMap(({ copies }) => copies)
+    ]
     const state = { spec: this.#specOf(violin), hasSlice: slices.get(violin) !== null }
     const [folder, entries] = [keptFilesFolder(keptFolder, violin), this.#entriesOf(violin)]
     if (state.spec == null && entries.length === 0) this.#pruned.delete(violin)
     else this.#pruned.set(violin, state)
     const isNeeded = this.#neededCopies(violin, state)
     for (const [entry, name = '', suffix] of entries)
-      if (suffix === undefined ? !isNeeded(name) : suffix === '.new' && !state.hasSlice)
+      if (suffix === undefined ? keepsNone || !isNeeded(name) : suffix === '.new' && !state.hasSlice)
         renameSync(join(folder, entry), join(folder, `${name}.old-${randomBytes(4).toString('hex')}`))
     if (state.spec !== undefined || entries.length === 0)
       for (const entity of notes.of(violin).keys())
         if (!mayShare(findByName(state.spec?.entities ?? [], entity))) notes.set(violin, entity, null)
-    const remove = (): Promise<void> => this.#removeOld(violin)
+    const renamed = this.#entriesOf(violin)
+    const remove = (): Promise<void> => this.#removeOld(originOf(violin, view), paths, renamed)
     const removal = (this.#removals.get(violin) ?? Promise.resolve()).then(remove, remove)
     this.#removals.set(violin, removal)
     await removal.finally(() => this.#removals.get(violin) === removal && this.#removals.delete(violin))
+  }
+
+  /** Resolves when the running removals of a VIOLIN have ended. */
+  async settled(violin: ViolinId): Promise<void> {
+    await this.#removals.get(violin)
+  }
+
+  /** Moves all copies to the trash. No slice may run. */
+  async discardAll(): Promise<void> {
+    for (const violin of storedViolins(this.#parts.keptFolder)) await this.prune(violin, true)
   }
 
   /** Returns the copies of machines with `keep:` to which machines have written, as "PATH of NAME". */
@@ -166,17 +185,29 @@ export class SharedFiles {
     return (name) => users.some(({ shared = [] }) => shared.some((one) => sharedName(one) === name))
   }
 
-  async #removeOld(violin: ViolinId): Promise<void> {
-    const { slices, notes, keptFolder, log } = this.#parts
-    for (const [entry, name, suffix = ''] of this.#entriesOf(violin)) {
-      if (!suffix.startsWith('.old')) continue
-      if (await this.#isWritten(violin, entry))
+  async #removeOld(
+    origin: TrashOrigin,
+    paths: readonly { readonly name: string; readonly path: string }[],
+    entries: readonly RegExpExecArray[]
+  ): Promise<void> {
+    const { slices, notes, keptFolder, trash, log } = this.#parts
+    const violin = origin.id
+    for (const [entry, name, suffix = ''] of entries) {
+      const source = { folder: keptFilesFolder(keptFolder, violin), name: entry }
+      if (!suffix.startsWith('.old') || !lstatSync(join(source.folder, entry), { throwIfNoEntry: false }))
+        continue
+      const isWritten = await this.#isWritten(violin, entry)
+      if (isWritten)
         for (const [entity, note] of notes.of(violin)) {
           const copies = note.copies.map((one) => (one.name === name ? { ...one, isLost: true } : one))
           notes.set(violin, entity, { ...note, copies })
         }
       await notes.saved()
-      await removeCopy(keptFilesFolder(keptFolder, violin), entry).catch((error: unknown) =>
+      const path = paths.find((one) => one.name === name)?.path ?? '(unknown)'
+      const removal = isWritten
+        ? trash.put(source, origin, { kind: 'shared', name: path })
+        : removeContent(source)
+      await removal.catch((error: unknown) =>
         log.warn('shared folder not removed', { violin, reason: errorData(error).message })
       )
       await slices.closeKeptFolder(violin)
@@ -209,10 +240,4 @@ function keeps({ keptSince }: SpecEntity): boolean {
 
 function mayShare(entity: SpecEntity | undefined): boolean {
   return (entity?.shared ?? entity?.fileSets) !== undefined
-}
-
-/** A machine can still run. By the mode, the removal of these files does not reach the folder of its lab (cli/lab-folder). */
-async function removeCopy(folder: string, name: string): Promise<void> {
-  await runInFolder(folder, ['chmod', '0', `./${name}`]).catch(() => undefined)
-  await removeGuestFiles(join(folder, name))
 }

@@ -16,7 +16,7 @@ import { Handoffs } from './handoff.ts'
 import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
 import type { SentFiles } from '../files/sent-files.ts'
-import { createFiles } from '../files/create.ts'
+import { createFiles, type Files } from '../files/create.ts'
 import type { PackedMoves } from '../files/release-0.3/packed-moves.ts'
 
 interface Needs {
@@ -33,7 +33,7 @@ interface Needs {
   readonly log: Log
 }
 
-export interface Runtime {
+export interface Runtime extends Pick<Files, 'keptFiles' | 'trashRequests'> {
   readonly reconciler: Reconciler
   readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
@@ -87,6 +87,8 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     packedMoves: files.packedMoves,
     sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
+    keptFiles: files.keptFiles,
+    trashRequests: files.trashRequests,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })
   }
 }

@@ -27,6 +27,7 @@ import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
 import type { SharedFiles } from '../files/shared-files.ts'
+import type { ReplacedEdits } from '../files/replaced-edits.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Images } from '../images/images.ts'
 import type { Doors } from '../doors/doors.ts'
@@ -57,6 +58,7 @@ interface ReconcilerParts {
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
+  readonly replacedEdits: ReplacedEdits
   readonly relays: () => boolean
 }
 
@@ -320,8 +322,9 @@ export class Reconciler {
     const violin = this.#parts.records.view.violins.get(id)
     const machine = this.violins.configured(id, entity.name)
     // Otherwise the status is repeated when the slice is configured.
-    if (violin !== undefined && machine !== undefined && isMachine(machine))
-      this.#parts.movedFiles.started(violin, machine, entity)
+    if (violin === undefined || machine === undefined || !isMachine(machine)) return
+    this.#parts.movedFiles.started(violin, machine, entity)
+    this.#parts.replacedEdits.started(violin, machine, entity.run?.id)
   }
 
   /** Handles the unexpected end of a slice. */

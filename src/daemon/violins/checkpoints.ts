@@ -8,7 +8,6 @@ import type { CheckpointRow, Progress } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { isName, maxNameLength } from '#core/base/name.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import {
   assertCanRollBack,
@@ -75,12 +74,6 @@ export class Checkpoints {
     const violin = this.#parts.violins.findOwned(target) as Running
     const { spec, runs, version } = violin
     const name = given ?? `v${version}`
-    if (!isName(name))
-      throw new ViolinError(
-        'usage',
-        `${JSON.stringify(name)} is not a valid name for a checkpoint`,
-        `use up to ${maxNameLength} lower-case letters, digits and -`
-      )
     assertCanSave(spec, name, replace)
     const machines = ownMachinesOf(spec)
     const groups = Map.groupBy(machines.filter(hasState), (entity) => locationOf(entity, runs))

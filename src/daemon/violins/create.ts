@@ -13,6 +13,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
 import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
+import type { Files } from '../files/create.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { ViolinEditor } from './editor.ts'
 import { EntityChanges } from './entity-changes.ts'
@@ -24,8 +25,9 @@ import { OrderedStarts } from './ordered-starts.ts'
 import { SharedCopies } from './shared-copies.ts'
 import { Sharing } from './sharing.ts'
 import type { Status } from '../status/create.ts'
+import { TrashCommands } from './trash-commands.ts'
 
-interface Needs {
+interface Needs extends Pick<Files, 'keptFiles' | 'trashRequests'> {
   readonly host: Host
   readonly records: Records
   readonly store: Store
@@ -50,6 +52,7 @@ export interface Editing {
   readonly sharing: Sharing
   readonly leftovers: Leftovers
   readonly checkpoints: Checkpoints
+  readonly trash: TrashCommands
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -80,6 +83,7 @@ export function createEditing(
   )
   const copies = cleanup.adopt(new SharedCopies({ ...needs, violins, changes }), (one) => one.close())
   const leftovers = new Leftovers({ ...needs, violins, changes })
+  const entityChanges = new EntityChanges({ host, peers, violins, changes, statuses })
   return {
     changes,
     leftovers,
@@ -95,6 +99,7 @@ export function createEditing(
       specOf: (violin) => images.topologyFiles.specOf(violin)
     }),
     jetways: new Jetways({ changes, statuses, peers }),
-    entityChanges: new EntityChanges({ host, peers, violins, changes, statuses })
+    entityChanges,
+    trash: new TrashCommands({ ...needs, self: host.identity.id, violins, changes, entityChanges })
   }
 }

@@ -24,6 +24,7 @@ import { type Move, MoveProgress, moveTimeoutMs, progressCheckMs } from './move-
 import type { SentFiles } from '../files/sent-files.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
+import type { TrashCommands } from './trash-commands.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000
@@ -39,6 +40,7 @@ interface DepartureParts {
   readonly slices: Slices
   readonly violins: Violins
   readonly changes: ViolinEditor
+  readonly trash: Pick<TrashCommands, 'reporting' | 'leave'>
   readonly handoffs: Handoffs
   readonly statuses: Statuses
   readonly sentFiles: SentFiles
@@ -170,7 +172,7 @@ export class Departure {
   }
 
   /** Leaves the mesh; `stop` also stops entities that cannot move. Throws `entities-running` otherwise. */
-  async *leave(stop: boolean): AsyncGenerator<Progress, void, void> {
+  async *leave(stop: boolean, usesTrash: boolean = true): AsyncGenerator<Progress, void, void> {
     const owned = this.#parts.violins.listWithOneOwnerKey()
     const shared = owned.filter(({ others }) => others.length > 0)
     const endingNames = owned.filter(({ others }) => others.length === 0).map(({ name }) => name)
@@ -185,18 +187,24 @@ export class Departure {
       yield { kind: 'step', text: this.#describeRemainingOwners(name, others) }
     for (const name of endingNames) {
       yield { kind: 'warning', text: `deleting ${name}, because its owner leaves` }
-      yield* this.#parts.changes.delete(name, stopTimeoutMs, true)
+      yield* this.#parts.trash.reporting(
+        name,
+        this.#parts.changes.delete(name, stopTimeoutMs, true),
+        usesTrash
+      )
     }
     yield* this.#giveUpSharedFolders(stop)
     yield* this.#warnOfSharedFolders()
     const { draining } = this
     this.draining = true
     let isOver = false
+    let trashed: readonly Progress[]
     try {
       await this.#publishState()
       yield* this.#moveAway(stop)
       this.#parts.reconciler.leave()
       await this.#waitStopped()
+      trashed = await this.#parts.trash.leave(usesTrash)
       isOver = true
     } finally {
       // Leaving failed, or the command was interrupted.
@@ -219,6 +227,7 @@ export class Departure {
     )
     this.#parts.eventLog.add('left', null, 'this host left the mesh')
     await this.#parts.onLeft()
+    yield* trashed
     yield { kind: 'done', text: `${this.#parts.host.identity.name} has left the mesh` }
     this.#parts.shutdown()
   }

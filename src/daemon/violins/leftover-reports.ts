@@ -1,6 +1,6 @@
 /**
  * Collects what a former owner leaves behind. An admin does not hold the VIOLINs of others, so it asks the members. They
- * reveal no topology, and the admin verifies the grants and handovers that they report.
+ * reveal no topology but the names of lost files, and the admin verifies the grants and handovers that they report.
  */
 import * as z from 'zod'
 import { hostIdOf, isHostId } from '#core/admission/host-id.ts'
@@ -22,6 +22,7 @@ import {
   leftoversOf
 } from '#core/records/sharing/leftovers.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { filesOnlyOn } from '#core/run/kept-files.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { crypto } from '../local/crypto.ts'
@@ -67,7 +68,10 @@ type Report = DeepReadonly<z.infer<typeof report>>
 const protocol = jsonProtocol(
   'leftovers',
   question,
-  z.strictObject({ reports: z.array(report).max(maxListed) })
+  z.strictObject({
+    reports: z.array(report).max(maxListed),
+    files: z.array(z.string().max(256)).max(maxListed)
+  })
 )
 
 export interface Question extends Leaving {
@@ -92,6 +96,8 @@ export interface Finding {
 
 export interface Findings {
   readonly violins: readonly Finding[]
+  /** Descriptions of the files that only the leaving hosts have. */
+  readonly files: readonly string[]
   /** Members that have not answered. */
   readonly silent: readonly HostId[]
 }
@@ -110,7 +116,7 @@ export class LeftoverReports {
     protocol.serve(parts.mesh, async (leaving, from) => {
       if (parts.records.view.members.get(from)?.role !== 'admin')
         throw new ViolinError('refused', 'only an admin can ask that', 'run the command on an admin')
-      return { reports: this.#ownReports(leaving as Question) }
+      return { reports: this.#ownReports(leaving as Question), files: this.#ownFiles(leaving as Question) }
     })
   }
 
@@ -124,9 +130,12 @@ export class LeftoverReports {
       .toSorted((a, b) => Number(peers.isConnected(b)) - Number(peers.isConnected(a)))
       .slice(0, maxAsked)
     const answers = new Map([[mesh.self, this.#ownReports(leaving)]])
+    const files = this.#ownFiles(leaving)
     const ask = async (host: HostId): Promise<void> => {
       await peers.connect(host)
-      answers.set(host, (await protocol.ask(mesh, host, leaving, answerTimeout(askTimeoutMs))).reports)
+      const answer = await protocol.ask(mesh, host, leaving, answerTimeout(askTimeoutMs))
+      answers.set(host, answer.reports)
+      files.push(...answer.files)
     }
     await Promise.allSettled(asked.map(ask))
     const all = [...answers].flatMap(([holder, reports]) => reports.map((one) => ({ ...one, holder })))
@@ -134,6 +143,7 @@ export class LeftoverReports {
       violins: Array.from(Map.groupBy(all, ({ id }) => id).values(), (reports) =>
         this.#merge(reports, leaving)
       ),
+      files: [...new Set(files)],
       silent: others.filter((host) => !answers.has(host))
     }
   }
@@ -160,6 +170,11 @@ export class LeftoverReports {
       holders: reports.map(({ holder }) => holder),
       leftovers: [...new Map(leftovers.map((one) => [JSON.stringify(one), one])).values()]
     }
+  }
+
+  #ownFiles({ hosts }: Leaving): string[] {
+    const violins = [...this.#parts.records.view.violins.values()]
+    return violins.flatMap((violin) => filesOnlyOn(violin, hosts)).slice(0, maxListed)
   }
 
   #ownReports(leaving: Question): readonly Report[] {

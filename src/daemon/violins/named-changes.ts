@@ -14,6 +14,7 @@ const neededRoles: { readonly [M in Method]?: ShareRole } = {
   checkpoint: 'owner',
   deleteCheckpoint: 'owner',
   rollback: 'owner',
+  restoreTrash: 'owner',
   migrate: 'owner',
   move: 'owner',
   jetway: 'owner',

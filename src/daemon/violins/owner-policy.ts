@@ -7,6 +7,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
+import { listFirst } from '#core/base/list-first.ts'
 import type { Service } from '#api/contract.ts'
 import type { Revoked } from '#api/results.ts'
 import { validValue } from '../local/settings-task.ts'
@@ -20,6 +21,9 @@ import type { Settings } from '../local/settings.ts'
 import { isOwnerRef, type OwnerRef } from '../local/settings-file.ts'
 import type { Violins } from '../status/violins.ts'
 import type { Leftovers } from './leftovers.ts'
+
+/** Lost files that a warning names. */
+const maxNamed = 20
 
 interface Parts {
   readonly host: Host
@@ -50,6 +54,10 @@ export async function revokeHost(
   const preview = await revocations.revoke(host, andBelow, true, undo)
   const survey = await leftovers.surveyHosts([preview, ...preview.others].map(({ id }) => id as HostId))
   const { leftBehind, warnings } = leftovers.describe(survey, purge)
+  if (survey.files.length > 0)
+    warnings.push(
+      `revoking ${preview.name} loses ${listFirst(survey.files, maxNamed)}; if you still trust it, first move its machines with \`violin drain\` there or another \`on:\``
+    )
   const revoked = dryRun ? preview : await revocations.revoke(host, andBelow, false, undo)
   const failures = dryRun ? [] : await leftovers.settle(survey, purge)
   return { ...revoked, leftBehind, warnings: [...(revoked.warnings ?? []), ...warnings, ...failures] }

@@ -10,7 +10,7 @@ import { withInits } from '#core/layout/inits.ts'
 import { keptQemuImages, withKeptDisks } from '#core/layout/kept-disks.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { placeWhole } from '#core/layout/placement/whole.ts'
-import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
+import { type Change, type Keeper, planChanges, startedBy } from '#core/run/plan.ts'
 import { expectedKeeper, strandedMachines } from '#core/run/kept-files.ts'
 import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
 import { sizeProblem, sizeRemedy } from '#core/records/least-size.ts'
@@ -261,16 +261,18 @@ export class Planner {
     runs: ViolinView['runs'],
     inOlderSlices: ReadonlySet<string>
   ): Change[] {
-    const hasLostFiles = (entity: SpecEntity): boolean => {
+    const keeperOf = (entity: SpecEntity): Keeper => {
       const keeper = expectedKeeper(entity, runs)
-      return keeper !== undefined && this.#parts.peers.isFormerMember(keeper)
+      if (keeper === undefined) return 'member'
+      if (this.#parts.peers.isFormerMember(keeper)) return 'gone'
+      return this.#parts.records.hasCapability(keeper, 'trash') ? 'member' : 'older'
     }
     return planChanges(
       before,
       after,
       placement,
       (entity) => expectedRunner(runs, entity),
-      hasLostFiles,
+      keeperOf,
       inOlderSlices
     )
   }

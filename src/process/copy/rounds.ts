@@ -20,6 +20,9 @@ export interface CopySteps {
   readonly freeze: () => Promise<void>
 }
 
+/** The steps for a tree that no machine uses. */
+export const atRest: CopySteps = { freeze: () => Promise.resolve() }
+
 const lengthBytes = 4
 
 /** Returns the input for `copy-tree receive`, and closes the sender. Throws ViolinError. */

@@ -140,7 +140,8 @@ function frrCommands(before: SpecEntity, after: SpecEntity): string[] {
     // Only `write` adds this line. Writing again keeps the user's statements.
     `if grep -qs '^frr version ' ${frrPath}; then vtysh -c write; else`,
     `if [ -f ${frrPath} ] && [ "$(cat ${frrPath})" != ${quote(old.trimEnd())} ]; then`,
-    `mkdir -p ${replacedFrrFolder}; cp ${frrPath} ${replacedFrrFolder}`,
+    `mkdir -p ${replacedFrrFolder}; copy=${replacedFrrFolder}/frr.conf`,
+    `[ ! -e $copy ] || mv $copy "$(mktemp $copy.XXXXXX)"; cp ${frrPath} $copy`,
     'fi',
     write(current, frrPath),
     'fi'

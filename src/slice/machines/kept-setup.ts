@@ -11,26 +11,35 @@ import type { EntityFile } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
 import { contentsMount } from './stored-files.ts'
 
+/** Folder with the edits that each start has replaced, until the daemon has them in its trash (daemon/files/replaced-edits.ts). */
+export const editsFolder = '/var/lib/violin/trash'
 /** Folder in memory from which the script takes the files. */
 const staging = '/run/violin/files'
 
 /**
  * Each file of the topology has a stamp, which is named by its digest and contains its path. A missing file with a stamp was
- * deleted by the user, unless its place is in memory, as /run is.
+ * deleted by the user, unless its place is in memory, as /run is. A checksum shows whether the user has edited the file.
+ * At the first start, all other files are those of the image.
  */
 const functions = String.raw`stamps=/var/lib/violin/stamps
-mkdir -p $stamps
+sums=/var/lib/violin/sums
+edits=
+[ -d $stamps ] && has_run=1 || has_run=
+mkdir -p $stamps $sums
 put_aside() {
   [ -e "$1" ] || return 0
-  mkdir -p "/var/lib/violin/replaced$(dirname "$1")"
-  mv -f "$1" "/var/lib/violin/replaced$1"
+  if [ -z "$has_run" ] && is_kept "$1"; then rm -rf "$1"; return; fi
+  [ -n "$edits" ] || { mkdir -p ${editsFolder}; edits=$(mktemp -d ${editsFolder}/XXXXXX); }
+  mkdir -p "$edits$(dirname "$1")"
+  mv -f "$1" "$edits$1"
 }
 retire() {
   for stamp in $stamps/*; do
     case " $* " in *" $(basename "$stamp") "*) continue ;; esac
     [ -e "$stamp" ] || continue
-    [ ! -s $stamp ] || put_aside "$(cat $stamp)"
-    rm $stamp
+    path=$(cat $stamp) sum=$sums/$(basename $stamp)
+    if [ -f "$path" ] && [ -f $sum ] && [ "$(md5sum <"$path")" = "$(cat $sum)" ]; then rm "$path"; else put_aside "$path"; fi
+    rm -f $stamp $sum
   done
 }
 write() {
@@ -38,6 +47,7 @@ write() {
   if [ $# = 2 ]; then cp -p ${staging}/$1 "$2.$1"; else cp ${contentsMount}/$3 "$2.$1"; chmod $4 "$2.$1"; fi
   sync "$2.$1"
   mv -f "$2.$1" "$2"
+  md5sum <"$2" >$sums/$1
   printf %s "$2" >$stamps/$1
 }
 is_kept() {

@@ -1,14 +1,10 @@
 /** The archives of kept files that hosts and checkpoints of release 0.3.0 have. They lack extended attributes and holes. */
-import { once } from 'node:events'
 import { constants } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { ViolinError } from '#core/base/errors.ts'
-import { printable } from '#core/base/printable.ts'
-import { inFolder } from '#process/folder-jail.ts'
-import { spawn } from '#process/spawn.ts'
+import { outputOf, startTar } from '#process/jailed-tar.ts'
 import { nextData } from '#syscalls/files/sparse-file.ts'
 import { assertKeepsOwners, type KeptFormat, type KeptKind, placeDisk, placeFolder } from '../kept-formats.ts'
 
@@ -16,12 +12,12 @@ export function packedFormat(kind: KeptKind): KeptFormat {
   const format = kind === 'disk' ? diskFormat : folderFormat
   return {
     async *pack(entry, steps) {
-      if (kind === 'folder with owners') await assertKeepsOwners(entry)
+      if (kind === 'layer with owners') await assertKeepsOwners(entry)
       await steps.freeze()
       yield* format.pack(entry, steps)
     },
     async unpack(entry, input) {
-      if (kind === 'folder with owners') await assertKeepsOwners(entry)
+      if (kind === 'layer with owners') await assertKeepsOwners(entry)
       await format.unpack(entry, input)
     }
   }
@@ -51,39 +47,6 @@ const folderFormat: KeptFormat = {
       })
       await tar.succeeded()
     })
-}
-
-async function* outputOf(folder: string, args: readonly string[]): AsyncGenerator<Buffer> {
-  const tar = startTar(folder, args)
-  try {
-    tar.input.end()
-    yield* tar.output as AsyncIterable<Buffer>
-    await tar.succeeded()
-  } finally {
-    tar.kill()
-  }
-}
-
-function startTar(
-  folder: string,
-  args: readonly string[]
-): { input: Writable; output: Readable; succeeded: () => Promise<void>; kill: () => void } {
-  const child = spawn(...inFolder(folder, args), { stdio: ['pipe', 'pipe', 'pipe'], cwd: '/' })
-  let errors = ''
-  child.stderr.on('data', (chunk: Buffer) => (errors = (errors + chunk.toString()).slice(-500)))
-  const status = once(child, 'close').then(
-    ([code]) => code as number | null,
-    () => null
-  )
-  const succeeded = async (): Promise<void> => {
-    if ((await status) === 0) return
-    throw new ViolinError(
-      'refused',
-      printable(errors.trim().split('\n').at(-1) || 'tar failed', 200),
-      'it is retried'
-    )
-  }
-  return { input: child.stdin, output: child.stdout, succeeded, kill: () => void child.kill('SIGKILL') }
 }
 
 /** A packed disk is its size, followed by blocks. Each block follows its offset, and holes are left out. */

@@ -1,0 +1,120 @@
+import { pipeline } from 'node:stream/promises'
+import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import type { Progress } from '#api/results.ts'
+import type { TrashList } from '#api/trash.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { print, printJson, printLine, reportLine } from '#terminal/print.ts'
+import { table } from '#terminal/table.ts'
+import { confirm, type Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
+import { receiveFolder, rethrow } from '../streams/copy.ts'
+import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+
+const maxNamed = 5
+const whichArgument = {
+  parse: String,
+  optional: true,
+  placeholder: 'ID|NAME',
+  brief: 'An item, or all items of a VIOLIN (default: all)'
+} as const
+
+const list: Command<Context> = buildCommand<JsonFlag, [which?: string], Context>({
+  docs: { brief: 'List the trash of this host, and your items on other hosts' },
+  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [whichArgument] } },
+  async func({ json }, which) {
+    const found = await this.service.trash(which === undefined ? {} : { which })
+    if (json === true) return printJson(found)
+    reportUnreachable(found)
+    if (found.items.length === 0)
+      return printLine(which === undefined ? 'the trash is empty' : `the trash has nothing of ${which}`)
+    const rows = found.items.map(({ id, violin, kind, name, host, bytes, at }) => [
+      ...[id, violin, kind, name, host],
+      `${Math.ceil(bytes / 2 ** 20)} MiB`,
+      `${at.slice(0, 10)} ${at.slice(11, 19)} UTC`
+    ])
+    print(table(['id', 'violin', 'kind', 'name', 'host', 'size', 'time'], rows))
+  }
+})
+
+const restore: Command<Context> = buildCommand<
+  JsonFlag & { readonly timeout: number },
+  [id: string, target?: string],
+  Context
+>({
+  docs: {
+    brief: 'Bring an item back',
+    fullDescription:
+      'Kept files return to their machine, or to NAME/ENTITY. It restarts, and its present files go to the trash. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. A shared folder or replaced edits are copied to a new folder, by default ./ID.'
+  },
+  parameters: {
+    flags: { timeout: durationFlag('Longest time to wait for the machine', '10m'), ...jsonFlag },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        { parse: String, placeholder: 'ID', brief: 'An item of `violin trash`' },
+        {
+          parse: String,
+          optional: true,
+          placeholder: 'TARGET',
+          brief: 'NAME/ENTITY, NAME/CHECKPOINT or a new folder'
+        }
+      ]
+    }
+  },
+  async func({ timeout, json = false }, id, target) {
+    const kind = (await this.service.trash({ which: id })).items.find((item) => item.id === id)?.kind
+    const [violin, name] = target?.split(/\/(.*)/) ?? []
+    const steps =
+      kind === 'shared' || kind === 'edits'
+        ? copyOut(this, id, target ?? id)
+        : this.service.restoreTrash({
+            id,
+            ...(violin && { violin }),
+            ...(name && { name }),
+            timeoutMs: timeout
+          })
+    await showProgress(steps, json, `restoring ${id}`)
+  }
+})
+
+const empty: Command<Context> = buildCommand<
+  JsonFlag & { readonly yes?: boolean },
+  [which?: string],
+  Context
+>({
+  docs: { brief: 'Delete the items that `violin trash` lists, for good' },
+  parameters: {
+    flags: { ...yesFlag, ...jsonFlag },
+    positional: { kind: 'tuple', parameters: [whichArgument] }
+  },
+  async func({ yes = false, json }, which) {
+    if (!yes && !process.stdin.isTTY)
+      throw new ViolinError('refused', 'emptying the trash cannot be undone', 'confirm it with --yes')
+    await confirm(`delete ${which ?? 'all items'} from the trash for good?`, yes)
+    const deleted = await this.service.emptyTrash(which === undefined ? {} : { which })
+    if (json === true) return printJson(deleted)
+    reportUnreachable(deleted)
+    printLine(`deleted ${deleted.items.length === 1 ? '1 item' : `${deleted.items.length} items`}`)
+  }
+})
+
+export const trash: RouteMap<Context> = buildRouteMap({
+  routes: { list, restore, empty },
+  defaultCommand: 'list',
+  docs: { brief: 'List, restore and empty the deleted files of machines' }
+})
+
+async function* copyOut({ service }: Context, id: string, folder: string): AsyncGenerator<Progress> {
+  const bytes = async function* (): AsyncGenerator<Buffer> {
+    for await (const { data } of service.readTrash({ id })) yield Buffer.from(data, 'base64')
+  }
+  await receiveFolder(folder, (archive) => pipeline(bytes, archive, { end: false }), reportLine).catch(
+    rethrow
+  )
+  yield { kind: 'done', text: `copied the files to ${folder}` }
+}
+
+function reportUnreachable({ unreachable }: TrashList): void {
+  if (unreachable.length > 0) reportLine(`no answer from ${listFirst(unreachable, maxNamed)}`)
+}

@@ -1,0 +1,144 @@
+/** Decides what stays in the trash of a host, which hosts may use an item, and where it can be restored. */
+import { ViolinError } from '../base/errors.ts'
+import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
+import { announcedOwners } from '../records/format/bodies.ts'
+import { isCreatorKey, may } from '../records/sharing/rights.ts'
+import type { MeshView } from '../records/view.ts'
+import { hasAccepted } from '../records/sharing/consent.ts'
+import type { Checkpoint, Spec, SpecEntity } from '../spec/spec.ts'
+import { reservedDiskMiB } from './kept-files.ts'
+
+const trashMs = 7 * 86_400_000
+export const trashDays: number = trashMs / 86_400_000
+/** Free space beyond the reserve that the trash leaves for growing machines: a share of the disk, with an upper limit. */
+const headroom = { share: 0.05, maxMiB: 2_048 } as const
+
+/** The settings of a machine on which its kept files depend. */
+export interface FilesFormat {
+  readonly driver: string
+  readonly users: boolean
+  /** The hash of the disk image below them; null: none. */
+  readonly disk: string | null
+}
+
+/** `name` is that of the machine or the checkpoint, or the path of the shared folder. */
+export type TrashContent = { readonly name: string } & (
+  | { readonly kind: 'shared' | 'edits' }
+  /** Without `format`, the daemon restarted between the change of the record and the removal. */
+  | { readonly kind: 'kept'; readonly since: number; readonly format?: FilesFormat }
+  | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint }
+)
+
+/** A VIOLIN at the time when it gave up an item. The item can outlive its record. */
+export interface TrashOrigin {
+  readonly id: ViolinId
+  readonly name: string
+  readonly version: number
+  readonly keys: readonly PublicKey[]
+  /** The hosts that have accepted the role owner. */
+  readonly hosts: readonly HostId[]
+}
+
+export type TrashItem = TrashContent & {
+  readonly id: string
+  readonly violin: TrashOrigin
+  /** By the clock of its host, ms since 1970. */
+  readonly at: number
+  readonly bytes: number
+}
+
+export function describeItem({ kind, name, violin }: TrashItem): string {
+  return {
+    kept: `the kept files of ${violin.name}/${name}`,
+    edits: `the replaced edits of ${violin.name}/${name}`,
+    shared: `the shared folder ${name} of ${violin.name}`,
+    checkpoint: `the checkpoint ${name} of ${violin.name}`
+  }[kind]
+}
+
+export function expiryOf({ at }: TrashItem): number {
+  return at + trashMs
+}
+
+/** Returns the next item to delete for space, the oldest; undefined: none. `neededBytes`: a write that is about to begin. */
+export function nextEviction(
+  items: readonly TrashItem[],
+  disk: { readonly freeBytes: number; readonly totalBytes: number },
+  neededBytes: number
+): TrashItem | undefined {
+  const spare = disk.freeBytes - reservedDiskMiB * 2 ** 20
+  // A write that fails anyway must not empty the trash.
+  const canFit = items.reduce((sum, { bytes }) => sum + bytes, spare) >= neededBytes
+  const least = Math.min(disk.totalBytes * headroom.share, headroom.maxMiB * 2 ** 20)
+  return spare >= Math.max(least, canFit ? neededBytes : 0)
+    ? undefined
+    : items.toSorted((a, b) => a.at - b.at)[0]
+}
+
+/** Returns whether a member owns a VIOLIN. Without the record, its last known owners count. */
+export function ownsViolin(
+  view: MeshView,
+  host: HostId,
+  origin: Pick<TrashOrigin, 'id' | 'keys' | 'hosts'>
+): boolean {
+  const body = view.members.get(host)?.body
+  if (body === undefined) return false
+  const keys = announcedOwners(body).flatMap(({ key }) => (view.revoked.has(key) ? [] : key))
+  const violin = view.violins.get(origin.id)
+  if (violin !== undefined)
+    return (
+      may(violin, view, { host, keys }, 'owner') &&
+      (hasAccepted(violin, host) || keys.some((key) => isCreatorKey(violin, view, key)))
+    )
+  return keys.some(
+    (key) => origin.keys.includes(key) || (key === body.owner?.key && origin.hosts.includes(host))
+  )
+}
+
+/** Returns the setting that a machine needs for kept files; null: they fit. */
+export function missingSetting(files: FilesFormat | undefined, machine: FilesFormat): string | null {
+  if (files === undefined) return null
+  if (files.driver !== machine.driver) return `\`driver: ${files.driver}\``
+  if (files.users && !machine.users) return '`users: true`'
+  if (files.disk === machine.disk) return null
+  return files.disk === null ? 'an image that is no disk' : `the image ${files.disk.slice(0, 12)}`
+}
+
+/** Throws ViolinError `refused` unless a machine can start with the kept files of an item. */
+export function assertFits(
+  item: TrashItem & { kind: 'kept' },
+  entity: SpecEntity,
+  format: FilesFormat
+): void {
+  const missing = entity.keptSince === undefined ? '`keep: true`' : missingSetting(item.format, format)
+  if (missing !== null)
+    throw new ViolinError(
+      'refused',
+      `${describeItem(item)} need ${missing}`,
+      `set that for ${entity.name}, and apply the file`
+    )
+}
+
+/**
+ * Returns the files with which a machine continues if no host has those that its record names. A reset names a later
+ * version than all files have. So only a merge that has dropped a reset or a rollback finds any: the last ones in use.
+ */
+export function filesToReclaim(
+  items: readonly TrashItem[],
+  wanted: { readonly violin: ViolinId; readonly entity: string; readonly since: number },
+  format: FilesFormat
+): TrashItem | undefined {
+  return items
+    .filter((item) => item.kind === 'kept')
+    .filter(
+      ({ violin, name, since }) =>
+        violin.id === wanted.violin && name === wanted.entity && since >= wanted.since
+    )
+    .filter((item) => missingSetting(item.format, format) === null)
+    .toSorted((a, b) => b.at - a.at)[0]
+}
+
+/** Returns whether the hosts of a VIOLIN may store files of it. Only its file sets name its shared folders. */
+export function storesFiles({ entities, checkpoints }: Spec): boolean {
+  return checkpoints !== undefined || entities.some((one) => (one.keptSince ?? one.fileSets) !== undefined)
+}

@@ -1,0 +1,279 @@
+/**
+ * Stores the files of users that no record names any more, until they expire or their space is needed.
+ *
+ *     FOLDER/ID/          for the daemon only
+ *       item.json         written first, and removed first
+ *       files/content     the folder or file. `files` has the owner of the folder that it came from
+ */
+import { randomBytes } from 'node:crypto'
+import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
+import { chown, stat, statfs } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import * as z from 'zod'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { hex256, type ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import { grantedRole } from '#core/records/sharing/access.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import {
+  describeItem,
+  expiryOf,
+  nextEviction,
+  type TrashContent,
+  trashDays,
+  type TrashItem,
+  type TrashOrigin
+} from '#core/run/trash.ts'
+import { type Checkpoint, operationIdPattern } from '#core/spec/spec.ts'
+import { hasAccepted } from '#core/records/sharing/consent.ts'
+import { reservedDiskMiB } from '#core/run/kept-files.ts'
+import { makeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
+import { atRest } from '#process/copy/rounds.ts'
+import { freeBytes, runInFolder } from '#process/folder-jail.ts'
+import { discardGuestFiles, measureGuestFiles, removeGuestFiles } from '#process/trees/guest-files.ts'
+import { codeOf } from '#process/trees/tree.ts'
+import type { EventLog } from '../events/event-log.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+import type { Records } from '../records/records.ts'
+import { type KeptEntry, removeEntry, treeFormat } from './kept-formats.ts'
+
+/** Interval at which the free space is read while the trash has items. */
+const sweepMs = 1_000
+const itemName = 'item.json'
+
+const text = z.string().max(4_096)
+const count = z.int().min(0)
+const time = count.max(2 ** 48)
+export const trashId: z.ZodString = z.string().regex(/^[0-9a-f]{10}$/)
+export const checkpointManifest = z.object({
+  ...{
+    name: text,
+    id: z.string().regex(operationIdPattern),
+    at: time,
+    topology: text,
+    stopped: z.array(text)
+  },
+  parts: z.array(z.object({ host: text, bytes: count, machines: z.array(text) }))
+}) as unknown as z.ZodType<Checkpoint>
+const common = {
+  ...{ id: trashId, name: text, at: time, bytes: count },
+  violin: z.object({
+    id: z.string().regex(hex256),
+    name: text,
+    version: count,
+    keys: z.array(text),
+    hosts: z.array(text)
+  })
+}
+const format = z.object({ driver: text, users: z.boolean(), disk: text.nullable() })
+export const trashItem = z.union([
+  z.object({ ...common, kind: z.enum(['shared', 'edits']) }),
+  z.object({ ...common, kind: z.literal('kept'), since: count, format: format.exactOptional() }),
+  z.object({ ...common, kind: z.literal('checkpoint'), checkpoint: checkpointManifest })
+]) as unknown as z.ZodType<TrashItem>
+
+export interface TrashParts {
+  readonly folder: string
+  readonly records: Pick<Records, 'clockIsWrong'>
+  readonly eventLog: EventLog
+  readonly log: Log
+}
+
+export function originOf(id: ViolinId, view: ViolinView | undefined): TrashOrigin {
+  if (view === undefined) return { id, name: id.slice(0, 12), version: 0, keys: [], hosts: [] }
+  const { name, version, founding, sharing, ownerHosts } = view
+  const keys = founding.owners.filter((key) => sharing?.retired.has(key) !== true)
+  return {
+    id,
+    name,
+    version,
+    keys,
+    hosts: ownerHosts.filter((host) => grantedRole(view, host) === 'owner' && hasAccepted(view, host))
+  }
+}
+
+export class Trash {
+  readonly #parts: TrashParts
+  readonly #items = new Map<string, TrashItem>()
+  /** Items that are being read or restored. */
+  readonly #inUse = new Set<string>()
+  #lastSweep: Promise<unknown>
+  #timer: NodeJS.Timeout | undefined
+  #isClosed = false
+
+  constructor(parts: TrashParts) {
+    this.#parts = parts
+    const names = existsSync(parts.folder) ? readdirSync(parts.folder) : []
+    const interrupted: string[] = []
+    for (const id of names.filter((name) => trashId.safeParse(name).success)) {
+      const path = join(parts.folder, id, itemName)
+      if (existsSync(path) && this.#hasContent(id)) {
+        const { data } = trashItem.safeParse(parseJsonBytes(readFileSync(path)))
+        if (data?.id === id) this.#items.set(id, data)
+        else parts.log.warn('item of the trash not readable', { path })
+      } else interrupted.push(id)
+    }
+    this.#lastSweep = Promise.allSettled(interrupted.map((id) => this.#erase(id)))
+    this.#sweepSoon()
+  }
+
+  get folder(): string {
+    return this.#parts.folder
+  }
+
+  all(): TrashItem[] {
+    return [...this.#items.values()].toSorted((a, b) => a.at - b.at)
+  }
+
+  /** Moves an entry into the trash. Deletes it if the disk is too full even for that. Throws the system's errors. */
+  async put(source: KeptEntry, violin: TrashOrigin, content: TrashContent): Promise<void> {
+    const { bytes } = await measureGuestFiles(source.folder, source.name).catch(() => ({ bytes: 0 }))
+    await this.makeRoom(0)
+    const item = { ...content, id: randomBytes(5).toString('hex'), violin, at: Date.now(), bytes }
+    const target = this.#entryOf(item.id)
+    try {
+      await makeFolder(target.folder, 0o700)
+      const { uid, gid } = await stat(source.folder)
+      if (process.getuid?.() === 0) await chown(target.folder, uid, gid)
+      await replaceFile(join(this.folder, item.id, itemName), encodeJson(item), 0o600)
+      await this.#move(item, source, target)
+    } catch (error: unknown) {
+      if (this.#hasContent(item.id)) throw error
+      await this.#erase(item.id)
+      if (errorData(error).code !== 'disk-full') throw error
+      await removeContent(source)
+      return this.#logDeletion(item, 'the disk is full')
+    }
+    this.#items.set(item.id, item)
+    this.#parts.eventLog.add('trashed', violin, `moved ${describeItem(item)} to the trash as ${item.id}`)
+    this.#sweepSoon()
+  }
+
+  /** Returns the files of an item, and protects them until the result is disposed. Throws ViolinError `refused`. */
+  open({ id }: TrashItem): KeptEntry & Disposable {
+    if (!this.#items.has(id) || this.#inUse.has(id))
+      throw new ViolinError('refused', `${id} is being restored or deleted`, 'see `violin trash`')
+    this.#inUse.add(id)
+    return { ...this.#entryOf(id), [Symbol.dispose]: () => void this.#inUse.delete(id) }
+  }
+
+  /** Moves the files of an item to an entry that does not exist. */
+  async restore(item: TrashItem, target: KeptEntry): Promise<void> {
+    using entry = this.open(item)
+    await this.#move(item, entry, target)
+    await this.#erase(item.id)
+    this.#parts.eventLog.add('trash-restored', item.violin, `restored ${describeItem(item)} (${item.id})`)
+  }
+
+  async delete(item: TrashItem, why: string): Promise<void> {
+    if (!this.#items.has(item.id)) return
+    using _ = this.open(item)
+    await this.#erase(item.id)
+    this.#logDeletion(item, why)
+  }
+
+  /** Deletes the expired items, and then the oldest until a write of this size fits. Never rejects. */
+  async makeRoom(bytes: number): Promise<void> {
+    this.#lastSweep = this.#lastSweep
+      .then(() => this.#sweep(bytes))
+      .catch((error: unknown) =>
+        this.#parts.log.warn('trash not swept', { reason: errorData(error).message })
+      )
+    await this.#lastSweep
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    await this.#lastSweep
+  }
+
+  /** Renames the files of an item. Copies them to another file system, and to a slice with other ids, which translates their owners. */
+  async #move(item: TrashItem, from: KeptEntry, to: KeptEntry): Promise<void> {
+    const { kind, bytes } = item
+    const hasSameIds = (await stat(from.folder)).uid === (await stat(to.folder)).uid
+    if (hasSameIds && (await renameEntry(from, to))) return
+    await this.makeRoom(bytes)
+    if ((await freeBytes(to.folder)) < bytes + reservedDiskMiB * 2 ** 20)
+      throw new ViolinError('disk-full', 'its disk has no space for a copy', 'free some space there')
+    const layer = item.kind === 'kept' && item.format?.users === true ? 'layer with owners' : 'layer'
+    const isDisk = !lstatSync(join(from.folder, from.name)).isDirectory()
+    const packing = treeFormat(isDisk ? 'disk' : kind === 'kept' ? layer : 'folder')
+    await removeEntry(to)
+    await packing.unpack(to, packing.pack(from, atRest))
+    await removeContent(from)
+  }
+
+  async #sweep(neededBytes: number): Promise<void> {
+    const unused = (): TrashItem[] => this.all().filter(({ id }) => !this.#inUse.has(id))
+    for (const item of unused())
+      if (expiryOf(item) <= Date.now() && !this.#parts.records.clockIsWrong)
+        await this.delete(item, `${trashDays} days have passed`)
+    while (this.#items.size > 0) {
+      const { bavail, blocks, bsize } = await statfs(dirname(this.folder))
+      const item = nextEviction(
+        unused(),
+        { freeBytes: bavail * bsize, totalBytes: blocks * bsize },
+        neededBytes
+      )
+      if (item === undefined) return
+      await this.delete(item, 'the space is needed')
+    }
+  }
+
+  #sweepSoon(): void {
+    if (this.#isClosed || this.#items.size === 0) return
+    this.#timer ??= setTimeout(() => {
+      void this.makeRoom(0).then(() => {
+        this.#timer = undefined
+        this.#sweepSoon()
+      })
+    }, sweepMs).unref()
+  }
+
+  async #erase(id: string): Promise<void> {
+    this.#items.delete(id)
+    await removeFile(join(this.folder, id, itemName))
+    // The removal of the whole folder reports a failure.
+    if (this.#hasContent(id)) await removeContent(this.#entryOf(id)).catch(() => undefined)
+    await discardGuestFiles(join(this.folder, id))
+  }
+
+  #logDeletion(item: TrashItem, why: string): void {
+    this.#parts.eventLog.add(
+      'trash-deleted',
+      item.violin,
+      `deleted ${describeItem(item)} (${item.id}): ${why}`
+    )
+  }
+
+  #hasContent(id: string): boolean {
+    const { folder, name } = this.#entryOf(id)
+    return lstatSync(join(folder, name), { throwIfNoEntry: false }) !== undefined
+  }
+
+  #entryOf(id: string): KeptEntry {
+    return { folder: join(this.folder, id, 'files'), name: 'content' }
+  }
+}
+
+/** Returns false if the entries are on different file systems. */
+async function renameEntry(from: KeptEntry, to: KeptEntry): Promise<boolean> {
+  const rename = (): Promise<void> => renameDurably(join(from.folder, from.name), join(to.folder, to.name))
+  try {
+    await rename()
+  } catch (error: unknown) {
+    if (codeOf(error) === 'EXDEV') return false
+    if (codeOf(error) !== 'EACCES') throw error
+    // An ordinary user can move only a folder that it may write, and a guest may have changed its mode.
+    await runInFolder(from.folder, ['chmod', 'a+w', `./${from.name}`])
+    await rename()
+  }
+  return true
+}
+
+/** A machine can still run. By the mode, the removal of a shared folder does not reach the folder of its lab (cli/lab-folder). */
+export async function removeContent({ folder, name }: KeptEntry): Promise<void> {
+  await runInFolder(folder, ['chmod', '0', `./${name}`]).catch(() => undefined)
+  await removeGuestFiles(join(folder, name))
+}

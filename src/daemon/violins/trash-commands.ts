@@ -1,0 +1,254 @@
+/** Lists, restores and empties the trash of all hosts, and reports what other commands put there. */
+import type { Service } from '#api/contract.ts'
+import type { Request } from '#api/methods.ts'
+import type { Progress } from '#api/results.ts'
+import type { TrashList } from '#api/trash.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { withPower, withReset } from '#core/layout/edits.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { assertCanSave, withVersionUpTo, withCheckpoint } from '#core/run/checkpoints.ts'
+import { expectedRunner } from '#core/run/claims.ts'
+import { namedHosts } from '#core/run/reconcile.ts'
+import {
+  assertFits,
+  describeItem,
+  expiryOf,
+  storesFiles,
+  trashDays,
+  type TrashItem
+} from '#core/run/trash.ts'
+import type { Checkpoint } from '#core/spec/spec.ts'
+import type { KeptFiles } from '../files/kept-files.ts'
+import { type TrashQuestion, type TrashRequests, wrongKindError } from '../files/trash-requests.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Violins } from '../status/violins.ts'
+import type { ViolinEditor } from './editor.ts'
+import type { EntityChanges } from './entity-changes.ts'
+
+/** Members that one command asks, the connected ones first. */
+const maxAskedHosts = 256
+const maxNamed = 3
+
+type Steps = AsyncGenerator<Progress, void, void>
+type Found = TrashItem & { readonly host: HostId }
+
+interface Answers {
+  readonly items: readonly Found[]
+  readonly unreachable: readonly string[]
+}
+
+interface Parts {
+  readonly self: HostId
+  readonly records: Records
+  readonly peers: Peers
+  readonly violins: Violins
+  readonly changes: ViolinEditor
+  readonly entityChanges: EntityChanges
+  readonly keptFiles: KeptFiles
+  readonly trashRequests: TrashRequests
+}
+
+export class TrashCommands {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Lists or deletes items on all hosts. */
+  async onAllHosts(question: TrashQuestion): Promise<TrashList> {
+    const { items, unreachable } = await this.#ask(question)
+    const rows = items.map((item) => ({
+      ...{ id: item.id, host: this.#parts.peers.nameOf(item.host), violin: item.violin.name },
+      ...{ kind: item.kind, name: item.name, bytes: item.bytes },
+      at: new Date(item.at).toISOString(),
+      expiresAt: new Date(expiryOf(item)).toISOString()
+    }))
+    return { items: rows, unreachable }
+  }
+
+  async *read(id: string): AsyncGenerator<{ readonly data: string }> {
+    for await (const chunk of this.#parts.trashRequests.read((await this.#find(id)).host, id))
+      yield { data: Buffer.from(chunk).toString('base64') }
+  }
+
+  /** Restores kept files or a checkpoint. The record changes first, so a failure leaves the item in the trash. */
+  async *restore({ id, violin: target, name: given, timeoutMs }: Request<'restoreTrash'>): Steps {
+    const { violins, records } = this.#parts
+    const item = await this.#find(id)
+    if (item.kind !== 'kept' && item.kind !== 'checkpoint') throw wrongKindError(item)
+    const exists = records.view.violins.get(item.violin.id)?.spec != null
+    const violin = violins.findOwned(target ?? (exists ? item.violin.id : item.violin.name))
+    const name = given ?? item.name
+    if (item.kind === 'kept')
+      yield* this.reporting(violin.id, this.#restoreFiles(item, violin, name, timeoutMs))
+    else yield* this.#restoreCheckpoint({ ...item.checkpoint, name }, violin)
+    yield { kind: 'done', text: `restored ${describeItem(item)} to ${violin.name}/${name}` }
+  }
+
+  /** Runs a change of a VIOLIN, and reports what it has put into the trash. Unless `keeps`, deletes that instead. */
+  async *reporting(name: string, change: AsyncIterable<Progress>, keeps: boolean = true): Steps {
+    const before = this.#current(name)
+    const last: Progress[] = []
+    for await (const row of change)
+      if (row.kind === 'done') last.push(row)
+      else yield row
+    yield* await this.#report(before, keeps)
+    yield* last
+  }
+
+  /** Stops, starts or resets entities, with the report of {@link reporting}. */
+  async power(request: Request<'power'>): ReturnType<Service['power']> {
+    const before = request.on && request.reset !== true ? null : this.#current(request.violin)
+    const result = await this.#parts.entityChanges.power(request)
+    const rows = await this.#report(before, request.trash ?? true)
+    const warnings = [...(result.warnings ?? []), ...rows.map(({ text }) => text)]
+    return warnings.length === 0 ? result : { ...result, warnings }
+  }
+
+  /** Moves all files of a host that leaves to its trash. Unless `keeps`, empties it. */
+  async leave(keeps: boolean): Promise<Progress[]> {
+    const { self, trashRequests } = this.#parts
+    const folder = await trashRequests.discardAll()
+    const items = await trashRequests.ask(self, { action: keeps ? 'list' : 'delete' })
+    if (!keeps || items.length === 0) return []
+    const what = listFirst(items.toReversed().map(describeItem), maxNamed)
+    const text = `the trash in ${folder} keeps ${what}; use \`violin trash\` after the next init or join, or delete that folder`
+    return [{ kind: 'warning', text }]
+  }
+
+  /** Returns null for a name that the change itself creates or rejects. */
+  #current(name: string): ViolinView | null {
+    try {
+      return this.#parts.violins.find(name)
+    } catch {
+      return null
+    }
+  }
+
+  async #report(
+    before: ViolinView | null,
+    keeps: boolean
+  ): Promise<{ kind: 'step' | 'warning'; text: string }[]> {
+    const { peers } = this.#parts
+    if (before?.spec == null || !storesFiles(before.spec)) return []
+    const { items, unreachable } = await this.#ask(
+      { action: keeps ? 'list' : 'delete', after: { violin: before.id, version: before.version } },
+      namedHosts(before.spec).filter((host) => !keeps || peers.isConnected(host))
+    )
+    if (!keeps)
+      return unreachable.map((host) => ({
+        kind: 'warning',
+        text: `${host} did not answer, so its files go to its trash; later run: violin trash empty ${before.name}`
+      }))
+    if (items.length === 0) return []
+    const what = listFirst([...new Set(items.map(describeItem))], maxNamed)
+    return [
+      { kind: 'step', text: `moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\`` }
+    ]
+  }
+
+  async *#restoreFiles(
+    item: Found & { kind: 'kept' },
+    before: ViolinView,
+    name: string,
+    timeoutMs: number
+  ): Steps {
+    const { changes, entityChanges, keptFiles } = this.#parts
+    const violin = await changes.change(before.id, async (spec, { runs }) => {
+      const entity = findByName(spec.entities, name)
+      if (entity === undefined)
+        throw new ViolinError(
+          'unknown-entity',
+          `${spec.name} has no machine ${name}`,
+          `add it and apply the file, or name another: violin trash restore ${item.id} ${spec.name}/ENTITY`
+        )
+      assertFits(item, entity, await keptFiles.formatOf(entity))
+      return withPower(withReset(spec, name, item.host), name, false, expectedRunner(runs, entity))
+    })
+    yield* changes.distribute(violin, before)
+    yield { kind: 'waiting', text: `restoring the files of ${name}` }
+    await this.#place(item, violin, name)
+    for (const on of [false, true])
+      await entityChanges.power({ violin: violin.id, entity: name, on, timeoutMs })
+  }
+
+  async *#restoreCheckpoint(checkpoint: Checkpoint, before: ViolinView): Steps {
+    const { changes, peers } = this.#parts
+    const hosts = checkpoint.parts.map(({ host }) => host)
+    const { items } = await this.#ask({ action: 'list' }, hosts)
+    const parts = items.filter((item) => item.kind === 'checkpoint' && item.checkpoint.id === checkpoint.id)
+    const violin = await changes.change(before.id, (spec) => {
+      // An earlier attempt has failed halfway.
+      if (findByName(spec.checkpoints ?? [], checkpoint.name)?.at === checkpoint.at) return spec
+      const lacking = hosts.find((host) => !parts.some((part) => part.host === host))
+      if (lacking !== undefined)
+        throw new ViolinError(
+          'refused',
+          `${peers.nameOf(lacking)} does not answer, or no longer has its part of the checkpoint`,
+          'see `violin trash`'
+        )
+      if (findByName(spec.checkpoints ?? [], checkpoint.name) !== undefined)
+        throw new ViolinError(
+          'name-taken',
+          `${spec.name} already has a checkpoint ${checkpoint.name}`,
+          `add another name to the command, such as ${spec.name}/restored`
+        )
+      assertCanSave(spec, checkpoint.name, false)
+      return withCheckpoint(spec, withVersionUpTo(checkpoint, before.version))
+    })
+    yield* changes.distribute(violin, before)
+    for (const part of parts) await this.#place(part, violin, checkpoint.name)
+  }
+
+  async #place({ host, id }: Found, violin: ViolinView, name: string): Promise<void> {
+    const { trashRequests, peers } = this.#parts
+    await trashRequests
+      .ask(host, { action: 'restore', which: id, to: { violin: violin.id, name } })
+      .catch((error: unknown) => {
+        const { code, message } = errorData(error)
+        const remedy = `repeat the command before you use ${violin.name}/${name}`
+        throw new ViolinError(code, `${peers.nameOf(host)} has not restored ${id}: ${message}`, remedy, {
+          cause: error
+        })
+      })
+  }
+
+  async #find(id: string): Promise<Found> {
+    const { items } = await this.#ask({ action: 'list', which: id })
+    const [item, ...others] = items.filter((one) => one.id === id)
+    // The question reveals the id, so another member could offer its own files under it.
+    if (item !== undefined && others.length === 0) return item
+    const problem = item === undefined ? 'no reachable host has' : 'several hosts have'
+    throw new ViolinError('refused', `${problem} the item ${id}`, 'see `violin trash`')
+  }
+
+  async #ask(question: TrashQuestion, among?: readonly HostId[]): Promise<Answers> {
+    const { self, records, peers, trashRequests } = this.#parts
+    const hosts = [...new Set(among ?? [self, ...records.view.members.keys()])].filter(
+      (host) => host === self || (records.hasCapability(host, 'trash') && !peers.isFormerMember(host))
+    )
+    const answers = new Map<HostId, readonly TrashItem[]>()
+    const asked = hosts
+      .filter((host) => host !== self && peers.stateOf(host) !== 'dead')
+      .toSorted((a, b) => Number(peers.isConnected(b)) - Number(peers.isConnected(a)))
+      .slice(0, maxAskedHosts)
+      .map(async (host) => {
+        await peers.connect(host)
+        answers.set(host, await trashRequests.ask(host, question))
+      })
+    const others = Promise.allSettled(asked)
+    if (hosts.includes(self)) answers.set(self, await trashRequests.ask(self, question))
+    await others
+    return {
+      items: [...answers]
+        .flatMap(([host, items]) => items.map((item) => ({ ...item, host })))
+        .toSorted((a, b) => a.at - b.at),
+      unreachable: hosts.filter((host) => !answers.has(host)).map((host) => peers.nameOf(host))
+    }
+  }
+}
