@@ -93,7 +93,7 @@ static int write_rows(const char *path)
     sqlite3 *database = open_database(path);
     /* Each commit changes distant pages of a table of 3 MB and of its index, so a copy of two instants is corrupt. */
     const char *schema =
-        "begin; create table if not exists keys(key primary key);"
+        "pragma synchronous = extra; begin; create table if not exists keys(key primary key);"
         "create table if not exists ballast as with n(i) as (select 1 union all select i + 1 from n limit 5000)"
         "  select randomblob(300) as data from n;"
         "create index if not exists by_data on ballast(data); commit";

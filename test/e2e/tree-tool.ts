@@ -54,8 +54,22 @@ export async function listTree(
   folder: string,
   skipped: readonly string[] = []
 ): Promise<Tree> {
-  const lines = (await inside(host, target, treeToolPath, 'list', folder, ...skipped)).split('\n')
+  return parseTree(await inside(host, target, treeToolPath, 'list', folder, ...skipped))
+}
+
+/** Parses the output of the program's command `list`. */
+export function parseTree(output: string): Tree {
+  const lines = output.trimEnd().split('\n')
   return new Map(lines.map((line) => line.split('\t')).map(([path = '', ...rest]) => [path, rest.toSorted()]))
+}
+
+/** Returns the attribute of a file with this content. */
+export function hashAttribute(content: string): string {
+  const fnv = Buffer.from(content).reduce(
+    (sum, byte) => Math.imul(sum ^ byte, 16_777_619) >>> 0,
+    2_166_136_261
+  )
+  return `hash=${fnv.toString(16).padStart(8, '0')}`
 }
 
 /** Returns a sentence for each path that differs. */

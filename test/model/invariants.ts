@@ -7,15 +7,12 @@ import type { EventRow, Show } from '#api/results.ts'
 import { controlGroupsOf } from '#lab/control-groups.ts'
 import { workload } from '../e2e/world.ts'
 import { extraViolations } from './extras.ts'
-import { type Machine, members, type Model, topologyOf, secondMtu } from './model.ts'
+import { members, type Model, topologyOf, secondMtu } from './model.ts'
 import { networkViolations } from './network.ts'
 import { entityIn, neighbours, type Observation } from './observe.ts'
 import type { World } from './world.ts'
 
-type Violations = Generator<string, void, void>
-
-/** Time between packing a copy and the time that it gets, on a busy machine. */
-const copyMs = 10_000
+export type Violations = Generator<string, void, void>
 
 export interface Step {
   readonly before: Observation
@@ -115,18 +112,6 @@ export const history: Readonly<Record<string, (now: Observation, model: Model, s
       if (entityIn(before.show, name)?.host !== entityIn(show, name)?.host && !allowed.moves)
         yield `${name} moved`
     }
-  },
-
-  *'acknowledged files exist'(now, { machines }, step) {
-    for (const machine of machines) {
-      const { name, allowed } = machine
-      const found = now.inside.get(name)?.files
-      if (found === undefined) continue
-      const wrong = differences(allowed.files === 'go' ? new Map() : machine.files, found).join(', ')
-      if (wrong === '' || (allowed.files === 'may-go' && found.size === 0)) continue
-      const objection = allowed.loss ? objectionToLoss(machine, now, step) : 'nothing allows it'
-      if (objection !== null) yield `in ${name}, ${wrong}, but ${objection}`
-    }
   }
 }
 
@@ -147,30 +132,4 @@ export function* leftovers({ lab }: World, model: Model, id: string): Violations
         if (!file.isDirectory() && path.includes(id.slice(0, 12))) yield `${host.name} has ${path}`
       }
   }
-}
-
-function differences(expected: ReadonlyMap<string, string>, found: ReadonlyMap<string, string>): string[] {
-  return [...new Set([...expected.keys(), ...found.keys()])]
-    .filter((path) => expected.get(path) !== found.get(path))
-    .map(
-      (path) => `'${path}' ${!found.has(path) ? 'is missing' : expected.has(path) ? 'differs' : 'is back'}`
-    )
-}
-
-/** Returns what is wrong with the report of a machine's lost files; null: nothing. */
-function objectionToLoss(
-  { name, unchangedSince }: Machine,
-  now: Observation,
-  { before, events }: Step
-): string | null {
-  // The model writes no file during a move.
-  const own = events.filter(({ text }) => text.startsWith(`${name} `) && !text.includes('during its move'))
-  const report = own.findLast(({ kind }) => kind === 'files-lost' || kind === 'snapshot-used')
-  if (report === undefined) return 'no event says so'
-  const copiedAt = Date.parse(/\d{4}-\S+Z/.exec(report.text)?.[0] ?? '')
-  const isOlder = !isDeepStrictEqual(now.inside.get(name)?.files, before.inside.get(name)?.files)
-  if (copiedAt > unchangedSince + copyMs && isOlder) return `the event says: ${report.text}`
-  const startedAgain = own.some(({ kind, at }) => kind === 'entity-booting' && at > report.at)
-  const isShown = entityIn(now.show, name)?.warnings?.some((text) => text.includes('the files that it had'))
-  return startedAgain || isShown === true ? null : '`show` does not say so'
 }

@@ -1,10 +1,13 @@
 /** The model: what the commands of a run have promised so far, and what the current step may change. */
 import { stringify } from 'yaml'
+import type { Tree } from '../e2e/tree-tool.ts'
 
 export const violin = 'n'
 /** The host that owns the VIOLIN. */
 export const owner = 'h1'
-export const hostNames: readonly string[] = [owner, 'h2', 'h3', 'h4']
+/** The host that `share` makes a second owner. */
+export const secondOwner = 'h2'
+export const hostNames: readonly string[] = [owner, secondOwner, 'h3', 'h4']
 export const jetway = 'out'
 /** MTU of the vLAN on which machines get and lose a vNIC. */
 export const secondMtu = 4_000
@@ -12,6 +15,10 @@ export const secondMtu = 4_000
 export const notePath = '/etc/note'
 /** All machines begin with the same text, which `save` must not confuse. */
 export const firstNote = 'none\n'
+/** A folder of `files:` that all machines have, and its files. Each contains its name. */
+export const appPath = '/etc/app'
+export const appFiles: readonly string[] = ['a', 'b', 'sub/c']
+export const sharedPath = '/shared'
 
 /** The entry of a machine in the topology file. */
 export interface Entry {
@@ -19,7 +26,9 @@ export interface Entry {
   driver: 'netns' | 'uml'
   memory: string
   env: { COLOUR: string }
-  files: { [notePath]: string }
+  files: { [notePath]: string } & Record<string, string>
+  shared?: { [sharedPath]: '' }
+  users?: true
   keep?: true
   snapshot?: string
   restart?: 'on-failure'
@@ -29,9 +38,13 @@ export interface Entry {
 export interface Machine {
   readonly name: string
   readonly entry: Entry
-  /** Checksums of the files in /root whose writing was acknowledged, by path. */
-  files: Map<string, string>
-  /** The files have not changed since this time, in ms. */
+  /** Its root file system with all acknowledged changes. */
+  tree: Tree
+  /** The acknowledged `rows` of its contents. */
+  rows: Set<string>
+  /** Its note in the record. `save` changes only the topology file. */
+  appliedNote: string
+  /** The tree has not changed since this time, in ms. */
   unchangedSince: number
   isStopped: boolean
   isLinkDown: boolean
@@ -47,6 +60,10 @@ export interface Allowed {
   files: 'stay' | 'may-go' | 'go'
   /** It can lose files, if the loss is announced. */
   loss: boolean
+  /** It can lose the rows of this step. */
+  rollsBack: boolean
+  /** The topology replaces its note. */
+  newNote: boolean
   /** It can be on other hosts than before. */
   moves: boolean
   /** The host that must run it afterwards. */
@@ -74,6 +91,7 @@ export interface Model {
   readonly machines: Machine[]
   readonly hosts: readonly Host[]
   mtu: number
+  hasSecondOwner: boolean
 }
 
 export function newMachine(name: string, entry: Partial<Entry>): Machine {
@@ -87,17 +105,27 @@ export function newMachine(name: string, entry: Partial<Entry>): Machine {
       files: { [notePath]: firstNote },
       ...entry
     },
-    files: new Map(),
+    tree: new Map(),
+    rows: new Set(),
+    appliedNote: firstNote,
     unchangedSince: Date.now(),
     isStopped: false,
     isLinkDown: false,
     hasSecondNic: false,
-    allowed: { ...nothingAllowed(), moves: true }
+    allowed: { ...nothingAllowed(), files: 'go', moves: true }
   }
 }
 
 export function nothingAllowed(): Allowed {
-  return { restart: 'no', files: 'stay', loss: false, moves: false, host: null }
+  return {
+    restart: 'no',
+    files: 'stay',
+    loss: false,
+    rollsBack: false,
+    newNote: false,
+    moves: false,
+    host: null
+  }
 }
 
 /** Allows a machine to start again, on any host. */
@@ -118,6 +146,10 @@ export function filesAfterStart({ entry }: Machine): Allowed['files'] {
   return entry.keep === true ? 'stay' : 'go'
 }
 
+export function pathOf({ name }: Machine): string {
+  return `${violin}/${name}`
+}
+
 export function members({ hosts }: Model): Host[] {
   return hosts.filter(({ isRevoked }) => !isRevoked)
 }
@@ -130,6 +162,7 @@ export function isRestricted({ isDraining, settings }: Host): boolean {
 export function topologyOf({ machines, mtu, jetway: state }: Model): object {
   return {
     name: violin,
+    defaults: { files: { [appPath]: 'app' } },
     lans: { lan1: { subnet: '10.0.1.0/24', mtu }, lan2: { subnet: '10.0.2.0/24', mtu: secondMtu } },
     hosts: Object.fromEntries(machines.map(({ name, entry }) => [name, entry])),
     ...(state === null ? {} : { jetways: { [jetway]: { lan: 'lan1', on: owner, mode: 'nat' } } })

@@ -17,8 +17,6 @@ export interface Inside {
   readonly boot: string
   readonly colour: string
   readonly mtus: readonly number[]
-  /** Checksums of the files in /root, by path. */
-  readonly files: ReadonlyMap<string, string>
   /** Addresses that answered a ping. */
   readonly reached: ReadonlySet<string>
 }
@@ -93,7 +91,6 @@ async function probe(world: World, entity: ShowEntity, show: Show): Promise<Insi
     `echo "boot $(cat /proc/sys/kernel/random/boot_id) $(cut -d ' ' -f 22 /proc/1/stat)"`,
     'echo "colour $COLOUR"',
     `ip -o link | sed -n 's/.* eth[0-9].*\\(mtu [0-9]*\\).*/\\1/p'`,
-    `cd /root; find . -type f ! -name 'churn*' -exec md5sum {} + | sed 's/^/file /'`,
     ...[...neighbours(entity, show), ...show.jetways.map(() => ({ address: serverAddress }))].map(
       ({ address }) => `(ping -c 1 -W 1 ${address} > /dev/null 2>&1 && echo "reached ${address}") &`
     ),
@@ -114,7 +111,6 @@ async function probe(world: World, entity: ShowEntity, show: Show): Promise<Insi
     boot: values('boot').join(),
     colour: values('colour').join(),
     mtus: values('mtu').map(Number),
-    files: new Map(values('file').map((line) => [line.slice(line.indexOf('./') + 2), line.slice(0, 32)])),
     reached: new Set(values('reached'))
   }
 }

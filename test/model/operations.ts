@@ -2,13 +2,15 @@
  * What users do. An operation draws its arguments, records its effect in the model, and returns the commands. A command
  * that fails during a fault is run again after it, so `run` must be repeatable.
  */
-import { createHash, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import type { Plan, Show } from '#api/results.ts'
 import type { Random } from '../../sim/random.ts'
+import { busyFolder, edit, syncOf } from './contents.ts'
 import {
   allowEnd,
   allowMove,
+  appPath,
   filesAfterStart,
   firstNote,
   type Host,
@@ -19,6 +21,8 @@ import {
   newMachine,
   notePath,
   owner,
+  pathOf,
+  secondOwner,
   topologyText,
   violin
 } from './model.ts'
@@ -34,6 +38,8 @@ export interface Context {
   readonly show: Show
   /** A running machine, drawn for operations that need one. */
   readonly machine: Machine
+  /** An owner's host, drawn for operations that any owner can type. */
+  readonly at: string
 }
 
 export interface Action {
@@ -49,67 +55,52 @@ export interface Operation {
   readonly draw: (context: Context) => Action | null | Promise<Action>
 }
 
-/** Names that break careless scripts, and those that the product uses for its own temporary files. */
-const paths = ['a', 'a.new', 'a.part', 'ends with a space ', '-rf', 'größe', 'deep/er/b', '.hidden', '$(x)*']
-const sizes = [0, 1, 5_000, 300_000, 3_000_000]
 const maxWritesDuringMove = 30
 const machineCount = { least: 2, most: 5 }
 
 export const operations: Readonly<Record<string, Operation>> = {
-  write: { weight: 5, draw: write },
-  erase: {
-    weight: 1,
-    draw: ({ random, world, machine }) => {
-      const path = random.pick(paths)
-      machine.files.delete(path)
-      return {
-        text: `erase '${path}' in ${machine.name}`,
-        run: () => world.exec(machine.name, `rm -f '/root/${path}'; ${syncOf(machine)}`)
-      }
-    }
-  },
   apply: { weight: 5, draw: (context) => apply(context, context.random.pick(edits)(context)) },
   // A machine with `snapshot:` cannot have `on:`.
   pin: { weight: 2, draw: (context) => ('snapshot' in context.machine.entry ? null : pin(context)) },
   migrate: { weight: 6, draw: migrate },
   restart: {
     weight: 2,
-    draw: ({ world, machine }) => {
+    draw: ({ world, machine, at }) => {
       Object.assign(machine.allowed, { restart: 'must', files: filesAfterStart(machine), moves: true })
-      return command(world, 'restart', pathOf(machine))
+      return command(world, at, 'restart', pathOf(machine))
     }
   },
   reset: {
     weight: 1,
-    draw: ({ world, machine }) => {
+    draw: ({ world, machine, at }) => {
       Object.assign(machine.allowed, { restart: 'must', files: 'go', moves: true })
-      return command(world, 'reset', pathOf(machine), '--yes')
+      return command(world, at, 'reset', pathOf(machine), '--yes')
     }
   },
   rollback: { weight: 2, draw: rollback },
   stop: {
     weight: 1,
-    draw: ({ model, world, machine }) => {
+    draw: ({ model, world, machine, at }) => {
       if (model.machines.filter(({ isStopped }) => !isStopped).length <= machineCount.least) return null
       machine.isStopped = true
-      return command(world, 'stop', pathOf(machine))
+      return command(world, at, 'stop', pathOf(machine))
     }
   },
   start: {
     weight: 3,
-    draw: ({ model, world }) => {
+    draw: ({ model, world, at }) => {
       const machine = model.machines.find(({ isStopped }) => isStopped)
       if (machine === undefined) return null
       machine.isStopped = false
       Object.assign(machine.allowed, { files: filesAfterStart(machine), moves: true })
-      return command(world, 'start', pathOf(machine))
+      return command(world, at, 'start', pathOf(machine))
     }
   },
   link: {
     weight: 2,
-    draw: ({ world, machine }) => {
+    draw: ({ world, machine, at }) => {
       machine.isLinkDown = !machine.isLinkDown
-      return command(world, 'link', machine.isLinkDown ? 'down' : 'up', `${pathOf(machine)}:eth0`)
+      return command(world, at, 'link', machine.isLinkDown ? 'down' : 'up', `${pathOf(machine)}:eth0`)
     }
   },
   nic: {
@@ -117,12 +108,31 @@ export const operations: Readonly<Record<string, Operation>> = {
     draw: ({ world, machine }) => {
       const adds = (machine.hasSecondNic = !machine.hasSecondNic)
       const args = adds ? ['add', pathOf(machine), '--lan', 'lan2'] : ['remove', pathOf(machine), 'eth1']
-      const { text, run } = command(world, 'nic', ...args)
+      const { text, run } = command(world, owner, 'nic', ...args)
       const isDone = async (): Promise<boolean> =>
         entityIn((await world.violin('show', violin, '--json').then(JSON.parse)) as Show, machine.name)?.nics
           .length === (adds ? 2 : 1)
       return { text, run: unlessDone(run, isDone) }
     }
+  },
+  share: {
+    weight: 6,
+    draw: ({ model, world }) => {
+      // The jetway is permitted to one owner only.
+      if (model.hasSecondOwner || model.jetway !== null || members(model).length < model.hosts.length)
+        return null
+      model.hasSecondOwner = true
+      const run = async (): Promise<void> => {
+        await world.violin('share', violin, '--with', secondOwner, '--role', 'owner')
+        await world.run(secondOwner, ['share', `${violin}@${owner}`, '--accept'])
+      }
+      return { text: `share with ${secondOwner}`, hosts: [secondOwner], run }
+    }
+  },
+  conflict: { weight: 4, draw: (context) => (context.model.hasSecondOwner ? conflict(context) : null) },
+  backup: {
+    weight: 1,
+    draw: ({ world, at }) => command(world, at, 'backup', `${world.disks.path(at)}/recovery`, '--force')
   },
   save: { weight: 2, draw: save },
   drain: {
@@ -147,11 +157,12 @@ export const operations: Readonly<Record<string, Operation>> = {
       if (model.hosts.some(({ isRevoked }) => isRevoked)) return null
       const host = random.pick(model.hosts.filter(({ name }) => name !== owner))
       host.isRevoked = true
+      if (host.name === secondOwner) model.hasSecondOwner = false
       for (const machine of machinesOn(context, host.name)) {
         allowEnd(machine)
         machine.allowed.loss = true
       }
-      const { text, run } = command(world, 'revoke', world.nameOf(host.name), '--yes')
+      const { text, run } = command(world, owner, 'revoke', world.nameOf(host.name), '--yes')
       const isDone = async (): Promise<boolean> => !(await world.violin('hosts')).includes(host.name)
       return { text, run: unlessDone(run, isDone) }
     }
@@ -171,6 +182,12 @@ const edits: readonly ((context: Context) => string)[] = [
     machine.allowed.files = 'go'
     return toggle(machine, 'keep', true)
   },
+  ({ random, machine }) => {
+    machine.entry.files[notePath] = `applied ${random.bits()}\n`
+    return `note of ${machine.name}`
+  },
+  // Kept files need their owners.
+  ({ machine }) => (machine.entry.keep ? 'nothing' : toggle(machine, 'users', true)),
   ({ machine }) => toggle(machine, 'restart', 'on-failure'),
   ({ machine }) =>
     toggle(machine, 'link', { delay: '2ms', send: { rate: '100mbit', discipline: 'fq_codel' } }),
@@ -189,7 +206,7 @@ const edits: readonly ((context: Context) => string)[] = [
   }
 ]
 
-function toggle<Word extends 'keep' | 'snapshot' | 'restart' | 'link'>(
+function toggle<Word extends 'keep' | 'snapshot' | 'restart' | 'link' | 'users'>(
   { name, entry }: Machine,
   word: Word,
   value: Machine['entry'][Word]
@@ -202,29 +219,7 @@ function toggle<Word extends 'keep' | 'snapshot' | 'restart' | 'link'>(
   return `${word in entry ? 'set' : 'unset'} ${word} of ${name}`
 }
 
-export function write({ random, world, machine }: Omit<Context, 'show'>): Action {
-  const commands = random.sample(paths, 1 + random.below(4)).map((path) => {
-    const [word, size] = [`w${random.bits()}`, random.pick(sizes)]
-    machine.files.set(
-      path,
-      createHash('md5')
-        .update(Buffer.alloc(size, `${word}\n`))
-        .digest('hex')
-    )
-    return `yes ${word} | head -c ${size} | dd of='/root/${path}' bs=64k conv=fsync`
-  })
-  return {
-    text: `write ${commands.length} files in ${machine.name}`,
-    run: () => world.exec(machine.name, ['mkdir -p /root/deep/er', ...commands, syncOf(machine)].join('\n'))
-  }
-}
-
-/** Returns the command that makes changes durable. A `netns` machine shares the cache of its host, which is not lost. */
-function syncOf({ entry }: Machine): string {
-  return entry.driver === 'uml' ? 'sync' : 'true'
-}
-
-async function apply({ model, world }: Context, edit: string): Promise<Action> {
+async function apply({ model, world }: Context, change: string): Promise<Action> {
   world.writeTopology(model)
   const follow = ({ steps }: Plan, restart: 'must' | 'may'): string[] =>
     model.machines.flatMap(({ name, entry, allowed }) => {
@@ -237,10 +232,12 @@ async function apply({ model, world }: Context, edit: string): Promise<Action> {
   const restarts = follow(JSON.parse(await world.violin('plan', world.file, '--json')) as Plan, 'must')
   for (const machine of model.machines) {
     if (machine.isStopped) machine.allowed.files = filesAfterStart(machine)
+    machine.allowed.newNote = machine.appliedNote !== machine.entry.files[notePath]
+    machine.appliedNote = machine.entry.files[notePath]
     Object.assign(machine, { isStopped: false, isLinkDown: false, hasSecondNic: false })
   }
   return {
-    text: `apply (${edit}); the plan restarts ${restarts.join(', ') || 'nothing'}`,
+    text: `apply (${change}); the plan restarts ${restarts.join(', ') || 'nothing'}`,
     run: async () => {
       // A fault can change the plan, which `apply` prints first.
       const onLine = (line: string): void => {
@@ -264,7 +261,7 @@ async function pin(context: Context): Promise<Action> {
   const machines = model.machines.map((one) =>
     one === machine ? { ...one, entry: { ...entry, on: world.nameOf(target) } } : one
   )
-  const file = world.disks.path('pinned.violin.yaml')
+  const file = `${world.file}.pinned.yaml`
   writeFileSync(file, topologyText({ ...model, machines }))
   const run = async (): Promise<void> => {
     await world.violin('apply', file, '--yes', '--pull', 'never')
@@ -273,47 +270,40 @@ async function pin(context: Context): Promise<Action> {
   return { text: unpin.text, hosts: [target], run }
 }
 
-function migrate({ random, model, world, show, machine }: Context): Action {
+function migrate({ random, model, world, show, machine, at }: Context): Action {
   const target = random.pick(members(model).filter((host) => !isRestricted(host))).name
   const churns = random.chance(0.3)
   if (entityIn(show, machine.name)?.host !== target) allowMove(machine)
   machine.allowed.host = target
-  const { text, run } = command(world, 'migrate', pathOf(machine), '--to', world.nameOf(target))
-  const churn = 'for i in $(seq 150); do : > /root/churn$i; usleep 10000; rm /root/churn$i; done'
+  const { text, run } = command(world, at, 'migrate', pathOf(machine), '--to', world.nameOf(target))
+  const churn = `cd ${busyFolder} && for i in $(seq 150); do : > $i; usleep 10000; rm $i; done`
   return {
     text: churns ? `${text}, while temporary files come and go` : text,
     hosts: [target, target],
     run: async () => {
       if (churns) await world.exec(machine.name, `setsid sh -c '${churn}' < /dev/null > /dev/null 2>&1 &`)
-      await (churns || machine.entry.keep === true ? run() : writeDuring(run, world, machine))
+      await (churns ? run() : writeDuring(run, world, machine))
     }
   }
 }
 
-/** Creates files during a move. Throws if an acknowledged one is missing afterwards, and `show` has no warning. */
+/** Creates files during a move, each in a new session. */
 async function writeDuring(move: () => Promise<unknown>, world: World, machine: Machine): Promise<void> {
-  const exec = (...argv: string[]) =>
-    world.lab.host(owner).runViolin(['exec', '-n', pathOf(machine), '--', ...argv])
   const state = { isMoving: true }
-  const written: string[] = []
   const writing = (async () => {
     for (let count = 0; state.isMoving && count < maxWritesDuringMove; count++) {
-      const name = `during-${randomUUID()}`
-      if ((await exec('touch', `/tmp/${name}`)).status === 0) written.push(name)
+      const name = `row-${randomUUID()}`
+      const script = `touch ${busyFolder}/${name}; ${syncOf(machine)}`
+      const { status } = await world.lab
+        .host(owner)
+        .runViolin(['exec', '-n', pathOf(machine), '--', 'sh', '-ec', script])
+      if (status === 0) machine.rows.add(name)
     }
   })()
   await move().finally(() => {
     state.isMoving = false
     return writing
   })
-  const { status, stdout } = await exec('ls', '/tmp')
-  const missing = written.filter((name) => !stdout.includes(name))
-  if (status !== 0 || missing.length === 0) return
-  const shown = entityIn(JSON.parse(await world.violin('show', violin, '--json')) as Show, machine.name)
-  if (shown?.state === 'running' && shown.warnings?.length === 0)
-    throw new Error(
-      `${machine.name} lacks ${missing.length} of ${written.length} files that it got during its move`
-    )
 }
 
 /** Saves a checkpoint, changes the files of a machine, and returns to the checkpoint. */
@@ -322,7 +312,7 @@ function rollback({ model, world, machine }: Context): Action | null {
   // The files of a stopped machine can be on a host that is revoked or drains.
   if (keeping.length === 0 || keeping.some(({ isStopped }) => isStopped)) return null
   for (const one of model.machines.filter(({ isStopped }) => !isStopped))
-    Object.assign(one.allowed, { restart: 'must', files: filesAfterStart(one), moves: true })
+    Object.assign(one.allowed, { restart: 'must', files: filesAfterStart(one), rollsBack: true, moves: true })
   let isSaved = false
   return {
     text: `checkpoint, change the files of ${machine.name}, and rollback`,
@@ -336,6 +326,27 @@ function rollback({ model, world, machine }: Context): Action | null {
   }
 }
 
+/** One owner adds a vNIC while the other rolls back. Either can lose, and an `apply` ends the doubt. */
+async function conflict(context: Context): Promise<Action> {
+  const { model, world, machine, at } = context
+  const reapply = await apply(context, `after a rollback at ${at} during a new vNIC of ${machine.name}`)
+  for (const one of model.machines) {
+    allowMove(one)
+    one.allowed.rollsBack = true
+    if (one.entry.keep !== true && one.allowed.files === 'stay') one.allowed.files = 'may-go'
+  }
+  const both = (): Promise<unknown> =>
+    Promise.allSettled([
+      world.run(at, ['rollback', violin, 'last']),
+      world.run(at === owner ? secondOwner : owner, ['nic', 'add', pathOf(machine), '--lan', 'lan2'])
+    ])
+  const run = async (): Promise<void> => {
+    await world.run(at, ['checkpoint', violin, 'last', '--replace']).then(both, () => undefined)
+    await reapply.run()
+  }
+  return { text: reapply.text, hosts: [secondOwner], run }
+}
+
 /** Changes the note of a machine. Repeats earlier changes, which a restart may have undone. */
 function save({ random, model, world, machine }: Context): Action {
   machine.entry.files[notePath] =
@@ -346,12 +357,14 @@ function save({ random, model, world, machine }: Context): Action {
   return {
     text: `change the note of ${machine.name} and save`,
     run: async () => {
-      for (const { name, entry } of changed)
-        await world.exec(name, `printf '${entry.files[notePath]}' > ${notePath}`)
+      for (const one of changed)
+        await edit(world, one, [notePath], `printf '${one.entry.files[notePath]}' > ${notePath}`)
       const saved = JSON.parse(await world.violin('save', violin, world.file, '--json')) as {
         skipped: string[]
       }
-      const skipped = saved.skipped.filter((reason) => changed.some(({ name }) => reason.includes(name)))
+      const skipped = saved.skipped.filter(
+        (reason) => !reason.includes(appPath) && changed.some(({ name }) => reason.includes(name))
+      )
       if (skipped.length > 0) throw new CommandFailed(`violin save: ${skipped.join('; ')}`)
     }
   }
@@ -387,16 +400,12 @@ export function machinesOn({ model, show }: Pick<Context, 'model' | 'show'>, hos
   return model.machines.filter(({ name }) => entityIn(show, name)?.host === host)
 }
 
-function command(world: World, ...args: readonly string[]): Action {
-  return { text: args.join(' '), run: () => world.violin(...args) }
+function command(world: World, at: string, ...args: readonly string[]): Action {
+  return { text: `${args.join(' ')} at ${at}`, hosts: [at], run: () => world.run(at, args) }
 }
 
 /** Makes a command repeatable that fails, or acts twice, if an earlier attempt had its effect. */
 function unlessDone(run: Action['run'], isDone: () => Promise<boolean>): Action['run'] {
   let attempts = 0
   return async () => (attempts++ > 0 && (await isDone()) ? undefined : run())
-}
-
-function pathOf({ name }: Machine): string {
-  return `${violin}/${name}`
 }

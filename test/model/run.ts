@@ -3,24 +3,31 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { Lab } from '#lab/lab.ts'
 import { Random } from '../../sim/random.ts'
+import { buildTreeTool, treeToolPath } from '../e2e/tree-tool.ts'
 import { nearMs } from '../e2e/world.ts'
+import { type Contents, readContents, writeRows } from './contents.ts'
 import { Disks } from './disks.ts'
 import { extraOperations } from './extras.ts'
 import { type Fault, faults } from './faults.ts'
+import { fileInvariants } from './file-invariants.ts'
+import { fileOperations } from './file-operations.ts'
 import { effects, forbiddenRelays, history, leftovers, recovery } from './invariants.ts'
 import {
   allowEnd,
   hostNames,
+  type Machine,
   members,
   type Model,
   newMachine,
   nothingAllowed,
   owner,
+  secondOwner,
+  sharedPath,
   violin
 } from './model.ts'
 import { createNetwork, deleteNetwork, networkOperations } from './network.ts'
 import { entityIn, eventsSince, type Observation, observe } from './observe.ts'
-import { type Action, type Context, machinesOn, operations, write } from './operations.ts'
+import { type Action, type Context, machinesOn, operations } from './operations.ts'
 import { saveEvidence } from './evidence.ts'
 import { CommandFailed, withFirstNames, World } from './world.ts'
 
@@ -55,11 +62,7 @@ export async function runSeed(options: RunOptions): Promise<void> {
   const world = new World(lab, disks)
   try {
     const model = await begin(world, new Random(options.seed, 'start'))
-    options.log(
-      model.machines
-        .map(({ name, entry }) => `${name}: ${entry.driver}${entry.keep ? ', keep' : ''}`)
-        .join('; ')
-    )
+    for (const { name, entry } of model.machines) options.log(`${name}: ${JSON.stringify(entry)}`)
     const hasExtras = new Random(options.seed, 'extras').chance(extrasShare)
     const hasNetwork = hasExtras || new Random(options.seed, 'network').chance(networkShare)
     using _network = hasNetwork ? await createNetwork(world, model) : null
@@ -98,16 +101,22 @@ async function begin(world: World, random: Random): Promise<Model> {
       newMachine('m3', keepsSometimes())
     ],
     mtu: 1_500,
+    hasSecondOwner: false,
     network: null,
     jetway: null
+  }
+  for (const { entry } of model.machines) {
+    if (random.chance(0.5)) entry.users = true
+    if (random.chance(0.3)) entry.shared = { [sharedPath]: '' }
+    if (random.chance(0.2)) entry.files[treeToolPath] = buildTreeTool()
   }
   for (const host of model.hosts) world.writeSettings(host)
   await world.lab.foundMesh()
   world.writeTopology(model)
   await world.violin('apply', world.file, '--pull', 'never')
   for (const machine of model.machines) {
-    await write({ random, model, world, machine }).run()
-    machine.unchangedSince = Date.now()
+    adopt(machine, await readContents(world, machine))
+    for (const { draw } of Object.values(fileOperations)) await draw({ random, model, world, machine })?.run()
   }
   return model
 }
@@ -129,8 +138,10 @@ async function play(
 ): Promise<Observation> {
   const startedAt = new Date()
   for (const machine of model.machines) machine.allowed = nothingAllowed()
-  const machine = random.pick(model.machines.filter(({ isStopped }) => !isStopped))
-  const context = { random, model, world, show: before.show, machine }
+  const machine = random.pick(running(model))
+  const at = model.hasSecondOwner ? random.pick([owner, secondOwner]) : owner
+  const context = { random, model, world, show: before.show, machine, at }
+  const writers = await Promise.all(running(model).map((one) => writeRows(world, one)))
   const action = await drawAction(context, options)
   options.log(action.text)
   const [name, fault] = drawWeighted(random, faults)
@@ -144,20 +155,37 @@ async function play(
     }
   } else await action.run()
   const now = await settle(world, model, { ...recovery, ...effects })
+  await Promise.all(writers.map((collect) => collect()))
+  const contents = await Promise.all(
+    running(model).map(async (one) => [one, await readContents(world, one)] as const)
+  )
   const step = { before, events: await eventsSince(world, startedAt) }
   const violations = violationsOf(history, (check) => check(now, model, step))
+  for (const [one, found] of contents)
+    violations.push(...violationsOf(fileInvariants, (check) => check(one, found, now, step)))
   if (violations.length > 0) throw new Error(violations.join('\n'))
-  for (const one of model.machines) {
-    const files = now.inside.get(one.name)?.files
-    if (!isDeepStrictEqual(files, before.inside.get(one.name)?.files)) one.unchangedSince = Date.now()
-    one.files = new Map(files ?? one.files)
-  }
+  for (const [one, found] of contents) adopt(one, found)
   return now
+}
+
+/** Makes the files that a machine has those that it must keep. */
+function adopt(machine: Machine, { tree, rows }: Contents): void {
+  if (!isDeepStrictEqual(tree, machine.tree)) machine.unchangedSince = Date.now()
+  Object.assign(machine, { tree, rows: new Set(rows) })
+}
+
+function running({ machines }: Model): Machine[] {
+  return machines.filter(({ isStopped }) => !isStopped)
 }
 
 async function drawAction(context: Context, { skip, count }: RunOptions): Promise<Action> {
   const { network, jetway } = context.model
-  const all = { ...operations, ...(network && networkOperations), ...(jetway && extraOperations) }
+  const all = {
+    ...fileOperations,
+    ...operations,
+    ...(network && networkOperations),
+    ...(jetway && extraOperations)
+  }
   for (;;) {
     const [name, { draw }] = drawWeighted(context.random, all)
     if (skip.includes(name)) return { text: 'nothing', run: async () => undefined }

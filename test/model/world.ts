@@ -7,7 +7,7 @@ import type { Service } from '#api/contract.ts'
 import { outcomeOf } from '#lab/host.ts'
 import type { Lab } from '#lab/lab.ts'
 import type { Disks } from './disks.ts'
-import { type Host, type Model, owner, topologyText, violin } from './model.ts'
+import { appFiles, type Host, type Model, owner, topologyText, violin } from './model.ts'
 
 /** Time after which a command counts as hanging; the longest default of `--timeout` is 120 s. */
 const hangMs = 180_000
@@ -35,7 +35,11 @@ export class World {
     this.lab = lab
     this.disks = disks
     this.file = join(disks.path(owner), 'user', `${violin}.violin.yaml`)
-    mkdirSync(dirname(this.file))
+    for (const name of appFiles) {
+      const path = join(dirname(this.file), 'app', name)
+      mkdirSync(dirname(path), { recursive: true })
+      writeFileSync(path, name)
+    }
   }
 
   /** Returns the name that a host has now. */
@@ -69,9 +73,9 @@ export class World {
     throw new CommandFailed(`violin ${args[0]}: status ${status}: ${stderr.trim().split('\n').at(-1)}`)
   }
 
-  /** Runs a script in a machine. Throws CommandFailed. */
-  async exec(machine: string, script: string): Promise<void> {
-    await this.violin('exec', '-n', `${violin}/${machine}`, '--', 'sh', '-ec', script)
+  /** Runs a script in a machine and returns its output. Throws CommandFailed. */
+  exec(machine: string, script: string): Promise<string> {
+    return this.violin('exec', '-n', `${violin}/${machine}`, '--', 'sh', '-ec', script)
   }
 
   /** Measures how long a command takes that has nothing to do. */
