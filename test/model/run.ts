@@ -29,6 +29,7 @@ import { createNetwork, deleteNetwork, networkOperations } from './network.ts'
 import { entityIn, eventsSince, type Observation, observe } from './observe.ts'
 import { type Action, type Context, machinesOn, operations } from './operations.ts'
 import { saveEvidence } from './evidence.ts'
+import { trashOperations } from './trash.ts'
 import { CommandFailed, withFirstNames, World } from './world.ts'
 
 export interface RunOptions {
@@ -75,6 +76,7 @@ export async function runSeed(options: RunOptions): Promise<void> {
         now = await play(world, model, now, random, { ...options, log })
     }
     await world.violin('delete', violin, '--yes')
+    await world.violin('trash', 'empty', '--yes')
     if (model.network !== null) await deleteNetwork(world, model)
     await eventually(async () =>
       [...leftovers(world, model, now.show.id)].map((text) => `nothing is left behind: ${text}`)
@@ -183,6 +185,7 @@ async function drawAction(context: Context, { skip, count }: RunOptions): Promis
   const all = {
     ...fileOperations,
     ...operations,
+    ...trashOperations,
     ...(network && networkOperations),
     ...(jetway && extraOperations)
   }
