@@ -4,7 +4,7 @@ import { durationOf, type Durations } from './durations.ts'
 import { groupOfSource, type Job, quickGroup } from './jobs.ts'
 
 /** Most time for the jobs of a change. With the other steps, a change of everything then stays below 70 minutes. */
-export const changeBudgetSeconds: number = 40 * 60
+export const changeBudgetSeconds: number = 30 * 60
 /** Usual time of a share of the rotation. */
 export const shareSeconds: number = 7 * 60
 

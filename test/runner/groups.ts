@@ -69,7 +69,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'addresses mdns network operator owner proxy recovery revocation rights rights-device sharing trust years'
+        'addresses mdns network operator owner proxy recovery revocation rights rights-device rights-own sharing trust years'
       ),
       ...tests('daemon', 'admins invites keys port-mappings renewal revocation slot-recovery'),
       ...tests('mesh', 'hub liveness'),
@@ -160,5 +160,7 @@ export const groups: Readonly<Record<string, Group>> = {
 export const runAlone: readonly string[] = [
   ...tests('test/e2e', 'absences join-storm sites timed-examples'),
   ...tests('test/net', 'attacks nat'),
+  ...tests('test/slice/forwarder', 'failover'),
+  ...tests('test/upgrade', 'ten-hosts'),
   ...Object.keys(emulatedSystems)
 ]

@@ -9,7 +9,8 @@ export interface Concurrency {
   readonly max: number
 }
 
-const sampleMs = 2_000
+/** Longer than the waits of a job that is still starting its hosts, and will soon need its processor. */
+const sampleMs = 5_000
 /** Idle processors that permit a job beyond the minimum. */
 const minIdleProcessors = 0.5
 

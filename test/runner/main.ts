@@ -29,7 +29,7 @@ process.env['VIOLIN_ACCEL'] = 'tcg'
 // The exit interrupts the running jobs, each of which waits for it.
 process.setMaxListeners(0)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(130))
-if (!prepare(chosen, values.install)) process.exit(1)
+if (!(await prepare(chosen, values.install))) process.exit(1)
 const results = await runAll(chosen, durations)
 if (values.record) {
   const measured = [...results].filter(([, { failed }]) => failed === 0)

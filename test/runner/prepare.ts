@@ -1,10 +1,11 @@
 /** Provides what jobs share, before any of them starts. */
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { needs } from '../abilities.ts'
 import { type Job, quickGroup } from './jobs.ts'
 
 /** Checks the computer for the jobs of groups, and builds what jobs use. Returns false after a message. */
-export function prepare(jobs: readonly Job[], mayInstall: boolean): boolean {
+export async function prepare(jobs: readonly Job[], mayInstall: boolean): Promise<boolean> {
   const grouped = jobs.find(({ group }) => group !== quickGroup)
   if (grouped !== undefined) {
     if (!run('bin/setup-tests', ...(mayInstall ? ['--install'] : []))) return false
@@ -16,7 +17,20 @@ export function prepare(jobs: readonly Job[], mayInstall: boolean): boolean {
   }
   // Building the packages replaces the bundle, from which the other jobs run.
   const needsPackages = jobs.some((job) => job.kind === 'program' && job.command.includes('--no-build'))
-  return needsPackages ? run('npm', 'run', '--silent', 'package') : run('bin/run', 'tools/bundle.ts')
+  const isBuilt = needsPackages ? run('npm', 'run', '--silent', 'package') : run('bin/run', 'tools/bundle.ts')
+  if (isBuilt) await fillCaches(jobs.filter(({ group }) => group !== quickGroup))
+  return isBuilt
+}
+
+/** Otherwise the first test that needs an image or a release builds it within its own time-out, while others wait. */
+async function fillCaches(jobs: readonly Job[]): Promise<void> {
+  const isImported = (name: string): boolean =>
+    jobs.some((job) => job.kind === 'file' && readFileSync(job.path, 'utf8').includes(`/${name}'`))
+  // These modules work only on Linux.
+  if (isImported('router-image.ts')) await (await import('../images/router-image.ts')).routerImage()
+  if (!isImported('release.ts')) return
+  const { unpackRelease, versions } = await import('../upgrade/release.ts')
+  for (const version of versions) unpackRelease(version)[Symbol.dispose]()
 }
 
 function run(program: string, ...args: readonly string[]): boolean {

@@ -40,7 +40,7 @@ export async function runAll(
   const seconds = ({ name }: Job): number => durationOf(name, durations).seconds
   const parallel = jobs.filter((job) => !runsAlone(job)).toSorted((a, b) => seconds(b) - seconds(a))
   const processors = availableParallelism()
-  await runJobs(parallel.map(startOf), { min: processors + 1, max: 3 * processors })
+  await runJobs(parallel.map(startOf), { min: processors + 1, max: 2 * processors })
   await meshes?.[Symbol.asyncDispose]()
   for (const job of jobs.filter(runsAlone)) await startOf(job)()
   return results
