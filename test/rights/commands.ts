@@ -1,8 +1,10 @@
 /** Gives each command its place in the table of roles. Files are in the working folder. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import type { Plan } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
+import { succeeded } from '../e2e/world.ts'
 import { runAtTerminal, runHere } from './command-line.ts'
 import {
   type Attempt,
@@ -59,7 +61,16 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     atTerminal('capture lab/a:eth0 -w frames.pcapng', /Ctrl-C stops/, ctrlC)
   ],
   'export it': plain('network export lab'),
-  attach: [atTerminal('attach lab/lan2', /Ctrl-C detaches/, ctrlC)],
+  attach: [
+    atTerminal('attach lab/lan2', /Ctrl-C detaches/, ctrlC),
+    [
+      'detach lab/lan2',
+      async ({ actor, api }) => {
+        for await (const { kind } of api.attach({ violin: 'lab', lan: 'lan2' }))
+          if (kind === 'attached') await runHere(actor, 'detach lab/lan2')
+      }
+    ]
+  ],
   'change links': plain(...['set --delay 1ms', 'down', 'up', 'reset'].map((one) => `link ${one} lab/a:eth0`)),
   'change, share, delete': [
     [
@@ -101,36 +112,72 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     'admin creator --yes',
     'revoke admin --yes',
     'refuse admin --everywhere --yes'
-  )
+  ),
+  'use the mesh': [
+    ...plain('ping admin', 'image pull small --from admin', 'image remove small', 'network join open'),
+    ...plain('network portal open open', 'network portal close open', 'network exit use open'),
+    ...plain('network exit offer open --undo', 'network leave open')
+  ],
+  'own VIOLINs': [
+    ...plain('network create own', 'network leave own', 'rename actor', 'drain --off'),
+    ...plain('run scenario.yaml -o results --force', 'class start own.yaml roster.csv --name ex'),
+    ...ofClass(
+      'list',
+      'links --address 127.0.0.1',
+      'withdraw --all',
+      'grade',
+      'collect --path /etc/hostname'
+    ),
+    atTerminal('class serve ex --address 127.0.0.1', /Ctrl-C ends/, ctrlC),
+    ...ofClass('pause --yes', 'resume --yes', 'reset --yes', 'end --yes')
+  ],
+  'own host': [
+    ...plain('hosts', 'list', 'upgrade --check'),
+    ...bundled('status', 'backup recovery --force', 'network exit off'),
+    ...bundled('settings show', 'settings get vms', 'settings check'),
+    ...bundled('settings set keptMiB 100', 'settings unset keptMiB'),
+    ...plain('network list', 'image list', 'jetway forbid actor'),
+    ['bugreport', ({ actor }) => actor.violin('bugreport', resolve('report')).then(() => rm('report'))],
+    atTerminal('doctor', /daemon/, ''),
+    atTerminal('ui', /Ctrl-C ends/, ctrlC),
+    ['bridge', async ({ actor }) => succeeded(await actor.runViolin(['bridge'], { input: '' }))]
+  ]
 }
 
-/** Commands that need no role, for the same reasons as the methods in `ownMethods`. */
-export const ownCommands: readonly string[] = [
-  ...'status init join daemon hosts ping backup restore drain leave rename rejoin doctor bugreport'.split(
-    ' '
-  ),
-  ...'import list upgrade detach demo'.split(' '),
-  ...below('settings', 'show get check set unset'),
-  ...below('network', 'create join leave list'),
-  ...below('network portal', 'open close'),
-  ...below('network exit', 'use off offer'),
-  ...below('image', 'build import list pull remove'),
-  ...below('kernel', 'build'),
-  ...below('lab', 'up link down'),
-  // These reach only the VIOLINs that they have applied themselves.
-  'run',
-  ...below('class', 'start list links serve withdraw pause resume reset grade collect end'),
-  // These pass their user's calls on to the API, which checks each.
-  'ui',
-  'bridge'
+/** These change the role of the calling host. The test takes and ends the roles with them. */
+export const roleCommands: readonly string[] = ['init', 'join', 'daemon', 'restore', 'rejoin', 'leave']
+
+/** These write local files or start hosts of their own. They ask no member for anything. */
+export const localCommands: readonly string[] = [
+  ...['import', 'image build', 'image import', 'kernel build'],
+  ...['demo', 'lab up', 'lab link', 'lab down']
 ]
 
-function below(group: string, names: string): string[] {
-  return names.split(' ').map((name) => `${group} ${name}`)
+/** Writes the files that the commands of the column `own VIOLINs` read. */
+export function writeOwnFiles(): void {
+  const machine = 'driver: netns\nhosts: { a: { lan: first } }\nchecks: { runs: { from: a, run: "true" } }'
+  writeFileSync('own.yaml', smallTopology('exercise') + machine)
+  writeFileSync(
+    'scenario.yaml',
+    '{ name: once, topology: own.yaml, steps: [{ name: one, exec: a, run: "true" }] }'
+  )
+  writeFileSync('roster.csv', 'name\nAda\n')
+}
+
+function ofClass(...lines: readonly string[]): Command[] {
+  return plain(...lines.map((line) => `class ${line} ex`))
 }
 
 function plain(...lines: readonly string[]): Command[] {
   return lines.map((line) => [line, ({ actor }) => runHere(actor, line)])
+}
+
+/** Runs commands that start the daemon's program, which loads much faster from the bundle. */
+function bundled(...lines: readonly string[]): Command[] {
+  return lines.map((line) => [
+    line,
+    ({ actor }) => actor.runViolin(line.split(' '), { cwd: process.cwd() }).then(succeeded)
+  ])
 }
 
 function printing(line: string, detail: RegExp): Command {

@@ -1,5 +1,6 @@
 /** Gives each method of the API its place in the table of roles. */
 import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
 import type { Service } from '#api/contract.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { clientOf } from '../e2e/world.ts'
@@ -22,6 +23,7 @@ type Attempts = { readonly [M in keyof Service | `${keyof Service} ${string}`]?:
 
 const [name, violin] = ['lab', 'lab']
 const entity = { violin, entity: 'a', timeoutMs }
+const content = { hash: hash('sha256', 'text'), bytes: 4, at: 0, data: Buffer.from('text') }
 const device = { violin: 'home', name: 'phone' }
 
 /** In this order, the attempts of a column can be repeated. */
@@ -52,7 +54,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     }
   },
   'export it': { topology: ({ api }) => api.topology({ name }) },
-  attach: { attach: (scene) => attach(scene, 'lan2') },
+  attach: { attach: (scene) => attach(scene, 'lan2'), detach: (scene) => attach(scene, 'lan2') },
   'change links': { link: ({ api }) => api.link({ ...entity, nic: 'eth0', reset: true }) },
   'change, share, delete': {
     async plan({ actor }) {
@@ -100,19 +102,47 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     admins: ({ api }) => api.admins({ add: 'creator' }),
     revoke: ({ api, adminId }) => api.revoke({ host: adminId }),
     refuse: ({ api, adminId }) => api.refuse({ owner: adminId, everywhere: true })
+  },
+  'use the mesh': {
+    ping: async ({ api }) => denyUnless((await api.ping({ host: 'admin' })).path !== 'none'),
+    pullImage: ({ api }) => api.pullImage({ image: 'small', from: 'admin' }),
+    removeImage: ({ api }) => api.removeImage({ image: 'small' }),
+    joinNetwork: ({ api }) => api.joinNetwork({ name: 'open' }),
+    openPortal: ({ api }) => api.openPortal({ violin: 'open' }),
+    closePortal: ({ api }) => api.closePortal({ violin: 'open' }),
+    useExit: ({ api }) => api.useExit({ name: 'open' }),
+    stopExit: async ({ api }) => {
+      const { use } = await api.exit({})
+      await all(api.stopExit({}))
+      denyUnless(use !== null)
+    },
+    offerExit: ({ api }) => api.offerExit({ name: 'open', undo: true }),
+    leaveNetwork: ({ api }) => api.leaveNetwork({ name: 'open' })
+  },
+  'own VIOLINs': {
+    async createNetwork({ api }) {
+      await all(api.createNetwork({ name: 'own' }))
+      await all(api.leaveNetwork({ name: 'own' }))
+    },
+    rename: ({ api }) => api.rename({ name: 'actor' }),
+    drain: ({ api }) => api.drain({ off: true, timeoutMs })
+  },
+  'own host': {
+    ...withoutFields('about', 'hosts', 'checkNetwork', 'finishJoin', 'invites', 'reloadSettings'),
+    ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit'),
+    previewSetting: ({ api }) => api.previewSetting({ name: 'vms', value: '1' }),
+    missingFiles: ({ api }) => api.missingFiles({ hashes: [content.hash] }),
+    putFiles: ({ api }) => api.putFiles({ parts: [content] }),
+    setJetwayPermission: ({ api }) => api.setJetwayPermission({ owner: 'actor', undo: true })
   }
 }
 
-/**
- * Methods that need no role. They report what every member may know, or change only the calling host, its own entry in
- * a private network, or a network that it creates. Other files test the rules for joins.
- */
-export const ownMethods: readonly string[] =
-  `about hosts checkNetwork ping finishJoin invites previewSetting reloadSettings storedState succeed restoredViolins
-  missingFiles putFiles list images pullImage removeImage setJetwayPermission detach networks createNetwork joinNetwork
-  leaveNetwork openPortal closePortal exit useExit stopExit offerExit rename answerRole drain leave`.split(
-    /\s+/
-  )
+/** These change the role of the calling host. The test takes and ends the roles with them. */
+export const roleMethods: readonly (keyof Service)[] = ['answerRole', 'succeed', 'leave']
+
+function withoutFields(...methods: readonly (keyof Service)[]): Attempts {
+  return Object.fromEntries(methods.map((one) => [one, ({ api }: Scene) => api[one]({} as never)]))
+}
 
 export function methodsIn(column: Column): (keyof Service)[] {
   return Object.keys(methodAttempts[column]).map((title) => title.split(' ')[0] as keyof Service)

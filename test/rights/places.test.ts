@@ -12,8 +12,8 @@ import { type Method, methodPath } from '#api/methods.ts'
 import { serveApi } from '#api/server.ts'
 import { buildApp } from '#cli/app.ts'
 import type { Context } from '#cli/base/context.ts'
-import { commandAttempts, ownCommands } from './commands.ts'
-import { methodsIn, ownMethods } from './methods.ts'
+import { commandAttempts, localCommands, roleCommands } from './commands.ts'
+import { methodsIn, roleMethods } from './methods.ts'
 import { columns, roles, table } from './table.ts'
 
 test('the table of the threat model has the roles and columns that are tested', () => {
@@ -22,7 +22,7 @@ test('the table of the threat model has the roles and columns that are tested', 
   assert.deepEqual(rows.map(([role = '']) => role).toSorted(), roles.toSorted())
 })
 
-test('each route of the API is in a column, or needs no role', async () => {
+test('each route of the API is in a column, or changes a role', async () => {
   const served: string[] = []
   subscribe('fastify.initialization', (message) => {
     const { fastify } = message as { fastify: FastifyInstance }
@@ -32,7 +32,7 @@ test('each route of the API is in a column, or needs no role', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'violin-rights-'))
   stack.defer(() => rm(dir, { recursive: true }))
   await (await serveApi(join(dir, 'api.sock'), {} as Service)).close()
-  const placed = [...new Set(columns.flatMap(methodsIn)), ...ownMethods]
+  const placed = [...new Set(columns.flatMap(methodsIn)), ...roleMethods]
   // A session has no path: it is the only upgrade of a connection.
   assert.deepEqual(
     [...served, 'POST /session'].toSorted(),
@@ -40,11 +40,11 @@ test('each route of the API is in a column, or needs no role', async () => {
   )
 })
 
-test('each command is in a column, or needs no role', async () => {
+test('each command is in a column, changes a role, or is local', async () => {
   const commands = commandsBelow((await buildApp(() => 1)).root)
   const lines = Object.values(commandAttempts).flatMap((attempts) => attempts.map(([line]) => line))
   const tried = lines.map((line) => commands.find((command) => `${line} `.startsWith(`${command} `)) ?? line)
-  assert.deepEqual([...new Set(tried), ...ownCommands].toSorted(), commands.toSorted())
+  assert.deepEqual([...new Set(tried), ...roleCommands, ...localCommands].toSorted(), commands.toSorted())
 })
 
 function commandsBelow(target: Application<Context>['root'], words: readonly string[] = []): string[] {

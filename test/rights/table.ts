@@ -10,9 +10,15 @@ export const columns = [
   'attach',
   'change links',
   'change, share, delete',
-  'admit, revoke'
+  'admit, revoke',
+  'use the mesh',
+  'own VIOLINs',
+  'own host'
 ] as const
 export type Column = (typeof columns)[number]
+
+/** These change nothing of other owners. */
+export const ownColumns: readonly Column[] = ['use the mesh', 'own VIOLINs', 'own host']
 
 /** In the order in which one host takes them. */
 export const hostRoles = [

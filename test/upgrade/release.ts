@@ -71,7 +71,7 @@ function archiveOf(version: Version, folder: string): string {
 }
 
 /** Adds the image `small` to a host's folder with the release's own code. */
-export async function addImage(release: Release, dir: string): Promise<void> {
+export async function addImage(release: Pick<Release, 'folder'>, dir: string): Promise<void> {
   type Store = Pick<ImageStore, 'staging' | 'name' | 'seal'> & { keep?(staging: string): Promise<ImageHash> }
   const { ImageStore: Store } = (await import(join(release.folder, 'src/images/store.ts'))) as {
     ImageStore: new (folder: string) => Store
