@@ -270,4 +270,10 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     assert.ok((await service.hosts({})).every(({ name }) => name !== 's2'))
     assert.deepEqual(errors, [])
   })
+
+  it('reports a vLAN without a vSwitch, once all its eligible hosts are gone', async () => {
+    await page.goBack()
+    await page.waitForSelector('text=lan1 without a vSwitch')
+    assert.deepEqual(errors, [])
+  })
 })
