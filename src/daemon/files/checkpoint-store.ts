@@ -253,7 +253,10 @@ export class CheckpointStore {
   ): Promise<void> {
     const { self, records, slices, keptFolder } = this.#parts
     const parts = join(this.#parts.folder, violin)
-    const unneeded = namesIn(parts).filter((id) => !isNeeded(id))
+    // No record commits a part that its operation has left unsealed.
+    const isUnfinished = (id: string): boolean =>
+      this.running.get(violin) !== id && !namesIn(join(parts, id)).includes(listName)
+    const unneeded = namesIn(parts).filter((id) => !isNeeded(id) || isUnfinished(id))
     for (const id of unneeded) await this.#discard(violin, id, records.view.violins.get(violin) ?? known)
     if (unneeded.length > 0 && !this.running.has(violin) && namesIn(parts).length === 0) await rmdir(parts)
     const folder = keptFilesFolder(keptFolder, violin)
