@@ -43,7 +43,7 @@ function pack(t: TestContext, names: readonly string[], prelude = '') {
     '-c',
     inside,
     root,
-    `PATH=/bin\n${prelude}\n${packScript}`
+    `PATH=/bin\n${prelude}\n${packScript('start')}`
   ])
   const list = (): string[] => {
     const cwd = mkdtempSync(join(root, 'unpacked-'))

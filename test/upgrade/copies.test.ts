@@ -5,9 +5,11 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { gunzipSync } from 'node:zlib'
+import { startedPath } from '#core/routing/config-paths.ts'
 import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, exec, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
+import { giveRouterImage } from '../images/router-image.ts'
 import { unpackRelease } from './release.ts'
 
 const release = unpackRelease('0.3.0')
@@ -39,6 +41,32 @@ test('machines move to and from a host of release 0.3.0 with their files', async
       await home.violin('migrate', `net/${name}`, '--to', to)
     }
     assert.equal(await inside(home, `net/${name}`, 'cat', '/root/notes'), notes)
+  }
+})
+
+test('files that have arrived as a whole tree move on to a host of release 0.3.0', async () => {
+  await using three = await Lab.create(['p1', 'p2', 'old'].map((name) => ({ name, delayMs: nearMs })))
+  three.host('old').program = release.program
+  await three.foundMesh()
+  for (const { folder } of three.hosts) await giveRouterImage(folder)
+  const owner = three.host('p1')
+  const machines = ['netns', 'uml'].flatMap((driver) =>
+    ['tiny', 'router'].map((image) => ({ name: `${driver}-${image}`, driver, image }))
+  )
+  const entries = machines.map(
+    ({ name, driver, image }) =>
+      `${name}: { lan: l, driver: ${driver}, image: ${image}, memory: 256M, on: p1 }`
+  )
+  const text = `{ name: net, lans: { l: { subnet: 10.0.0.0/24 } }, hosts: { ${entries.join()} } }`
+  await apply(owner, text)
+  await apply(owner, text.replaceAll(', on: p1', ''))
+  for (const { name } of machines) {
+    await inside(owner, `net/${name}`, 'sh', '-c', 'echo kept >/root/note')
+    await owner.violin('migrate', `net/${name}`, '--to', 'p2')
+    // The start is marked in a later second than the files were unpacked.
+    await inside(owner, `net/${name}`, 'sh', '-c', `sleep 1; touch ${startedPath}`)
+    await owner.violin('migrate', `net/${name}`, '--to', 'old')
+    assert.equal(await inside(owner, `net/${name}`, 'cat', '/root/note'), 'kept')
   }
 })
 

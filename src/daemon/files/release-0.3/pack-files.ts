@@ -41,7 +41,9 @@ export async function packFiles(
   if (startsWith !== undefined && run !== undefined && running === undefined)
     throw new ViolinError('refused', `its daemon has not configured ${name} yet`, 'it is retried')
   if (packedAt !== undefined) return start(lateScript(to, packedAt))
-  const session = await start(startsWith === undefined ? packScript : moveScript(to, until))
+  const boot = entity.driver === 'netns' ? 'boot of a jail' : 'boot of a kernel'
+  const pack = packScript(run?.isFromTree === true ? boot : 'start')
+  const session = await start(startsWith === undefined ? pack : moveScript(to, until) + pack)
   if ((await runOf().catch(() => null))?.id !== run?.id) {
     session.destroy()
     throw new ViolinError('refused', `${name} has just restarted`, 'it is retried')

@@ -116,16 +116,25 @@ pack() {
 }
 pack 3>&1 | gzip -1`
 
-/** Packs the files that changed since the start. */
-export const packScript: string = `cd / && [ -e ${startedPath} ] || exit ${noMarkStatus}
-since=$(stat -c %Y ${startedPath}) fraction=0 only=
+/** Commands that print the second from which files count as changed. A whole tree arrives between the boot and the start. */
+const beginnings: Readonly<Record<'start' | 'boot of a jail' | 'boot of a kernel', string>> = {
+  start: `stat -c %Y ${startedPath}`,
+  'boot of a jail': 'stat -c %Z /dev/fd',
+  'boot of a kernel': "sed -n 's/^btime //p' /proc/stat"
+}
+
+/** Returns the script that packs the changed files. */
+export function packScript(since: keyof typeof beginnings): string {
+  return `cd / && [ -e ${startedPath} ] || exit ${noMarkStatus}
+since=$(${beginnings[since]}) fraction=0 only=
 ${packChanges}`
+}
 
 const marksOf = (to: string): string => quote(`/run/violin/packed/${to}`)
 
-/** Returns {@link packScript} for a move to a host. It marks its time under the name `packedAt`. */
+/** Returns the line before {@link packScript} in a move to a host. It marks its time under the name `packedAt`. */
 export function moveScript(to: string, packedAt: number): string {
-  return `rm -rf ${marksOf(to)}; mkdir -p ${marksOf(to)}/${packedAt}\n${packScript}`
+  return `rm -rf ${marksOf(to)}; mkdir -p ${marksOf(to)}/${packedAt}\n`
 }
 
 /** Returns the script that packs the files that changed after {@link moveScript} or the start, except logs and folders. */
