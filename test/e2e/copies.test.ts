@@ -28,6 +28,12 @@ const machine = async () => (await show(home, 'net')).entities[0] ?? assert.fail
 const move = async () =>
   home.violin('migrate', 'net/m', '--to', (await machine()).host === 'p1' ? 'p2' : 'p1')
 
+async function nextCopy(): Promise<void> {
+  const since = Date.now()
+  const copies = () => setTimeout(100, globSync(join(home.folder, 'snapshots/*/m.+([a-z0-9-])')))
+  await until('a copy', copies, (all) => all.flatMap(readHistory).some((run) => run.until > since))
+}
+
 /** Starts a machine, and changes its files in every way. Returns the function that asserts that it still has them. */
 async function filled(words: string): Promise<() => Promise<void>> {
   const files = `${treeToolPath}: ${buildTreeTool()}, /opt/edited: "1\\n", /opt/deleted: "1\\n", /opt/old/file: "1\\n"`
@@ -96,9 +102,7 @@ for (const driver of testedDrivers) {
     t.after(() => remove(home, 'net'))
     const assertTree = await filled(`${common}, snapshot: 10s`)
     const endWriter = await startWriter(home, 'net/m', database)
-    const since = Date.now()
-    const copies = () => setTimeout(100, globSync(join(home.folder, 'snapshots/*/m.tiny{,-users}')))
-    await until('a copy', copies, (all) => all.flatMap(readHistory).some((run) => run.until > since))
+    await nextCopy()
     const rows = await endWriter()
     for (const host of lab.hosts) killSlices(host)
     await until(
@@ -111,3 +115,18 @@ for (const driver of testedDrivers) {
     await assertTree()
   })
 }
+
+test("a start from a copy keeps the image's links in a folder that got a file since", async (t) => {
+  t.after(() => remove(home, 'net'))
+  const words = 'lan: l, on: p1, driver: netns, image: router, snapshot: 10s'
+  const withFiles = (files: string) =>
+    apply(
+      home,
+      `{ name: net, lans: { l: { subnet: 10.0.0.0/24 } }, hosts: { m: { ${words}, files: { ${files} } } } }`
+    )
+  await withFiles('')
+  await inside(home, 'net/m', 'touch', '/root/own')
+  await nextCopy()
+  await withFiles('/usr/sbin/added: "1\\n"')
+  await inside(home, 'net/m', 'ls', '/root/own', '/usr/sbin/added', '/usr/sbin/addgroup')
+})

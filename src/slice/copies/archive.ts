@@ -6,7 +6,6 @@ import { createHash } from 'node:crypto'
 import { closeSync, createReadStream, openSync, readSync } from 'node:fs'
 import { pipeline } from 'node:stream'
 import { createZstdDecompress } from 'node:zlib'
-import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { type FileDigests, topologyChanges } from '#core/run/copies.ts'
 import type { FileHistory } from '#core/run/file-history.ts'
@@ -19,10 +18,11 @@ import { encodeHistory, historyEnd } from './archive-history.ts'
 const mark = 'violin-tree-1 '
 const firstReadBytes = 2 ** 16
 const maxHeaderBytes = 2 ** 25
-const header = z.object({
-  base: z.string(),
-  files: z.array(z.tuple([z.string().startsWith('/'), z.string()]))
-})
+
+interface Header {
+  readonly base: string
+  readonly files: FileDigests
+}
 
 export function encodeHeader(history: FileHistory, entity: SpecEntity): Uint8Array {
   const fields = JSON.stringify({ base: baseOf(entity), files: digestsOf(entity) })
@@ -53,20 +53,28 @@ export function openCopy(path: string, entity: SpecEntity): IncomingCopy | undef
     hasSameBase,
     files: entity.files.filter((file) => !hasSameBase || written.has(file.path)),
     removed,
+    formerPaths: files.map(([path]) => path),
     // An error also reaches the reader.
     stream: pipeline(input, createZstdDecompress({ chunkSize: 2 ** 18 }), () => undefined)
   }
 }
 
-function parseHeader(text: string): z.infer<typeof header> {
+function parseHeader(text: string): Header {
   try {
-    return header.parse(JSON.parse(text))
+    const { base, files } = JSON.parse(text) as Record<string, unknown>
+    if (typeof base === 'string' && Array.isArray(files) && files.every(isDigest)) return { base, files }
+    throw new TypeError('the header has wrong fields')
   } catch (error: unknown) {
     const remedy = 'use violin restart'
     throw new ViolinError('boot-failed', `the copy of its files is damaged; ${remedy}`, remedy, {
       cause: error
     })
   }
+}
+
+function isDigest(pair: unknown): pair is FileDigests[number] {
+  const [path, digest]: readonly unknown[] = Array.isArray(pair) ? pair : []
+  return typeof path === 'string' && path.startsWith('/') && typeof digest === 'string'
 }
 
 function readStart(fd: number, bytes: number): Buffer {

@@ -81,6 +81,8 @@ export interface IncomingCopy {
   /** The files of the topology that the copy lacks, and the paths of those that the topology has lost. */
   readonly files: readonly EntityFile[]
   readonly removed: readonly string[]
+  /** The paths of the topology's files at the time of the copy. */
+  readonly formerPaths: readonly string[]
 }
 
 /** The writable layer of a running machine without `keep:`. Its methods throw ViolinError. */

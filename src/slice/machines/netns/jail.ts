@@ -258,7 +258,7 @@ function tinyRoot(options: JailOptions): string[] {
  * owner of the image's files, which is root of the host.)
  */
 function imageRoot(image: string, options: JailOptions): string[] {
-  const { program, fileFolders = [] } = options
+  const { program } = options
   const top = readdirSync(image, { withFileTypes: true })
   const links = top.filter((entry) => entry.isSymbolicLink())
   const copied = top.filter((entry) => !entry.isSymbolicLink() && !notCopied.has(entry.name))
@@ -275,15 +275,27 @@ function imageRoot(image: string, options: JailOptions): string[] {
   ]
   return [
     ['--dir', '/usr', '--dir', '/usr/local'],
-    ...mountContent(image, 'usr', [
-      ...fileFolders,
-      ...(program === null ? [] : [program.folder, ...program.volumes])
-    ]),
+    ...mountUsr(image, options),
     ...links.map(({ name }) => ['--symlink', readlinkSync(join(image, name)), `/${name}`]),
     ['--dir', imageMount, '--ro-bind', image, imageMount],
     ['--', `${tools}/sh`, '-c', script.join(' && '), 'sh'],
     copied.map(({ name }) => `${imageMount}/${name}`)
   ].flat()
+}
+
+type UsrOptions = Pick<JailOptions, 'program' | 'fileFolders'>
+
+function mountUsr(image: string, { program, fileFolders = [] }: UsrOptions): string[][] {
+  return mountContent(image, 'usr', [
+    ...fileFolders,
+    ...(program === null ? [] : [program.folder, ...program.volumes])
+  ])
+}
+
+/** Returns the image's links below /usr that are in the root of a jail, and not in its mounts: each path with its target. */
+export function linksInRoot(image: string | null, options: UsrOptions): Map<string, string> {
+  const links = image === null ? [] : mountUsr(image, options).filter(([kind]) => kind === '--symlink')
+  return new Map(links.map(([, target = '', path = '']) => [path, target]))
 }
 
 /** Folders of an image in which an entity can add files, but cannot change the image's files. */

@@ -1,6 +1,8 @@
 /** Copies the root of a `netns` machine without `keep:`, which is a tmpfs. No program of the guest takes part. */
 import type { ChildProcess } from 'node:child_process'
+import { dirname } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { quote } from '#core/base/shell.ts'
 import { copyTreePath, receiveTree, senderOf } from '#process/copy/program.ts'
 import type { TreeSender } from '#process/copy/rounds.ts'
 import { spawnInGroups } from '#process/spawn.ts'
@@ -21,8 +23,11 @@ export class JailLayer implements Layer {
     this.#jail = jail
   }
 
-  /** Replaces the files of a new jail. Throws ViolinError `boot-failed`. */
-  async receive(copy: IncomingCopy): Promise<void> {
+  /** Replaces the files of a new jail, except for these links. Throws ViolinError `boot-failed`. */
+  async receive(
+    copy: IncomingCopy,
+    links: readonly (readonly [path: string, target: string])[]
+  ): Promise<void> {
     const { groups, tools } = this.#jail
     const args = copy.hasSameBase ? ['receive', '/', ...skipped] : ['unpack', foreignCopyPath]
     // The files count towards the memory of the machine.
@@ -30,7 +35,10 @@ export class JailLayer implements Layer {
       const message = `its files could not be unpacked: ${errorData(error).message}`
       throw new ViolinError('boot-failed', message, 'try again')
     })
-    const input = Buffer.from(installScript(copy))
+    const relink = links.map(
+      ([path, target]) => `mkdir -p ${quote(dirname(path))}; ln -sfn -- ${quote(target)} ${quote(path)}\n`
+    )
+    const input = Buffer.from(relink.join('') + installScript(copy))
     const options = { env: { PATH: tools }, input, timeoutMs: stepTimeoutMs, name: 'unpacking its files' }
     if (input.length > 0) await runInside(this.#jail, [`${tools}/sh`, '-e'], options)
   }

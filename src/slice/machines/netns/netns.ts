@@ -24,7 +24,7 @@ import {
 } from '../contract.ts'
 import { writeFile, writeInside } from './files.ts'
 import { keptOutputLength, type ProgramContext, runInside, stepTimeoutMs } from './inside.ts'
-import { type Jail, makeTools, startJail } from './jail.ts'
+import { type Jail, linksInRoot, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { JailLayer } from './layer.ts'
@@ -167,12 +167,26 @@ class NetnsMachine implements Machine {
     const endWatch = watchMemoryKills(name, (kills) => events.killed(kills, limitOf(this.#entity)))
     void jail.ended.then(endWatch)
     this.layer = new JailLayer(jail)
-    if (this.#setup.copy !== undefined) await this.layer.receive(this.#setup.copy)
+    const { copy } = this.#setup
+    if (copy !== undefined) await this.layer.receive(copy, this.#linksAddedSince(copy.formerPaths))
     for (const { name } of entity.nics) await this.#addNic(jail, name)
     const warnings = await this.#configure(jail, memory)
     if (this.#stopping || this.#failed) return
     this.#running = true
     events.state('running', '', warnings)
+  }
+
+  /** A new file of the topology replaces the mount of its folder by mounts and links. An earlier copy lacks those links. */
+  #linksAddedSince(formerPaths: readonly string[]): [path: string, target: string][] {
+    const linksWith = (paths: readonly string[]): Map<string, string> =>
+      linksInRoot(imageFolder(this.#setup), {
+        program: this.#program,
+        fileFolders: paths.map((path) => dirname(path))
+      })
+    const former = linksWith(formerPaths)
+    return [...linksWith(this.#setup.entity.files.map(({ path }) => path))].filter(
+      ([path]) => !former.has(path)
+    )
   }
 
   async #addNic(jail: Jail, nic: string): Promise<void> {
