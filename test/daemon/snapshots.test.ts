@@ -25,6 +25,7 @@ async function beginsCopy(t: TestContext, state: string, isConnected: boolean): 
     records,
     mesh,
     dir: folder.path,
+    trash: { all: () => [] },
     limitMiB: () => 64,
     folder: folder.path,
     runsHere: () => true
@@ -60,7 +61,7 @@ test('a machine that hangs does not stop the copies of others', async (t) => {
   const opened = { m: Promise.withResolvers<void>(), next: Promise.withResolvers<void>() }
   const open = (_host: string, _violin: string, { name }: { name: keyof typeof opened }) =>
     new Promise(() => opened[name].resolve())
-  const files = { isMoving: () => false, roomFor: () => 1, open: t.mock.fn(open) }
+  const files = { isMoving: () => false, roomFor: () => ({ maxBytes: 1 }), open: t.mock.fn(open) }
   const mesh = { serve() {}, serveStream() {} }
   t.mock.timers.enable({ apis: ['setInterval', 'setTimeout'] })
   const parts = { self: 'old', records, mesh, files, folder: folder.path, runsHere: () => true }

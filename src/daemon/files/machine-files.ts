@@ -19,11 +19,13 @@ import {
   machineRequest,
   minRoomBytes,
   openMachineStream,
+  type Room,
   serveMachineStream
 } from './machine-streams.ts'
 import { digestOfFiles, packFiles } from './release-0.3/pack-files.ts'
 import type { PackedMoves } from './release-0.3/packed-moves.ts'
 import type { SentFiles } from './sent-files.ts'
+import type { Trash } from './trash.ts'
 
 const protocol = 'moved-files'
 
@@ -33,6 +35,7 @@ export interface MachineFilesParts {
   readonly slices: Slices
   readonly mesh: Mesh
   readonly sentFiles: SentFiles
+  readonly trash: Trash
   /** The folder of this host. */
   readonly dir: string
   /** Returns the most space for the files of one machine on its disk, MiB. */
@@ -133,11 +136,16 @@ export class MachineFiles {
     )
   }
 
-  /** Returns the size of the largest archive of a machine that this host stores now. */
-  async roomFor({ memoryMiB }: SpecEntity): Promise<number> {
-    const { dir, limitMiB } = this.#parts
-    const free = (await freeBytes(dir)) - reservedDiskMiB * 2 ** 20
-    return Math.max(minRoomBytes, Math.min(free, maxCopyFactor * Math.max(memoryMiB, limitMiB()) * 2 ** 20))
+  /** Returns the space that this host has for an archive of a machine. The trash yields to it. */
+  async roomFor({ memoryMiB }: SpecEntity): Promise<Room> {
+    const { dir, limitMiB, trash } = this.#parts
+    const trashed = trash.all().reduce((sum, { bytes }) => sum + bytes, 0)
+    const free = (await freeBytes(dir)) + trashed - reservedDiskMiB * 2 ** 20
+    const mostBytes = maxCopyFactor * Math.max(memoryMiB, limitMiB()) * 2 ** 20
+    return {
+      maxBytes: Math.max(minRoomBytes, Math.min(free, mostBytes)),
+      free: (bytes) => trash.makeRoom(bytes)
+    }
   }
 
   /** Returns the hosts whose record lists an entity. A record can still say that a running machine boots. */

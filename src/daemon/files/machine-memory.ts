@@ -86,7 +86,9 @@ export class MachineMemory {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 })
       const stream = await openMachineStream(mesh, from, protocol, { violin, entity: entity.name })
       const timer = setTimeout(() => stream.destroy(new Error('it took too long')), maxMemoryAgeMs)
-      const hasMemory = await receive(stream, path, maxMemoryBytes).finally(() => clearTimeout(timer))
+      const hasMemory = await receive(stream, path, { maxBytes: maxMemoryBytes }).finally(() =>
+        clearTimeout(timer)
+      )
       if (!hasMemory) return await rm(path, { force: true })
       // The slice ignores old archives (unpackMemory).
       await utimes(path, requestedAt, requestedAt)

@@ -18,6 +18,7 @@ import { assertWhole, noMarkStatus } from './release-0.3/pack-script.ts'
 
 /** An archive of this size may use the reserve of the disk. */
 export const minRoomBytes: number = 64 * 2 ** 20
+const roomStepBytes = 8 * 2 ** 20
 export const openTimeoutMs: number = 5_000
 /** Part of the error output of a failed program that is reported. */
 const maxProblemLength = 200
@@ -74,10 +75,17 @@ export function serveMachineStream<Q>(
   mesh.serveStream(name, (stream, from) => void serve(stream, from))
 }
 
+/** The space on the disk for a received file. */
+export interface Room {
+  readonly maxBytes: number
+  /** Deletes from the trash until so many further bytes fit. */
+  readonly free?: (bytes: number) => Promise<void>
+}
+
 interface ReceiveOptions {
   /** Gets the path of the received file. */
   readonly beforeReplacing?: (received: string) => Promise<void>
-  readonly maxBytes?: number
+  readonly room?: Room
   /** It need not survive a power cut. */
   readonly isTemporary?: boolean
 }
@@ -89,12 +97,12 @@ interface ReceiveOptions {
 export async function receiveArchive(
   openStream: () => Promise<Duplex>,
   path: string,
-  { beforeReplacing, maxBytes, isTemporary = false }: ReceiveOptions = {}
+  { beforeReplacing, room, isTemporary = false }: ReceiveOptions = {}
 ): Promise<boolean> {
   await makeFolder(dirname(path), 0o700)
   const partial = `${path}.new`
   try {
-    if (!(await receive(await openStream(), partial, maxBytes))) return false
+    if (!(await receive(await openStream(), partial, room))) return false
     if (!isTreeArchive(partial)) await assertWhole(partial)
     // The user of the slice reads it, whatever the daemon's umask.
     await chmod(partial, 0o644)
@@ -114,11 +122,16 @@ export async function receiveArchive(
 export async function receive(
   stream: Duplex,
   path: string,
-  maxBytes: number = minRoomBytes
+  { maxBytes, free }: Room = { maxBytes: minRoomBytes }
 ): Promise<boolean> {
   await using file = await open(path, 'w', 0o644)
   try {
-    for await (const bytes of sessionOutput(stream, maxBytes)) await file.writeFile(bytes)
+    let freedBytes = 0
+    for await (const bytes of sessionOutput(stream, maxBytes)) {
+      if (freedBytes < bytes.length) await free?.((freedBytes = roomStepBytes))
+      freedBytes -= bytes.length
+      await file.writeFile(bytes)
+    }
     return true
   } catch (error: unknown) {
     if (error instanceof ViolinError && error.code === 'not-running-here') return false

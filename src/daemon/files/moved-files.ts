@@ -248,7 +248,7 @@ export class MovedFiles {
     await memory.fetch(from, violin, entity, memoryPath(path))
     const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
     const open = (): Promise<Duplex> => files.openForMove(from, violin, entity, { diskRoomMiB: roomMiB })
-    if (await receiveArchive(open, path, { maxBytes: await files.roomFor(entity), isTemporary: true }))
+    if (await receiveArchive(open, path, { room: await files.roomFor(entity), isTemporary: true }))
       return path
     rmSync(memoryPath(path), { force: true })
     return null

@@ -243,7 +243,7 @@ export class Snapshots {
     const path = this.#pathOf(violin, entity)
     const receive = async (): Promise<boolean> =>
       receiveArchive(open, path, {
-        maxBytes: await this.#parts.files.roomFor(entity),
+        room: await this.#parts.files.roomFor(entity),
         beforeReplacing: (received) => this.#setAsideUnlessAncestor(violin, entity, received)
       })
     const transfer = (this.#transfers.get(path) ?? Promise.resolve()).then(receive, receive)
