@@ -180,7 +180,8 @@ function methodsOf(parts: ServiceParts): Service {
     enableNetworkIpv6: ({ name }) => parts.networks.enableIpv6(name),
     rename: ({ name }) => unlessCloned(parts, parts.ownName.rename(name)),
     detach: async ({ violin, lan }) => ({ from: await parts.attachments.detach(violin, lan) }),
-    drain: ({ off, timeoutMs }) => (off ? parts.departure.undrain() : parts.departure.drain(timeoutMs)),
+    drain: ({ off, timeoutMs }) =>
+      off ? parts.departure.undrain() : parts.trash.reportingHere(parts.departure.drain(timeoutMs)),
     events: ({ follow, violin }) =>
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
     leave: ({ stop, trash = true }) => unlessCloned(parts, leaveMesh(parts, stop, trash)),

@@ -184,5 +184,5 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
     for (const mib of [1, 2])
       assert.equal(await nextAfter(100_000, false, send), `net/stuck: sent ${mib} MiB`)
   assert.equal(await nextAfter(120_000, false, begin()), 'net/stuck did not move: stopped')
-  assert.equal(await nextAfter(0, false), 'deleting the files of net/stuck')
+  assert.equal(await nextAfter(0, false), 'giving up the files of net/stuck')
 })

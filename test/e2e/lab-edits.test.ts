@@ -116,6 +116,6 @@ test('a script applies a lab from a new folder with a warning, unless that delet
   const input = 'name: job\ndriver: netns\nlans: { lan: {} }\nhosts: { a: { lan: lan, keep: true } }\n'
   succeeded(await home.runViolin(['apply', '-'], { input }))
   await shell('job/a', 'touch /root/work')
-  refused(await applyFrom('third'), /second\/job, and the kept files of a would be deleted; .* --yes/)
+  refused(await applyFrom('third'), /second\/job, and the kept files of a would go to the trash; .* --yes/)
   await shell('job/a', 'ls /root/work')
 })

@@ -165,12 +165,12 @@ test('private files of users count towards the limit, and are deleted', async ()
   await apply(home, machines('p1').replace(', shared: { /shared: "" }', ''))
   await until(
     'the removal',
-    () => Promise.resolve(big()),
+    () => home.violin('trash', 'empty', 'net', '--yes').then(big),
     (paths) => paths === ''
   )
   await fill('/home/bob/more')
   await failure()
-  await home.violin('reset', 'net/kept', '--yes')
+  await home.violin('reset', 'net/kept', '--yes', '--no-trash')
   await until(
     'the reset',
     () => Promise.resolve(big()),

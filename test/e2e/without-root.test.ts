@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { chownSync, globSync, lstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
@@ -211,9 +211,6 @@ test('a user who has lost its ids can still leave', async () => {
   await sh('net/sharing', addUser('/shared/ann'))
   writeFileSync(subuid, '')
   await remove(home, 'net')
-  succeeded(await asUser('leave', '--yes'))
-  const left = globSync(join(guest.folder, '{kept,slices}*')).map((path) =>
-    basename(path).replace(/-\w+$/, '')
-  )
-  assert.deepEqual(left.toSorted(), ['kept.undeleted'])
+  assert.match(succeeded(await asUser('leave', '--yes')).stderr, /the trash in/)
+  assert.deepEqual(globSync(join(guest.folder, '{kept,slices}*')), [])
 })

@@ -4,6 +4,7 @@ import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { confirm, type Context } from '../base/context.ts'
+import { withTrashNotice } from '../base/trash-notice.ts'
 import { LinkFiles } from '../classroom/link-files.ts'
 import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../verbs/common.ts'
 import { ownMachines } from '../verbs/power.ts'
@@ -107,7 +108,8 @@ function classCommand(brief: string, result: string, work: Work): Command<Contex
       const students = chooseStudents(stored, flags.student)
       // Without a daemon, this fails once instead of once for each copy.
       await this.service.about({})
-      reportOutcomes(name, await work(this, { stored, students }, flags), result, flags.json)
+      const outcomes = await withTrashNotice(this.service, () => work(this, { stored, students }, flags))
+      reportOutcomes(name, outcomes, result, flags.json)
     }
   })
 }

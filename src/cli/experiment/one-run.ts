@@ -7,6 +7,7 @@ import { ProgressLine } from '#terminal/progress-line.ts'
 import { line, reportLine } from '#terminal/print.ts'
 import type { Scenario } from '#topology/scenario/scenario.ts'
 import { join } from 'node:path'
+import { withTrashNotice } from '../base/trash-notice.ts'
 import { describeAction, runStep } from './actions.ts'
 import { isMeasuring, type Value } from './measured.ts'
 import { maxMeasuredLines, resultNames, type Results } from './results.ts'
@@ -103,7 +104,9 @@ async function applyTopology(
 
 async function remove(service: Service, name: string): Promise<void> {
   try {
-    for await (const progress of service.delete({ name, timeoutMs: deleteTimeoutMs })) void progress
+    await withTrashNotice(service, async () => {
+      for await (const progress of service.delete({ name, timeoutMs: deleteTimeoutMs })) void progress
+    })
   } catch (error: unknown) {
     // This error is only printed, because an earlier error is more important.
     printNote(`${name} was not deleted: ${errorData(error).message}`)

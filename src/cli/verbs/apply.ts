@@ -164,7 +164,7 @@ async function* withKernelWarning(
 /**
  * Asks before a lab replaces another VIOLIN of its name. Without a terminal, it only warns of a lab from another folder that
  * has one of these machines, because CI checks a lab out anew for each run. Throws ViolinError `refused` for any other
- * VIOLIN, and if kept files would be deleted.
+ * VIOLIN, and if kept files would go to the trash.
  */
 async function confirmOtherLab({ service }: Context, request: Parameters<Service['plan']>[0]): Promise<void> {
   const clash = await findOtherLab(service, request)

@@ -258,7 +258,7 @@ export class Departure {
         `only this host has its part of ${which}`,
         'ask the owner to delete that first, or use `violin leave --yes`'
       )
-    yield { kind: 'warning', text: `deleting this host's part of ${which}` }
+    yield { kind: 'warning', text: `giving up this host's part of ${which}` }
   }
 
   /** Shared folders do not move either. */
@@ -271,7 +271,7 @@ export class Departure {
         `only this host has the files written to ${folders}`,
         'fetch them with `violin cp`, and then delete them with `violin leave --yes`'
       )
-    yield { kind: 'warning', text: `deleting the files written to ${folders}` }
+    yield { kind: 'warning', text: `giving up the files written to ${folders}` }
   }
 
   async *#moveAway(stop: boolean): AsyncGenerator<Progress, void, void> {
@@ -301,7 +301,7 @@ export class Departure {
         `only this host has the files of ${owners}`,
         'start them on another host first, or delete the files with `violin leave --yes`'
       )
-    yield { kind: 'warning', text: `deleting the files of ${owners}` }
+    yield { kind: 'warning', text: `giving up the files of ${owners}` }
   }
 
   async *#handOverSwitches(): AsyncGenerator<Progress, void, void> {

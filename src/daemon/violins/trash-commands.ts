@@ -93,12 +93,16 @@ export class TrashCommands {
   /** Runs a change of a VIOLIN, and reports what it has put into the trash. Unless `keeps`, deletes that instead. */
   async *reporting(name: string, change: AsyncIterable<Progress>, keeps: boolean = true): Steps {
     const before = this.#current(name)
-    const last: Progress[] = []
-    for await (const row of change)
-      if (row.kind === 'done') last.push(row)
-      else yield row
-    yield* await this.#report(before, keeps)
-    yield* last
+    yield* withReport(change, () => this.#report(before, keeps))
+  }
+
+  /** Runs a change of this host, and reports what it has put into the trash here. */
+  reportingHere(change: AsyncIterable<Progress>): Steps {
+    const { self, trashRequests } = this.#parts
+    const since = Date.now()
+    return withReport(change, async () =>
+      noticeOf((await trashRequests.ask(self, { action: 'list' })).filter(({ at }) => at >= since))
+    )
   }
 
   /** Stops, starts or resets entities, with the report of {@link reporting}. */
@@ -145,11 +149,7 @@ export class TrashCommands {
         kind: 'warning',
         text: `${host} did not answer, so its files go to its trash; later run: violin trash empty ${before.name}`
       }))
-    if (items.length === 0) return []
-    const what = listFirst([...new Set(items.map(describeItem))], maxNamed)
-    return [
-      { kind: 'step', text: `moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\`` }
-    ]
+    return noticeOf(items)
   }
 
   async *#restoreFiles(
@@ -251,4 +251,22 @@ export class TrashCommands {
       unreachable: hosts.filter((host) => !answers.has(host)).map((host) => peers.nameOf(host))
     }
   }
+}
+
+/** Returns the rows of a change, with a report before the last one. */
+async function* withReport(change: AsyncIterable<Progress>, report: () => Promise<Progress[]>): Steps {
+  const last: Progress[] = []
+  for await (const row of change)
+    if (row.kind === 'done') last.push(row)
+    else yield row
+  yield* await report()
+  yield* last
+}
+
+function noticeOf(items: readonly TrashItem[]): { kind: 'step'; text: string }[] {
+  if (items.length === 0) return []
+  const what = listFirst([...new Set(items.map(describeItem))], maxNamed)
+  return [
+    { kind: 'step', text: `moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\`` }
+  ]
 }
