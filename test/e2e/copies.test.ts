@@ -118,7 +118,7 @@ for (const driver of testedDrivers) {
 
 test("a start from a copy keeps the image's links in a folder that got a file since", async (t) => {
   t.after(() => remove(home, 'net'))
-  const words = 'lan: l, on: p1, driver: netns, image: router, snapshot: 10s'
+  const words = 'lan: l, driver: netns, image: router, snapshot: 10s'
   const withFiles = (files: string) =>
     apply(
       home,

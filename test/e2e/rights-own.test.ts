@@ -7,6 +7,7 @@ import { writeOwnFiles } from '../rights/commands.ts'
 import { untilActorHas } from '../rights/scene.ts'
 import { ownColumns } from '../rights/table.ts'
 import { addImage } from '../upgrade/release.ts'
+import { wipe } from './joining.ts'
 import { actor, admin, adminApi, api, creator, creatorApi, testEachRole } from './rights-stage.ts'
 import { succeeded, until } from './world.ts'
 
@@ -25,6 +26,8 @@ testEachRole(ownColumns)
 for (const role of ['viewer', 'operator', 'owner'])
   test(`a new host with the role ${role} leaves the mesh, and the VIOLIN stays`, async () => {
     const invite = await adminApi.invite({ expiresMs: 600_000, uses: 1, role: 'member' })
+    await wipe(actor)
+    await actor.violin('init', '--name', 'clone')
     await actor.violin('rejoin', invite.token, '--name', role, '--yes')
     await until(
       'the new member',

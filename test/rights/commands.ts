@@ -119,20 +119,29 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     ...plain('network exit offer open --undo', 'network leave open')
   ],
   'own VIOLINs': [
-    ...plain('network create own', 'network leave own', 'rename actor', 'drain --off'),
-    ...plain('run scenario.yaml -o results --force', 'class start own.yaml roster.csv --name ex'),
-    ...ofClass(
-      'list',
-      'links --address 127.0.0.1',
-      'withdraw --all',
-      'grade',
-      'collect --path /etc/hostname'
-    ),
+    ...plain('network create own', 'network leave own'),
+    ...plain('run scenario.yaml -o results --force'),
+    [
+      'class start',
+      async ({ actor }) => {
+        const started = await actor.runViolin(['class', 'start', 'own.yaml', 'roster.csv', '--name', 'ex'], {
+          cwd: process.cwd()
+        })
+        // The class stays on this host, also without its copies.
+        if (started.status !== 0) await runHere(actor, 'class end ex --yes')
+        succeeded(started)
+      }
+    ],
+    ...ofClass('list', 'links --address 127.0.0.1', 'withdraw --all', 'grade'),
+    [
+      'class collect ex',
+      ({ actor }) => runHere(actor, 'class collect ex').then(() => rm('ex.work', { recursive: true }))
+    ],
     atTerminal('class serve ex --address 127.0.0.1', /Ctrl-C ends/, ctrlC),
     ...ofClass('pause --yes', 'resume --yes', 'reset --yes', 'end --yes')
   ],
   'own host': [
-    ...plain('hosts', 'list', 'upgrade --check'),
+    ...plain('hosts', 'list', 'upgrade --check', 'rename actor', 'drain --off'),
     ...bundled('status', 'backup recovery --force', 'network exit off'),
     ...bundled('settings show', 'settings get vms', 'settings check'),
     ...bundled('settings set keptMiB 100', 'settings unset keptMiB'),

@@ -124,12 +124,13 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
       await all(api.createNetwork({ name: 'own' }))
       await all(api.leaveNetwork({ name: 'own' }))
     },
-    rename: ({ api }) => api.rename({ name: 'actor' }),
-    drain: ({ api }) => api.drain({ off: true, timeoutMs })
+    ...withoutFields('finishJoin')
   },
   'own host': {
-    ...withoutFields('about', 'hosts', 'checkNetwork', 'finishJoin', 'invites', 'reloadSettings'),
+    ...withoutFields('about', 'hosts', 'checkNetwork', 'invites', 'reloadSettings'),
     ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit'),
+    rename: ({ api }) => api.rename({ name: 'actor' }),
+    drain: ({ api }) => api.drain({ off: true, timeoutMs }),
     previewSetting: ({ api }) => api.previewSetting({ name: 'vms', value: '1' }),
     missingFiles: ({ api }) => api.missingFiles({ hashes: [content.hash] }),
     putFiles: ({ api }) => api.putFiles({ parts: [content] }),

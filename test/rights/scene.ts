@@ -39,7 +39,7 @@ lans: { ${lan}: { subnet: 10.0.0.0/24 } }
 
 /** A guest is not told of the machines outside its part. */
 const missingRight =
-  /needs the role|no reachable host has the item|has not accepted|is not offered|knows no VIOLIN|lab has no entity a|is not in a private network|only an admin|no class|has no image small|(was|is) revoked/
+  /needs the role|no reachable host has the item|has not accepted|is not offered|knows no VIOLIN|lab has no entity a|is not in a private network|only an admin|no class|image small|is in no private network|(was|is) revoked/
 
 /** Returns `allowed`, `denied` for the lack of a right, or else the error. */
 export async function outcomeOf(attempt: Attempt, scene: Scene): Promise<string> {

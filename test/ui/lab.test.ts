@@ -272,7 +272,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
   })
 
   it('reports a vLAN without a vSwitch, once all its eligible hosts are gone', async () => {
-    await page.goBack()
+    await page.click('.mesh .pages >> text=VIOLINs')
     await page.waitForSelector('text=lan1 without a vSwitch')
     assert.deepEqual(errors, [])
   })
