@@ -17,7 +17,7 @@ import type { Folder, ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
-import { maxLabEntries, ownPrefix } from '#topology/import/startup/lab-paths.ts'
+import { maxLabEntries, ownPrefix } from '#core/run/lab-paths.ts'
 import { readZipFolder } from './zip-folder.ts'
 import { isBelow, readFileAt, readInside } from '../base/user-file.ts'
 

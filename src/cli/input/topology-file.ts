@@ -21,7 +21,7 @@ import {
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { withFormerFiles } from '#topology/import/former/files.ts'
 import { imagesOf } from '#topology/import/container.ts'
-import { appliedFilesFolder } from '#topology/import/startup/lab-paths.ts'
+import { appliedFilesFolder } from '#core/run/lab-paths.ts'
 import { violinNameOf, type WriteOptions, writeTopology } from '#topology/import/output/write.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'

@@ -1,6 +1,6 @@
 /** Paths by which a command finds the parts of a lab in its running VIOLIN. */
-import type { SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
-import { isEntityPath, labFunctionsPath } from '#core/spec/stored-files.ts'
+import type { SharedFolder, TopologyEntity } from '../spec/spec.ts'
+import { isEntityPath, labFunctionsPath } from '../spec/stored-files.ts'
 
 /** The script that runs in a machine before a command stops it. */
 export const shutdownPath = '/etc/violin/shutdown'
