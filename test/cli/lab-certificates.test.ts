@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { readSource } from '#cli/input/import-source.ts'
 import { issueCertificates } from '#cli/lab-folder/certificates.ts'
-import { Notes } from '#topology/import/foreign.ts'
+import { Notes } from '#importer/foreign.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-certificates-'))
 after(() => rmSync(work, { recursive: true }))

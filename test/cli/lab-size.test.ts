@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { readSource } from '#cli/input/import-source.ts'
-import { Notes } from '#topology/import/foreign.ts'
+import { Notes } from '#importer/foreign.ts'
 
 /** Reads a lab whose files are texts, or holes of so many MiB. */
 function read(files: Readonly<Record<string, string | number>>, hasRoot = false): void {

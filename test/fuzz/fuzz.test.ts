@@ -63,7 +63,7 @@ const own = new Set([
   'cli/input/topology-file.ts parseWithImages',
   'cli/streams/session.ts parseTarget',
   'cli/verbs/invite.ts parseUses',
-  'topology/import/startup/commands.ts parseCommand',
+  'importer/startup/commands.ts parseCommand',
   'daemon/membership/founding.ts parseEndpoints',
   'core/class/roster.ts parseRoster',
   'core/base/text-file.ts decodeSpreadsheetText',

@@ -1,5 +1,5 @@
 /**
- * What a lab's files say about its machines. The readers of this folder share no code with src/topology/import, so that
+ * What a lab's files say about its machines. The readers of this folder share no code with src/importer, so that
  * they can disagree with it.
  */
 

@@ -91,7 +91,7 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   imports: {
     sources: src(
-      'topology/ core/routing/ core/spec/ core/checks/ daemon/grading/ cli/input/ cli/lab-folder/'
+      'topology/ importer/ core/routing/ core/spec/ core/checks/ daemon/grading/ cli/input/ cli/lab-folder/'
     ),
     tests: [
       ...tests('e2e', 'checks import lab-edits multicast multicast6 ring routing services'),

@@ -2,8 +2,8 @@
 import { basename } from 'node:path'
 import type { Progress } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
-import type { Notes, Place } from '#topology/import/foreign.ts'
-import { changesBehaviour } from '#topology/import/note-kinds.ts'
+import type { Notes, Place } from '#importer/foreign.ts'
+import { changesBehaviour } from '#importer/note-kinds.ts'
 import { reportLine } from '#terminal/print.ts'
 
 /** Places of the `exec` lines of each entity. */

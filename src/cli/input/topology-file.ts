@@ -18,11 +18,11 @@ import {
   type ReadFile,
   readerOf
 } from '#topology/files.ts'
-import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
-import { withFormerFiles } from '#topology/import/former/files.ts'
-import { imagesOf } from '#topology/import/container.ts'
+import { type ForeignLab, Notes } from '#importer/foreign.ts'
+import { withFormerFiles } from '#importer/former/files.ts'
+import { imagesOf } from '#importer/container.ts'
 import { appliedFilesFolder } from '#core/run/lab-paths.ts'
-import { violinNameOf, type WriteOptions, writeTopology } from '#topology/import/output/write.ts'
+import { violinNameOf, type WriteOptions, writeTopology } from '#importer/output/write.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'

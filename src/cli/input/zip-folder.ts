@@ -3,7 +3,7 @@ import { closeSync, constants, openSync, readSync, statSync } from 'node:fs'
 import { listZip } from '#archive/zip.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { checkTotalSize } from '#topology/files.ts'
-import type { Folder } from '#topology/import/foreign.ts'
+import type { Folder } from '#importer/foreign.ts'
 
 /** Maximum size of all files that are read, because a small archive can unpack to any size. */
 const maxUnpackedBytes: number = 256 * 1024 * 1024

@@ -1,7 +1,7 @@
 /** Issues the certificates of a lab. As in containerlab, those that exist stay as they are. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { reasonOf } from '#core/base/errors.ts'
-import type { CertificateRequest, ForeignLab, Notes } from '#topology/import/foreign.ts'
+import type { CertificateRequest, ForeignLab, Notes } from '#importer/foreign.ts'
 import { LocalFolder } from './local-folder.ts'
 import { createCertificate, type KeyedCertificate } from './x509.ts'
 

@@ -9,7 +9,7 @@ import {
 } from 'node:crypto'
 import { isIPv4 } from 'node:net'
 import { parseIpv6 } from '#core/ip/ipv6.ts'
-import type { CertificateRequest } from '#topology/import/foreign.ts'
+import type { CertificateRequest } from '#importer/foreign.ts'
 
 export interface KeyedCertificate {
   readonly cert: X509Certificate

@@ -18,16 +18,16 @@ import { isTraceData } from '#core/spec/link/trace.ts'
 import { formatTraceFile, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { parseBinds } from '#topology/import/formats/containerlab/binds.ts'
-import { ContainerlabFile } from '#topology/import/formats/containerlab/file.ts'
-import { expandVariables, parseEnvFile } from '#topology/import/formats/containerlab/variables.ts'
-import { Notes } from '#topology/import/foreign.ts'
-import { readCoreImn } from '#topology/import/formats/core/imn.ts'
-import { readCoreXml } from '#topology/import/formats/core/xml.ts'
-import { readGns3 } from '#topology/import/formats/gns3/gns3.ts'
-import { readGraphml } from '#topology/import/formats/graphml.ts'
-import { parseMac } from '#topology/import/network/mac.ts'
-import { formatAddress6, parseAddress, parseAddress6 } from '#topology/import/network/subnets.ts'
+import { parseBinds } from '#importer/formats/containerlab/binds.ts'
+import { ContainerlabFile } from '#importer/formats/containerlab/file.ts'
+import { expandVariables, parseEnvFile } from '#importer/formats/containerlab/variables.ts'
+import { Notes } from '#importer/foreign.ts'
+import { readCoreImn } from '#importer/formats/core/imn.ts'
+import { readCoreXml } from '#importer/formats/core/xml.ts'
+import { readGns3 } from '#importer/formats/gns3/gns3.ts'
+import { readGraphml } from '#importer/formats/graphml.ts'
+import { parseMac } from '#importer/network/mac.ts'
+import { formatAddress6, parseAddress, parseAddress6 } from '#importer/network/subnets.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseChecks } from '#topology/checks/read.ts'
 import { parseScenario } from '#topology/scenario/scenario.ts'
@@ -162,7 +162,7 @@ const checks: Target = {
 
 const graphs: Target = {
   name: 'GraphML',
-  enters: ['topology/import/formats/graphml.ts readGraphml'],
+  enters: ['importer/formats/graphml.ts readGraphml'],
   form: 'text',
   samples: [bytesOf(graphml)],
   maxBytes: 4096,
@@ -173,9 +173,9 @@ const graphs: Target = {
 const drawnLabs: Target = {
   name: 'GNS3 project and CORE scenario',
   enters: [
-    'topology/import/formats/gns3/file.ts parseGns3',
-    'topology/import/formats/core/xml.ts readCoreXml',
-    'topology/import/formats/core/imn.ts readCoreImn'
+    'importer/formats/gns3/file.ts parseGns3',
+    'importer/formats/core/xml.ts readCoreXml',
+    'importer/formats/core/imn.ts readCoreImn'
   ],
   form: 'text',
   samples: [JSON.stringify(JSON.parse(gns3['project.gns3'] as string)), coreXml, coreImn].map(bytesOf),
@@ -214,9 +214,9 @@ const words: Target = {
   name: 'words of a link, and addresses of other labs',
   enters: [
     'core/spec/link/parameters.ts parseLinkParameter',
-    'topology/import/network/mac.ts parseMac',
-    'topology/import/network/subnets.ts parseAddress',
-    'topology/import/network/subnets.ts parseAddress6'
+    'importer/network/mac.ts parseMac',
+    'importer/network/subnets.ts parseAddress',
+    'importer/network/subnets.ts parseAddress6'
   ],
   form: 'text',
   samples: ['20ms', '1.5%', '10mbit', '100', '10.0.0.1/24', 'fd00:1::2/64', '02-00-00-00-00-0A'].map(bytesOf),
@@ -307,7 +307,7 @@ const emptyLab = new ContainerlabFile('name: l\ntopology: { nodes: {} }', 'l.cla
 
 const binds: Target = {
   name: 'binds of containerlab',
-  enters: ['topology/import/formats/containerlab/binds.ts parseBinds'],
+  enters: ['importer/formats/containerlab/binds.ts parseBinds'],
   form: 'text',
   samples: ['./a/../b:/x/:ro', '__clabNodeDir__/c:/x\nd:/x'].map(bytesOf),
   maxBytes: 4_096,
@@ -325,8 +325,8 @@ const binds: Target = {
 const variables: Target = {
   name: 'variables of containerlab',
   enters: [
-    'topology/import/formats/containerlab/variables.ts parseEnvFile',
-    'topology/import/formats/containerlab/variables.ts expandVariables'
+    'importer/formats/containerlab/variables.ts parseEnvFile',
+    'importer/formats/containerlab/variables.ts expandVariables'
   ],
   form: 'text',
   samples: ['A=1\nexport B="two" # words\r\n', 'C=${A:-${B}} $A $$ ${D:+x}\n'].map(bytesOf),

@@ -1,5 +1,5 @@
 /** Labs as people write them, in other programs' words. */
-import type { Folder } from '#topology/import/foreign.ts'
+import type { Folder } from '#importer/foreign.ts'
 
 /** A folder in memory. */
 export function folderOf(files: Readonly<Record<string, string>>): Folder {

@@ -1,10 +1,10 @@
 /** Rules in the sources of containerlab and Kathará that small labs rarely meet. */
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type Folder, type ForeignNode, Notes } from '#topology/import/foreign.ts'
-import { readContainerlab } from '#topology/import/formats/containerlab/containerlab.ts'
-import { readKathara } from '#topology/import/formats/kathara.ts'
-import { writeTopology } from '#topology/import/output/write.ts'
+import { type Folder, type ForeignNode, Notes } from '#importer/foreign.ts'
+import { readContainerlab } from '#importer/formats/containerlab/containerlab.ts'
+import { readKathara } from '#importer/formats/kathara.ts'
+import { writeTopology } from '#importer/output/write.ts'
 import { folderOf } from './samples.ts'
 
 /** Returns the first node of a lab, also as release 0.2.0 read it, and all notes. */

@@ -1,6 +1,6 @@
 /** Finds the folders that the nodes of a lab write together. */
 import { isEntityPath, maxSharedFolders } from '#core/spec/stored-files.ts'
-import { systemFolders } from '../../files.ts'
+import { systemFolders } from '#topology/files.ts'
 import type { ForeignFile, ForeignFolder, ForeignNode, Notes } from '../foreign.ts'
 import { takesChanges } from '#core/run/lab-paths.ts'
 
