@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { Show } from '#api/results.ts'
-import { serviceOf } from '#cli/base/context.ts'
+import { serviceOf } from '#cli/base/host.ts'
 import { resolvePart } from '#cli/input/names.ts'
 import { Client } from '#cli/library/client.ts'
 import { unreachableStatus } from '#cli/streams/session.ts'

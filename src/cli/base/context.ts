@@ -1,21 +1,13 @@
 /** The context of all commands: the host's folder, its daemon, and the report of errors. */
-import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline/promises'
 import type { CommandContext } from '@stricli/core'
-import { connectApi } from '#api/client.ts'
-import type { Service } from '#api/contract.ts'
-import { defaultTimeouts } from '#api/response-timeouts.ts'
 import { errorCodes, errorData, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { lines, paragraph, report, reportLine } from '#terminal/print.ts'
-import { daemonRemedies, defaultDir } from './systemd.ts'
+import { type Host, hostDir, serviceOf } from './host.ts'
 
-export interface Context extends CommandContext {
-  /** Folder of the host. */
-  readonly dir: string
+export interface Context extends CommandContext, Host {
   readonly debug: boolean
-  /** The daemon of that folder; its methods throw `not-running` if none runs. */
-  readonly service: Service
 }
 
 /** Options that all commands accept, and the remaining arguments. */
@@ -63,16 +55,6 @@ export function createContext(options: GlobalOptions, stdio: CommandContext['pro
     debug: options.debug,
     service: serviceOf(options.dir, (text) => reportLine(`violin: ${text}`))
   }
-}
-
-/** Returns the absolute folder of a host; absent or empty: that of this user's host. */
-export function hostDir(dir: string | undefined): string {
-  return resolve(dir === undefined || dir === '' ? defaultDir() : dir)
-}
-
-/** Returns the daemon of a folder. `onSilent` is called when an answer is late. */
-export function serviceOf(dir: string, onSilent?: (text: string) => void): Service {
-  return connectApi(join(dir, 'api.sock'), onSilent, defaultTimeouts, () => daemonRemedies(dir))
 }
 
 /** Prints an error with its remedy in one line, and the stack with `--debug`. Returns the exit status. */

@@ -32,8 +32,9 @@ import {
   violinNameFlag
 } from '../verbs/common.ts'
 import { checksFlag } from './arguments.ts'
-import { findCopy, forEachCopy, reportOutcomes, stateOf, type Warn } from './copies.ts'
+import { findCopy, stateOf, type Warn } from './copies.ts'
 import { applyCopy, copyReader } from './exercise.ts'
+import { forEachCopy, reportOutcomes } from './outcomes.ts'
 import { giveRole, withdrawFormerHosts, withFormerHostIds } from './roles.ts'
 import { listClasses, lockClasses, readClass, writeClass } from './store.ts'
 

@@ -3,8 +3,9 @@
  * sites can send requests to it. A code from the terminal opens one window. The page in that window gets a key for its
  * requests.
  */
-import { randomBytes, timingSafeEqual } from 'node:crypto'
+import { timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
+import { randomToken } from '../base/random-token.ts'
 
 /** Maximum number of open windows. A further window invalidates the oldest key. */
 const maxKeys = 64
@@ -49,10 +50,6 @@ export function isOwnOrigin({ host = '', origin }: IncomingHttpHeaders, scheme: 
 /** Returns the key that a page sent with a request; empty: it sent none. */
 export function keyOf({ authorization = '' }: IncomingHttpHeaders): string {
   return /^Bearer (.+)$/.exec(authorization)?.[1] ?? ''
-}
-
-export function randomToken(): string {
-  return randomBytes(24).toString('base64url')
 }
 
 function isEqual(one: string, other: string): boolean {

@@ -5,7 +5,7 @@ import { imageNameOf, looksLikeReference } from '#core/spec/image-reference.ts'
 import { reportLine } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import type { MissingImages } from '#importer/container.ts'
-import type { Context } from '../base/context.ts'
+import type { Host } from '../base/host.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { daemonRemedies } from '../base/systemd.ts'
 
@@ -19,7 +19,7 @@ const remedy = 'import it: violin image import FILE'
 export type GetImages = (images: readonly string[]) => Promise<MissingImages>
 
 /** Returns a function that pulls the missing images: from members, or else from their registries, all at the same time. */
-export function pullImages({ service, dir }: Pick<Context, 'service' | 'dir'>): GetImages {
+export function pullImages({ service, dir }: Host): GetImages {
   return async (images) => {
     const missing = await missingFrom(service, images)
     if (missing === null)
@@ -47,10 +47,7 @@ export function findImages(service: Pick<Service, 'images'>): GetImages {
 }
 
 /** Gets `router` or `host` from a member, or else builds it. Throws ViolinError. */
-export async function getBuiltImage(
-  { service, dir }: Pick<Context, 'service' | 'dir'>,
-  image: string
-): Promise<void> {
+export async function getBuiltImage({ service, dir }: Host, image: string): Promise<void> {
   if ((await pullFromMembers(service, [image])).length === 0) return reportLine(`fetched the image ${image}`)
   reportLine(`building the image ${image} from Debian packages; this happens once`)
   await runDaemonTask('build', dir, { image, own: null })

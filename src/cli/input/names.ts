@@ -1,7 +1,7 @@
 /** Resolves what users write for a VIOLIN or one of its parts: a file for its name, or a part without the VIOLIN. */
 import { existsSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
-import type { Show } from '#api/results.ts'
+import type { Show, ShowEntity } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isAlias, isName, toValidName } from '#core/base/name.ts'
@@ -201,4 +201,9 @@ async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
 
 function choices(targets: readonly Target[]): string {
   return someOf(targets.map(({ violin, entity }) => `${violin}/${entity}`))
+}
+
+/** Returns the entities that the owner of a VIOLIN can stop and start. */
+export function ownMachines({ entities }: Show): ShowEntity[] {
+  return entities.filter(({ driver, by }) => driver !== 'tap' && by === null)
 }

@@ -2,7 +2,7 @@
 import type { Progress } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import { looksLikeReference, requireReference } from '#core/spec/image-reference.ts'
-import type { Context } from '../base/context.ts'
+import type { Host } from '../base/host.ts'
 import { showProgress } from '../base/progress.ts'
 import { runDaemonTask } from '../base/program.ts'
 
@@ -11,7 +11,7 @@ import { runDaemonTask } from '../base/program.ts'
  * `from` is the only member to ask. Throws ViolinError.
  */
 export async function pullImage(
-  { service, dir }: Pick<Context, 'service' | 'dir'>,
+  { service, dir }: Host,
   image: string,
   { from, json }: { readonly from?: string | undefined; readonly json: boolean }
 ): Promise<void> {

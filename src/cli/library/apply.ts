@@ -6,7 +6,7 @@ import { onHost } from '#core/layout/placement/whole.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
-import type { Context } from '../base/context.ts'
+import type { Host } from '../base/host.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, type GetImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
@@ -56,7 +56,6 @@ export interface ApplyOptions extends PlanOptions {
   readonly onProgress?: (row: Progress) => void
 }
 
-type Host = Pick<Context, 'service' | 'dir'>
 type PlanRequest = Parameters<Service['plan']>[0]
 type ReadOptions = NonNullable<Parameters<typeof readTopology>[2]>
 

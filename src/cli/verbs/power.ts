@@ -1,10 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
-import type { Show, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { resolvePart, resolveViolinOrEntity, type Target } from '../input/names.ts'
+import { ownMachines, resolvePart, resolveViolinOrEntity, type Target } from '../input/names.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
 import {
   durationFlag,
@@ -108,11 +107,6 @@ async function switchViolin(
   printLine(
     `${show.name}: ${entities.length === 1 ? '1 machine is' : `${entities.length} machines are`} ${state} (version ${version})`
   )
-}
-
-/** Returns the entities that the owner of a VIOLIN can stop and start. */
-export function ownMachines({ entities }: Show): ShowEntity[] {
-  return entities.filter(({ driver, by }) => driver !== 'tap' && by === null)
 }
 
 /** Stops or starts entities, or both in order. */
