@@ -30,7 +30,7 @@ import {
   topologyFlags,
   type ViolinNameFlag,
   violinNameFlag
-} from '../verbs/common.ts'
+} from '../base/flags.ts'
 import { checksFlag } from './arguments.ts'
 import { findCopy, stateOf, type Warn } from './copies.ts'
 import { applyCopy, copyReader } from './exercise.ts'

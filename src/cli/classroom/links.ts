@@ -10,7 +10,7 @@ import { parseDuration } from '../base/duration.ts'
 import { writeUserFile } from '../base/user-file.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from '../class/arguments.ts'
 import { classFolder, readClass } from '../class/store.ts'
-import { type JsonFlag, jsonFlag } from '../verbs/common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { type Address, addressFlag, chooseAddress, storeAddress, urlOf } from './address.ts'
 import { LinkFiles } from './link-files.ts'
 

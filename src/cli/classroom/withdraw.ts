@@ -4,7 +4,7 @@ import { printJson, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from '../class/arguments.ts'
 import { classFolder, readClass } from '../class/store.ts'
-import { type JsonFlag, jsonFlag } from '../verbs/common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { LinkFiles } from './link-files.ts'
 
 interface Flags extends StudentFlag, JsonFlag {

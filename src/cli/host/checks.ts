@@ -11,7 +11,7 @@ import { listeningProcess } from '#process/socket-owner.ts'
 import { columnsOf, emphasis, printLine, type Styled } from '#terminal/print.ts'
 import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
-import { endDay } from '../verbs/common.ts'
+import { endDay } from '../base/flags.ts'
 import { typedCommand } from './typed-command.ts'
 
 /** Checks the membership and the private networks of this host. `rows` is empty if no daemon runs. */

@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly yes?: boolean

@@ -38,7 +38,7 @@ import {
   type UpdateFlag,
   updateFlag,
   yesFlag
-} from './common.ts'
+} from '../base/flags.ts'
 
 export interface ApplyFlags
   extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {

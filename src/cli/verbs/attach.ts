@@ -8,7 +8,7 @@ import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { resolvePart } from '../input/names.ts'
 import { parseTarget } from '../streams/session.ts'
-import { type JsonFlag, jsonFlag, lanArgument } from './common.ts'
+import { type JsonFlag, jsonFlag, lanArgument } from '../base/flags.ts'
 
 interface AttachFlags extends JsonFlag {
   readonly ip?: string

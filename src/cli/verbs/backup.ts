@@ -10,7 +10,7 @@ import { runDaemonTask } from '../base/program.ts'
 import { startDaemon } from '../base/setup.ts'
 import { isMember } from '../base/systemd.ts'
 import { askPassphrase, readPassphrase } from '../input/passphrase.ts'
-import { announceFlag, type JsonFlag, jsonFlag, listenFlag } from './common.ts'
+import { announceFlag, type JsonFlag, jsonFlag, listenFlag } from '../base/flags.ts'
 
 const notInFile = 'not in the file: images, and the files of machines (`keep:`, `snapshot:`)'
 

@@ -5,7 +5,7 @@ import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatCounts } from '../streams/capture.ts'
 import { resolvePart } from '../input/names.ts'
-import { entityArgument, lanArgument } from './common.ts'
+import { entityArgument, lanArgument } from '../base/flags.ts'
 import { Violin } from '../library/violin.ts'
 
 interface Flags {

@@ -9,7 +9,7 @@ import { parseDuration } from '../base/duration.ts'
 import { writeUserFile } from '../base/user-file.ts'
 import { readChecksFile } from '../input/checks-file.ts'
 import { resolveViolin } from '../input/names.ts'
-import { type JsonFlag, jsonFlag, type TopologyFlags, topologyFlags, violinArgument } from './common.ts'
+import { type JsonFlag, jsonFlag, type TopologyFlags, topologyFlags, violinArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag, Pick<TopologyFlags, 'set'> {
   readonly junit?: string

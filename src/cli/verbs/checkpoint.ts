@@ -5,7 +5,7 @@ import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from './common.ts'
+import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly yes?: boolean

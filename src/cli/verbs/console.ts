@@ -4,7 +4,7 @@ import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolvePart } from '../input/names.ts'
 import { hasTerminal, runOnTerminal } from '../streams/terminal.ts'
-import { entityArgument, type NoFlags } from './common.ts'
+import { entityArgument, type NoFlags } from '../base/flags.ts'
 
 export const consoleVerb: Command<Context> = buildCommand<NoFlags, [target: string], Context>({
   docs: { brief: 'Open a terminal in an entity (Ctrl-] leaves)' },

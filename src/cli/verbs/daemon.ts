@@ -13,7 +13,7 @@ import {
   startService,
   sudoHint
 } from '../base/systemd.ts'
-import { announceFlag, listenFlag } from './common.ts'
+import { announceFlag, listenFlag } from '../base/flags.ts'
 
 interface Flags {
   readonly detach?: boolean

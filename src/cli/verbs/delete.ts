@@ -10,7 +10,7 @@ import {
   noTrashFlag,
   violinArgument,
   yesFlag
-} from './common.ts'
+} from '../base/flags.ts'
 
 interface Flags extends JsonFlag, NoTrashFlag {
   readonly yes?: boolean

@@ -2,7 +2,7 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import { ViolinError } from '#core/base/errors.ts'
 import type { Context } from '../base/context.ts'
 import { replaceProcess } from '../base/program.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { type LinkFlags, linkFlags, settingsFrom } from './link.ts'
 
 interface DemoFlags extends JsonFlag {

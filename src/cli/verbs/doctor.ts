@@ -8,7 +8,7 @@ import { runDaemonTask } from '../base/program.ts'
 import { describeBuild } from '../base/build.ts'
 import { version } from '../base/version.ts'
 import { daemonChecks, printCheck } from '../host/checks.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 /** Exit status of a program that SIGINT ends. */
 const interruptedStatus = 130

@@ -20,7 +20,7 @@ import {
   type ViolinNameFlag,
   violinNameFlag,
   yesFlag
-} from './common.ts'
+} from '../base/flags.ts'
 
 interface Flags extends JsonFlag, NoTrashFlag, ViolinNameFlag, Pick<TopologyFlags, 'set'> {
   readonly yes?: boolean

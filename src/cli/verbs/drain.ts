@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { saveLabs } from '../lab-folder/running-lab.ts'
-import { durationFlag, type JsonFlag, jsonFlag } from './common.ts'
+import { durationFlag, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly off?: boolean

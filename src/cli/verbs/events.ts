@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { emphasis, paragraph, print, printJson, printLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, violinArgument } from './common.ts'
+import { type JsonFlag, jsonFlag, violinArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly follow?: boolean

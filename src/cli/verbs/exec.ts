@@ -7,7 +7,7 @@ import { resolvePart } from '../input/names.ts'
 import { Violin } from '../library/violin.ts'
 import { unreachableStatus } from '../streams/session.ts'
 import { hasTerminal, runOnTerminal } from '../streams/terminal.ts'
-import { entityArgument } from './common.ts'
+import { entityArgument } from '../base/flags.ts'
 
 interface Flags {
   readonly interactive?: boolean

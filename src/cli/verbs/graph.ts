@@ -3,7 +3,7 @@ import { dotOf, mermaidOf } from '#picture/diagram-text.ts'
 import { networkSvg } from '#picture/svg.ts'
 import { lines, print } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { violinArgument } from './common.ts'
+import { violinArgument } from '../base/flags.ts'
 
 const writers = { svg: networkSvg, mermaid: mermaidOf, dot: dotOf }
 

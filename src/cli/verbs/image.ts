@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { pullImage } from '../input/pull-container.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 const builders = ['tiny', 'router', 'host'] as const
 

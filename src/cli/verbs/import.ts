@@ -13,7 +13,7 @@ import { readSource } from '../input/import-source.ts'
 import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
-import { type JsonFlag, jsonFlag, type LabRootFlag, labRootFlag, pullFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, type LabRootFlag, labRootFlag, pullFlag } from '../base/flags.ts'
 import { writeUserFile, writeUserFolder } from '../base/user-file.ts'
 
 interface Flags extends JsonFlag, LabRootFlag {

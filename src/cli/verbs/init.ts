@@ -4,7 +4,7 @@ import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { isStartedBySystemd } from '../base/systemd.ts'
 import { startNewHost } from '../base/setup.ts'
-import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from './common.ts'
+import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from '../base/flags.ts'
 
 export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
   docs: { brief: "Create this host's identity and a new mesh" },

@@ -7,7 +7,7 @@ import { formatDuration } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '../base/duration.ts'
 import { readToken } from '../input/token.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly expires?: number

@@ -4,7 +4,7 @@ import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { resolvePart } from '../input/names.ts'
-import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag } from './common.ts'
+import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number

@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { startNewHost } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
-import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from './common.ts'
+import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from '../base/flags.ts'
 
 interface Flags extends NewHostFlags {
   readonly via?: readonly string[]

@@ -2,7 +2,7 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 const build: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: {

@@ -17,7 +17,7 @@ import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { resolveNic, resolveViolinOrEntity } from '../input/names.ts'
 import { readLinkWord } from '../library/link.ts'
-import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
+import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface ChangeFlags extends JsonFlag {
   readonly timeout: number

@@ -4,7 +4,7 @@ import { revokedHostProblem } from '#core/run/revoked-host.ts'
 import { line, print, printJson, styled, type Styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
-import { type JsonFlag, jsonFlag, problemLines } from './common.ts'
+import { type JsonFlag, jsonFlag, problemLines } from '../base/flags.ts'
 
 export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: { brief: 'List the VIOLINs of this host' },

@@ -7,7 +7,7 @@ import { untilInterrupted } from '../base/interruption.ts'
 import { type LogOptions, printDaemonLog } from '../host/daemon-log.ts'
 import { resolvePart } from '../input/names.ts'
 import { runSession } from '../streams/session.ts'
-import { entityArgument } from './common.ts'
+import { entityArgument } from '../base/flags.ts'
 
 interface Flags {
   readonly follow?: boolean

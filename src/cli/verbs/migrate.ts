@@ -4,7 +4,7 @@ import type { Context } from '../base/context.ts'
 import { resolvePart } from '../input/names.ts'
 import { showProgress } from '../base/progress.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
-import { durationFlag, type JsonFlag, jsonFlag } from './common.ts'
+import { durationFlag, type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { ViolinError } from '#core/base/errors.ts'
 
 interface Flags extends JsonFlag {

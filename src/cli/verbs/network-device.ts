@@ -8,7 +8,7 @@ import { lines, print, printJson, printLine, report, reportLine, type Styled } f
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 /** Keeps the mapping of a NAT open, so that members can reach an idle device. */
 const keepaliveSeconds = 25

@@ -8,7 +8,7 @@ import { runDaemonTask } from '../base/program.ts'
 import { showProgress } from '../base/progress.ts'
 import { findDaemon } from '../base/setup.ts'
 import { describeExitUse } from '../host/checks.ts'
-import { type JsonFlag, jsonFlag, networkArgument } from './common.ts'
+import { type JsonFlag, jsonFlag, networkArgument } from '../base/flags.ts'
 
 /** Time for which `off` waits for a daemon to notice it. */
 const daemonTimeoutMs = 5_000

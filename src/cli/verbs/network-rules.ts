@@ -5,7 +5,7 @@ import { line, lines, paragraph, print, printJson, printLine, styled, type Style
 import { table } from '#terminal/table.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, networkArgument, warningLines } from './common.ts'
+import { type JsonFlag, jsonFlag, networkArgument, warningLines } from '../base/flags.ts'
 
 export const rules: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
   docs: {

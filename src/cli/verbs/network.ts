@@ -11,7 +11,14 @@ import { showProgress } from '../base/progress.ts'
 import { assertRoot, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
-import { problemLines, announceFlag, type JsonFlag, jsonFlag, nameFlag, networkArgument } from './common.ts'
+import {
+  problemLines,
+  announceFlag,
+  type JsonFlag,
+  jsonFlag,
+  nameFlag,
+  networkArgument
+} from '../base/flags.ts'
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
 

@@ -2,7 +2,7 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { resolvePart } from '../input/names.ts'
-import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
+import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number

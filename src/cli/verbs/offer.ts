@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { resolvePart } from '../input/names.ts'
-import { type JsonFlag, jsonFlag, lanArgument } from './common.ts'
+import { type JsonFlag, jsonFlag, lanArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly to: string

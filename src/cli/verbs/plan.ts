@@ -22,7 +22,7 @@ import {
   topologySettings,
   type UpdateFlag,
   updateFlag
-} from './common.ts'
+} from '../base/flags.ts'
 
 export const plan: Command<Context> = buildCommand<
   JsonFlag & LabRootFlag & ViolinNameFlag & TopologyFlags & UpdateFlag & LocalFlag,

@@ -13,7 +13,7 @@ import {
   type NoTrashFlag,
   noTrashFlag,
   yesFlag
-} from './common.ts'
+} from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number

@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
 import { reportLeftBehind, reportParagraph } from './revoke.ts'
 
 interface Flags extends JsonFlag {

@@ -5,7 +5,14 @@ import { confirm, type Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { startDaemon, stopDaemon } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
-import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags, yesFlag } from './common.ts'
+import {
+  viaFlag,
+  jsonFlag,
+  networkKeyOption,
+  type NewHostFlags,
+  newHostFlags,
+  yesFlag
+} from '../base/flags.ts'
 
 interface Flags extends NewHostFlags {
   readonly via?: readonly string[]

@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { LeftBehind } from '#api/results.ts'
 import { paragraph, printJson, printLine, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly yes?: boolean

@@ -15,7 +15,7 @@ import {
   type TopologyFlags,
   topologyFlags,
   topologySettings
-} from './common.ts'
+} from '../base/flags.ts'
 
 interface Flags extends JsonFlag, TopologyFlags {
   readonly output?: string

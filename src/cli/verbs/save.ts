@@ -26,7 +26,7 @@ import {
   topologyFilesIn,
   type TopologyPath
 } from '../input/topology-file.ts'
-import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from './common.ts'
+import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from '../base/flags.ts'
 import { readFileAt, writeInside, writeUserFile } from '../base/user-file.ts'
 
 interface Saved {

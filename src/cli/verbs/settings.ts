@@ -8,7 +8,7 @@ import { confirm, type Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { findDaemon } from '../base/setup.ts'
 import { daemonRemedies } from '../base/systemd.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
 
 interface ChangeFlags extends JsonFlag {
   readonly yes?: boolean

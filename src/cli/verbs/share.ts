@@ -5,7 +5,7 @@ import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
-import { type JsonFlag, jsonFlag, violinArgument } from './common.ts'
+import { type JsonFlag, jsonFlag, violinArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly with?: string

@@ -30,7 +30,7 @@ import {
   violinArgument,
   type WideFlag,
   wideFlag
-} from './common.ts'
+} from '../base/flags.ts'
 
 interface Flags extends JsonFlag, WideFlag {
   readonly config?: boolean

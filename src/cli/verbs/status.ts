@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { daemonRemedies } from '../base/systemd.ts'
 import { printCheck } from '../host/checks.ts'
 import { readStatus, type Status } from '../host/status.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { violinTable } from './list.ts'
 
 export const status: Command<Context> = buildCommand<JsonFlag, [], Context>({

@@ -7,7 +7,7 @@ import { summarize } from '#picture/summary.ts'
 import { columnsOf, emphasis, line, redraw, styled, type Styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
-import { type NoFlags, violinArgument } from './common.ts'
+import { type NoFlags, violinArgument } from '../base/flags.ts'
 
 const refreshMs = 1_000
 /** Lines above the table. */

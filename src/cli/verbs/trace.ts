@@ -10,7 +10,7 @@ import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
 import { parseDuration } from '../base/duration.ts'
 import { resolvePart } from '../input/names.ts'
-import { entityArgument, type JsonFlag, jsonFlag } from './common.ts'
+import { entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly ipv6?: boolean

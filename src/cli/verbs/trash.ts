@@ -9,7 +9,7 @@ import { table } from '#terminal/table.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { receiveFolder, rethrow } from '../streams/copy.ts'
-import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
 
 const maxNamed = 5
 const whichArgument = {

@@ -3,7 +3,7 @@ import type { HostRow } from '#api/results.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly check?: boolean

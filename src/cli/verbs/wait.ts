@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { durationFlag, type JsonFlag, jsonFlag, violinArgument } from './common.ts'
+import { durationFlag, type JsonFlag, jsonFlag, violinArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly for: 'running' | 'gone'

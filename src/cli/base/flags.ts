@@ -6,13 +6,13 @@ import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import { line, paragraph, type Styled } from '#terminal/print.ts'
 import type { ParseOptions } from '#topology/parse.ts'
-import { parseDuration } from '../base/duration.ts'
+import { parseDuration } from './duration.ts'
 import { pullPolicies, type PullPolicy } from '../input/lab-images.ts'
 import { resolveViolin } from '../input/names.ts'
 import type { Show } from '#api/results.ts'
 import { never } from '#core/admission/link.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
-import type { Context } from '../base/context.ts'
+import type { Context } from './context.ts'
 
 /** Flags of commands without flags. */
 export type NoFlags = Readonly<Record<string, never>>
