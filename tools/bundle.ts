@@ -26,7 +26,7 @@ const programs = {
   'forwarder-worker': 'src/slice/forwarder/worker.ts',
   'console-worker': 'src/slice/vhost/console-worker.ts',
   lab: 'src/lab/main.ts',
-  'lab-folder': 'src/cli/lab-folder/main.ts',
+  'lab-folder': 'src/client/lab-folder/main.ts',
   'class-server': 'src/cli/classroom/main.ts',
   'guest-tree': 'src/process/trees/main.ts',
   library: 'src/cli/library/index.ts'

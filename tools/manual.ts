@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { generateHelpTextForAllCommands, type CommandContext, type Application } from '@stricli/core'
 import { buildApp } from '#cli/app.ts'
-import { version } from '#cli/base/version.ts'
+import { version } from '#client/base/version.ts'
 
 /** Returns the pages of section 1 by file name: one for each command, and one that lists them. */
 export async function manualPages(): Promise<ReadonlyMap<string, string>> {

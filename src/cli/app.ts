@@ -9,7 +9,7 @@ import {
 } from '@stricli/core'
 import type { Context } from './base/context.ts'
 import { usageErrorText } from './base/usage-errors.ts'
-import { version } from './base/version.ts'
+import { version } from '#client/base/version.ts'
 
 type Verb = Command<Context> | RouteMap<Context>
 

@@ -3,9 +3,9 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseGlobalOptions } from '../../src/cli/base/context.ts'
-import { parseDuration } from '../../src/cli/base/duration.ts'
+import { parseDuration } from '../../src/client/base/duration.ts'
 import { parseUses } from '../../src/cli/verbs/invite.ts'
-import { parseTarget } from '../../src/cli/streams/session.ts'
+import { parseTarget } from '../../src/client/streams/session.ts'
 import { table } from '#terminal/table.ts'
 
 describe('global options', () => {

@@ -4,7 +4,7 @@ import { Duplex, Writable } from 'node:stream'
 import { test } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
 import { encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
-import { receiveOutput } from '../../src/cli/streams/session.ts'
+import { receiveOutput } from '../../src/client/streams/session.ts'
 
 function ending(...chunks: readonly Uint8Array[]): Promise<number> {
   const stream = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() })

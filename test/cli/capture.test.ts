@@ -16,7 +16,7 @@ import {
   statisticsBlock,
   captureDirection
 } from '#frame/pcapng.ts'
-import { type CaptureCounts, runCapture } from '../../src/cli/streams/capture.ts'
+import { type CaptureCounts, runCapture } from '../../src/client/streams/capture.ts'
 import { runStep } from '../../src/cli/experiment/actions.ts'
 import { readPcapng } from '../frame/pcapng-reader.ts'
 

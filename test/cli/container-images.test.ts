@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { ImageRow } from '#api/results.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
-import { readTopology } from '#cli/input/topology-file.ts'
+import { readTopology } from '#client/input/topology-file.ts'
 
 test('the container images of a topology are pulled once, unless the host has them', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-topology-'))

@@ -8,8 +8,8 @@ import { splitWords } from '#core/base/shell.ts'
 import { buildApp } from '../../src/cli/app.ts'
 import { standardArguments } from '../../src/cli/habits/accepted.ts'
 import { suggestLine } from '../../src/cli/habits/suggest-line.ts'
-import { parseCaptureTarget } from '../../src/cli/streams/capture.ts'
-import { readTopology } from '../../src/cli/input/topology-file.ts'
+import { parseCaptureTarget } from '../../src/client/streams/capture.ts'
+import { readTopology } from '../../src/client/input/topology-file.ts'
 import { type Bench, type Ended, onTerminal, refused, runViolin, startBench } from './violin.ts'
 
 const files = {

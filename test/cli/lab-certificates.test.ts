@@ -14,8 +14,8 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { readSource } from '#cli/input/import-source.ts'
-import { issueCertificates } from '#cli/lab-folder/certificates.ts'
+import { readSource } from '#client/input/import-source.ts'
+import { issueCertificates } from '#client/lab-folder/certificates.ts'
 import { Notes } from '#importer/foreign.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-certificates-'))

@@ -23,7 +23,7 @@ import { dirname, join, relative } from 'node:path'
 import { Duplex, PassThrough } from 'node:stream'
 import { test, type TestContext } from 'node:test'
 import type { Service } from '#api/contract.ts'
-import { FolderSync } from '#cli/lab-folder/folder-sync.ts'
+import { FolderSync } from '#client/lab-folder/folder-sync.ts'
 import {
   encodeSessionFrame,
   SessionDecoder,

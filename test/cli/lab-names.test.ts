@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Service } from '#api/contract.ts'
-import { resolvePart } from '../../src/cli/input/names.ts'
+import { resolvePart } from '../../src/client/input/names.ts'
 
 function labOf(...names: string[]): Service {
   return {

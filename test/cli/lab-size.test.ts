@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempDisposableSync, truncateSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { readSource } from '#cli/input/import-source.ts'
+import { readSource } from '#client/input/import-source.ts'
 import { Notes } from '#importer/foreign.ts'
 
 /** Reads a lab whose files are texts, or holes of so many MiB. */

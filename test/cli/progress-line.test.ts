@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Progress } from '#api/results.ts'
-import { showProgress } from '#cli/base/progress.ts'
+import { showProgress } from '#client/base/progress.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 
 test('a pipe gets a line for each new text, and another while the work continues', (t) => {

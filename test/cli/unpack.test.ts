@@ -21,7 +21,7 @@ import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { needs, program } from '../abilities.ts'
-import { unpack } from '../../src/cli/streams/unpack.ts'
+import { unpack } from '../../src/client/streams/unpack.ts'
 
 let folder: string
 let target: string

@@ -14,9 +14,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { Notes } from '#importer/foreign.ts'
-import { readSource } from '#cli/input/import-source.ts'
-import { readTopology, readTopologyPaths } from '#cli/input/topology-file.ts'
-import { listLocal } from '../../src/cli/base/user-file.ts'
+import { readSource } from '#client/input/import-source.ts'
+import { readTopology, readTopologyPaths } from '#client/input/topology-file.ts'
+import { listLocal } from '../../src/client/base/user-file.ts'
 
 test('a folder above the limit of files is refused before any of them is read', () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-files-'))

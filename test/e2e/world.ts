@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import type { Show } from '#api/results.ts'
-import { serviceOf } from '#cli/base/host.ts'
-import { resolvePart } from '#cli/input/names.ts'
+import { serviceOf } from '#client/base/host.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { Client } from '#cli/library/client.ts'
-import { unreachableStatus } from '#cli/streams/session.ts'
+import { unreachableStatus } from '#client/streams/session.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { LabHost, type Outcome, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'

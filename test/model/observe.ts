@@ -1,7 +1,7 @@
 /** Collects what the daemons report, what the machines contain, and which processes really run. */
 import { readFileSync } from 'node:fs'
 import type { EventRow, HostRow, Show, ShowEntity } from '#api/results.ts'
-import { readOutput } from '#cli/streams/entity-output.ts'
+import { readOutput } from '#client/streams/entity-output.ts'
 import type { LabHost } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { serverAddress } from '../e2e/outside.ts'

@@ -91,7 +91,7 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   imports: {
     sources: src(
-      'topology/ importer/ core/routing/ core/spec/ core/checks/ daemon/grading/ cli/input/ cli/lab-folder/'
+      'topology/ importer/ core/routing/ core/spec/ core/checks/ daemon/grading/ client/input/ client/lab-folder/'
     ),
     tests: [
       ...tests('e2e', 'checks import lab-edits multicast multicast6 ring routing services'),
@@ -101,7 +101,7 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   pages: {
     sources: [
-      ...src('cli/ core/class/ dashboard/ picture/ plot/ terminal/ lab/'),
+      ...src('cli/ client/ core/class/ dashboard/ picture/ plot/ terminal/ lab/'),
       ...['README.md', 'docs/tutorials/', 'examples/', 'python/']
     ],
     tests: [

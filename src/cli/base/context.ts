@@ -4,7 +4,7 @@ import type { CommandContext } from '@stricli/core'
 import { errorCodes, errorData, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { lines, paragraph, report, reportLine } from '#terminal/print.ts'
-import { type Host, hostDir, serviceOf } from './host.ts'
+import { type Host, hostDir, serviceOf } from '#client/base/host.ts'
 
 export interface Context extends CommandContext, Host {
   readonly debug: boolean

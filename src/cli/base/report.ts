@@ -7,8 +7,8 @@ import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { describeBuild } from './build.ts'
 import type { Context } from './context.ts'
-import { runDaemonTask } from './program.ts'
-import { version } from './version.ts'
+import { runDaemonTask } from '#client/base/program.ts'
+import { version } from '#client/base/version.ts'
 
 /** Bytes from the end of each log. */
 const maxLogBytes = 2 ** 20

@@ -9,10 +9,10 @@ import { findProcess, kill, waitForExit } from '#process/process-id.ts'
 import { listeningProcess } from '#process/socket-owner.ts'
 import { reportLine } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
-import { isStoreLocked, startInBackground, waitUntilServing } from './background.ts'
+import { isStoreLocked, startInBackground, waitUntilServing } from '#client/base/background.ts'
 import type { Context } from './context.ts'
-import { runDaemonTask, programCommand } from './program.ts'
-import { isMember, isStartedBySystemd, startService, stopService, sudoHint } from './systemd.ts'
+import { runDaemonTask, programCommand } from '#client/base/program.ts'
+import { isMember, isStartedBySystemd, startService, stopService, sudoHint } from '#client/base/systemd.ts'
 
 const stopTimeoutMs = 30_000
 

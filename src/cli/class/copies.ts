@@ -3,7 +3,7 @@ import type { Service } from '#api/contract.ts'
 import type { Show, ViolinState } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
-import { ownMachines } from '../input/names.ts'
+import { ownMachines } from '#client/input/names.ts'
 
 /** Copies that are worked on at once. More would only slow each other down until they time out. */
 const defaultWidth = 6

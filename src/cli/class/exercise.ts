@@ -6,8 +6,8 @@ import type { Class, Student } from '#core/class/class.ts'
 import type { Check } from '#core/spec/check.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { asWord } from '#core/class/roster.ts'
-import { readChecksFile } from '../input/checks-file.ts'
-import { readTopology, type ReadOptions, readVariableNames } from '../input/topology-file.ts'
+import { readChecksFile } from '#client/input/checks-file.ts'
+import { readTopology, type ReadOptions, readVariableNames } from '#client/input/topology-file.ts'
 import type { Warn } from './copies.ts'
 
 /** Returns a student's values of the variables `names`: `student` is the id, and others are columns of the roster. */

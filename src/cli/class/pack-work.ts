@@ -4,7 +4,7 @@ import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
-import { readOutput } from '../streams/entity-output.ts'
+import { readOutput } from '#client/streams/entity-output.ts'
 
 export interface PackRequest {
   readonly violin: string

@@ -13,10 +13,10 @@ import { findHost } from '#core/layout/placement/placement.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { noticeOnInterrupt } from '../base/interruption.ts'
-import { readFileAt } from '../base/user-file.ts'
-import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
-import { pullImage } from '../input/pull-container.ts'
-import { type ReadOptions, readViolinName } from '../input/topology-file.ts'
+import { readFileAt } from '#client/base/user-file.ts'
+import { findImages, pullImages, type PullPolicy } from '#client/input/lab-images.ts'
+import { pullImage } from '#client/input/pull-container.ts'
+import { type ReadOptions, readViolinName } from '#client/input/topology-file.ts'
 import {
   durationFlag,
   type JsonFlag,

@@ -11,7 +11,7 @@ import type { Class } from '#core/class/class.ts'
 import { machineDrivers } from '#core/spec/drivers.ts'
 import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
 import { tryLock } from '#process/file-lock.ts'
-import { cannotWrite } from '../base/user-file.ts'
+import { cannotWrite } from '#client/base/user-file.ts'
 
 const validName = z.string().refine(isName)
 const stored: z.ZodType<Class> = z.object({

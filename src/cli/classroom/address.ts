@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
-import { writeUserFile } from '../base/user-file.ts'
+import { writeUserFile } from '#client/base/user-file.ts'
 
 export const defaultClassPort = 4787
 const wildcards: readonly string[] = ['0.0.0.0', '::', '::ffff:0:0', '::ffff:0.0.0.0']

@@ -7,7 +7,7 @@ import { createSecureContext } from 'node:tls'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
-import { readFileAt, writeUserFile } from '../base/user-file.ts'
+import { readFileAt, writeUserFile } from '#client/base/user-file.ts'
 
 /** Apple's systems reject certificates that are valid for longer. */
 const selfSignedDays = 825

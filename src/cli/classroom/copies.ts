@@ -5,7 +5,7 @@ import type { Show, ShowEntity, Stats } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
 import type { CheckReport } from '#core/spec/check.ts'
-import { ownMachines } from '../input/names.ts'
+import { ownMachines } from '#client/input/names.ts'
 
 /** Time for which all requests get the same state of a copy, so that a student cannot load the daemon. */
 const stateReuseMs = 1_000

@@ -10,8 +10,8 @@ import * as z from 'zod'
 import { parseJson } from '#core/base/json.ts'
 import { type Link, nextLink } from '#core/class/links.ts'
 import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
-import { randomToken } from '../base/random-token.ts'
-import { cannotWrite } from '../base/user-file.ts'
+import { randomToken } from '#client/base/random-token.ts'
+import { cannotWrite } from '#client/base/user-file.ts'
 
 const stored: z.ZodType<Link> = z.object({
   token: z.string(),

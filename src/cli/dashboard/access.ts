@@ -5,7 +5,7 @@
  */
 import { timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
-import { randomToken } from '../base/random-token.ts'
+import { randomToken } from '#client/base/random-token.ts'
 
 /** Maximum number of open windows. A further window invalidates the oldest key. */
 const maxKeys = 64

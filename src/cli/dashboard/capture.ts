@@ -3,7 +3,7 @@ import type { WebSocket } from 'ws'
 import type { Service } from '#api/contract.ts'
 import type { SocketRequest } from '#api/dashboard.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { parseCaptureTarget, runCapture } from '../streams/capture.ts'
+import { parseCaptureTarget, runCapture } from '#client/streams/capture.ts'
 
 /** Maximum number of captured bytes that wait for a slow page. The capture pauses while more are waiting. */
 const maxWaitingBytes = 1024 * 1024

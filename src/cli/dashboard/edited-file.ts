@@ -9,9 +9,9 @@ import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import type { FileAccess } from '#topology/files.ts'
 import { parseTopology } from '#topology/parse.ts'
-import { readFileAt, writeUserFile } from '../base/user-file.ts'
-import { isContainerlab, isNamedAsLab } from '../input/import-source.ts'
-import { readBeside } from '../input/topology-file.ts'
+import { readFileAt, writeUserFile } from '#client/base/user-file.ts'
+import { isContainerlab, isNamedAsLab } from '#client/input/import-source.ts'
+import { readBeside } from '#client/input/topology-file.ts'
 
 interface Content {
   /** With LF as the line end; empty: the file is empty, or does not exist. */

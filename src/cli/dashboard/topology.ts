@@ -27,7 +27,7 @@ import { type FileAccess, type ListFolder, readerOf } from '#topology/files.ts'
 import { withLink, withNode } from '#topology/output/draw.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
-import { parseWithImages } from '../input/topology-file.ts'
+import { parseWithImages } from '#client/input/topology-file.ts'
 import type { EditedFile } from './edited-file.ts'
 import { examples } from './examples.ts'
 

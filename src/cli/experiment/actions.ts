@@ -7,9 +7,9 @@ import type { QueueCounters } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { StepAction, ExperimentStep } from '#core/spec/experiment.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
-import { parseCaptureTarget, runCapture, formatCounts } from '../streams/capture.ts'
-import { readOutput } from '../streams/entity-output.ts'
-import { runSession } from '../streams/session.ts'
+import { parseCaptureTarget, runCapture, formatCounts } from '#client/streams/capture.ts'
+import { readOutput } from '#client/streams/entity-output.ts'
+import { runSession } from '#client/streams/session.ts'
 import { queueCsvHead, queueCsvRow, type QueueSample, sampleBetween, type TimedSample } from './queues.ts'
 
 /** Maximum size of a gathered file, bytes. */

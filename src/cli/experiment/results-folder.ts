@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { makeFolder, renameDurably } from '#process/durable.ts'
-import { cannotWrite } from '../base/user-file.ts'
+import { cannotWrite } from '#client/base/user-file.ts'
 import { resultNames } from './results.ts'
 
 /**

@@ -16,7 +16,7 @@ import { figureOf, pageOf } from '#plot/page.ts'
 import { escape } from '#plot/svg.ts'
 import { type OutputLine, meansOf, parseMeasurements, type Value } from './measured.ts'
 import { queuePlots, queueValues, type TimedSample } from './queues.ts'
-import { writeUserFile } from '../base/user-file.ts'
+import { writeUserFile } from '#client/base/user-file.ts'
 
 /** Maximum number of output lines, and of samples of queues, in memory for plots and values; the file contains all lines. */
 export const maxMeasuredLines = 200_000

@@ -18,7 +18,7 @@ import {
   type SummaryRow,
   valuesCsv
 } from './summary.ts'
-import { writeUserFile } from '../base/user-file.ts'
+import { writeUserFile } from '#client/base/user-file.ts'
 
 export interface SeriesOutcome {
   readonly runs: number

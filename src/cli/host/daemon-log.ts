@@ -7,9 +7,9 @@ import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { escapedOutput } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import type { ProgramCommand } from '../base/program.ts'
+import type { ProgramCommand } from '#client/base/program.ts'
 import { findDaemon } from '../base/setup.ts'
-import { daemonRemedies, isStartedBySystemd, journalCommand } from '../base/systemd.ts'
+import { daemonRemedies, isStartedBySystemd, journalCommand } from '#client/base/systemd.ts'
 
 export interface LogOptions {
   /** Number of lines from the end. */

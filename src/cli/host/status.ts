@@ -5,10 +5,10 @@ import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
-import { runDaemonTask } from '../base/program.ts'
+import { runDaemonTask } from '#client/base/program.ts'
 import { findDaemon } from '../base/setup.ts'
-import { daemonRemedies, isMember, isStartedBySystemd } from '../base/systemd.ts'
-import { version } from '../base/version.ts'
+import { daemonRemedies, isMember, isStartedBySystemd } from '#client/base/systemd.ts'
+import { version } from '#client/base/version.ts'
 import { daemonChecks } from './checks.ts'
 
 export interface Problem {

@@ -3,7 +3,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { quote } from '#core/base/shell.ts'
 import { violinCommand } from '#process/violin-command.ts'
-import { defaultDir } from '../base/systemd.ts'
+import { defaultDir } from '#client/base/systemd.ts'
 
 /** Returns the words before the verb, such as `violin` or `sudo bin/violin --dir /srv/violin`. */
 export function typedCommand(dir: string): string {

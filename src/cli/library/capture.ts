@@ -3,8 +3,8 @@ import { open } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { syncPath } from '#process/durable.ts'
-import { cannotWrite } from '../base/user-file.ts'
-import { type CaptureCounts, parseCaptureTarget, runCapture } from '../streams/capture.ts'
+import { cannotWrite } from '#client/base/user-file.ts'
+import { type CaptureCounts, parseCaptureTarget, runCapture } from '#client/streams/capture.ts'
 
 /** A running capture. Disposal stops it. */
 export interface Capture extends AsyncDisposable {

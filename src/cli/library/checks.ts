@@ -2,8 +2,8 @@
 import type { Check } from '#core/spec/check.ts'
 import { parseChecks } from '#topology/checks/read.ts'
 import type { FileCheck } from '#topology/checks/schema.ts'
-import { readChecksFile } from '../input/checks-file.ts'
-import { readBeside } from '../input/topology-file.ts'
+import { readChecksFile } from '#client/input/checks-file.ts'
+import { readBeside } from '#client/input/topology-file.ts'
 import { readObject, type Variables, variablesOf } from './objects.ts'
 
 /** Checks by name, as under `checks:` of a file, or the path of such a file. */

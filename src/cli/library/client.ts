@@ -1,7 +1,7 @@
 /** The client of one host's daemon. */
 import type { Service } from '#api/contract.ts'
 import type { EventRow, ListRow, Plan } from '#api/results.ts'
-import { hostDir, serviceOf } from '../base/host.ts'
+import { hostDir, serviceOf } from '#client/base/host.ts'
 import {
   type ExperimentOptions,
   type ExperimentResult,

@@ -3,7 +3,7 @@ import { Readable, Writable } from 'node:stream'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { runSession } from '../streams/session.ts'
+import { runSession } from '#client/streams/session.ts'
 
 /** Output that `exec` returns as text, bytes for each stream. */
 export const maxCollectedBytes: number = 64 * 1024 * 1024

@@ -9,8 +9,8 @@ export type { LinkWords } from './link.ts'
 export type { EntityProcess } from './process.ts'
 export type { Subscription } from './resources.ts'
 export type { ExperimentOptions, ExperimentResult } from '../experiment/scenario-file.ts'
-export type { CaptureCounts } from '../streams/capture.ts'
-export type { CopyOptions } from '../streams/copy.ts'
+export type { CaptureCounts } from '#client/streams/capture.ts'
+export type { CopyOptions } from '#client/streams/copy.ts'
 export type { Service } from '#api/contract.ts'
 export type {
   CheckpointRow,

@@ -4,7 +4,7 @@ import { type LinkChange, linkDirections, linkParameterHint, parseLinkParameter 
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import type { FileLink } from '#topology/schema.ts'
-import { readFileAt } from '../base/user-file.ts'
+import { readFileAt } from '#client/base/user-file.ts'
 
 /** Settings as in `link:` of a topology file, such as `{ delay: '20ms', send: { loss: '1%' } }`. 0 removes a setting. */
 export type LinkWords = Omit<FileLink, 'down' | 'carrier'>

@@ -1,7 +1,7 @@
 /** Runs a program in an entity in the background. */
 import { PassThrough, type Readable, Writable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import { runSession } from '../streams/session.ts'
+import { runSession } from '#client/streams/session.ts'
 import { argvOf, type Command, describeCommand, execIn, type Machine, quoteErrors } from './exec.ts'
 import { readLine, UnreadOutput } from './output.ts'
 

@@ -5,9 +5,9 @@ import type { AttachRow } from '#api/results.ts'
 import { exit } from '#process/program.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
-import { resolvePart } from '../input/names.ts'
-import { parseTarget } from '../streams/session.ts'
+import { showProgress } from '#client/base/progress.ts'
+import { resolvePart } from '#client/input/names.ts'
+import { parseTarget } from '#client/streams/session.ts'
 import { type JsonFlag, jsonFlag, lanArgument } from '../base/flags.ts'
 
 interface AttachFlags extends JsonFlag {

@@ -8,7 +8,7 @@ import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { collectReport } from '../base/report.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
-import { writeUserFile } from '../base/user-file.ts'
+import { writeUserFile } from '#client/base/user-file.ts'
 
 const leftOut = ['keys and invites', 'topology files and records', 'images', 'consoles and files of entities']
 

@@ -4,7 +4,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
+import { showProgress } from '#client/base/progress.ts'
 import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {

@@ -2,8 +2,8 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { resolvePart } from '../input/names.ts'
-import { hasTerminal, runOnTerminal } from '../streams/terminal.ts'
+import { resolvePart } from '#client/input/names.ts'
+import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
 import { entityArgument, type NoFlags } from '../base/flags.ts'
 
 export const consoleVerb: Command<Context> = buildCommand<NoFlags, [target: string], Context>({

@@ -5,9 +5,9 @@ import { ProgressLine } from '#terminal/progress-line.ts'
 import { escapedOutput, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import type { NoFlags } from '../base/flags.ts'
-import { resolvePart } from '../input/names.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { Violin } from '../library/violin.ts'
-import type { CopyOptions } from '../streams/copy.ts'
+import type { CopyOptions } from '#client/streams/copy.ts'
 
 interface Remote {
   readonly violin: string

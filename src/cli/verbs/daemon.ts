@@ -2,8 +2,8 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { startInBackground } from '../base/background.ts'
-import { replaceProcess, programCommand, runDaemonTask } from '../base/program.ts'
+import { startInBackground } from '#client/base/background.ts'
+import { replaceProcess, programCommand, runDaemonTask } from '#client/base/program.ts'
 import { findDaemon, stopDaemon } from '../base/setup.ts'
 import {
   isMember,
@@ -12,7 +12,7 @@ import {
   isTheService,
   startService,
   sudoHint
-} from '../base/systemd.ts'
+} from '#client/base/systemd.ts'
 import { announceFlag, listenFlag } from '../base/flags.ts'
 
 interface Flags {

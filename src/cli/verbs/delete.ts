@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { confirm, type Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
-import { RunningLab } from '../lab-folder/running-lab.ts'
+import { showProgress } from '#client/base/progress.ts'
+import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import {
   durationFlag,
   type JsonFlag,

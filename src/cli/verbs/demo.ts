@@ -1,7 +1,7 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Context } from '../base/context.ts'
-import { replaceProcess } from '../base/program.ts'
+import { replaceProcess } from '#client/base/program.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { type LinkFlags, linkFlags, settingsFrom } from './link.ts'
 

@@ -2,12 +2,12 @@ import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
+import { showProgress } from '#client/base/progress.ts'
 import { ensureDaemon } from '../base/setup.ts'
-import { isMember } from '../base/systemd.ts'
-import { resolveViolin } from '../input/names.ts'
-import { topologyFilesIn } from '../input/topology-file.ts'
-import { RunningLab } from '../lab-folder/running-lab.ts'
+import { isMember } from '#client/base/systemd.ts'
+import { resolveViolin } from '#client/input/names.ts'
+import { topologyFilesIn } from '#client/input/topology-file.ts'
+import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import {
   durationFlag,
   type JsonFlag,

@@ -3,10 +3,10 @@ import { isatty } from 'node:tty'
 import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { type Context, reportError } from '../base/context.ts'
-import { resolvePart } from '../input/names.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { Violin } from '../library/violin.ts'
-import { unreachableStatus } from '../streams/session.ts'
-import { hasTerminal, runOnTerminal } from '../streams/terminal.ts'
+import { unreachableStatus } from '#client/streams/session.ts'
+import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
 import { entityArgument } from '../base/flags.ts'
 
 interface Flags {

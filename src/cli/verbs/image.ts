@@ -4,8 +4,8 @@ import { imageNameOf } from '#core/spec/image-reference.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
-import { runDaemonTask } from '../base/program.ts'
-import { pullImage } from '../input/pull-container.ts'
+import { runDaemonTask } from '#client/base/program.ts'
+import { pullImage } from '#client/input/pull-container.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 const builders = ['tiny', 'router', 'host'] as const

@@ -1,8 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { runDaemonTask } from '../base/program.ts'
-import { isStartedBySystemd } from '../base/systemd.ts'
+import { runDaemonTask } from '#client/base/program.ts'
+import { isStartedBySystemd } from '#client/base/systemd.ts'
 import { startNewHost } from '../base/setup.ts'
 import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from '../base/flags.ts'
 

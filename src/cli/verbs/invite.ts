@@ -5,8 +5,8 @@ import type { Context } from '../base/context.ts'
 import { maxSlots } from '#core/admission/link.ts'
 import { formatDuration } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { parseDuration } from '../base/duration.ts'
-import { readToken } from '../input/token.ts'
+import { parseDuration } from '#client/base/duration.ts'
+import { readToken } from '../base/token.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {

@@ -2,8 +2,8 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
-import { resolvePart } from '../input/names.ts'
+import { showProgress } from '#client/base/progress.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {

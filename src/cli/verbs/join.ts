@@ -3,9 +3,9 @@ import { isServing } from '#api/client.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { runDaemonTask } from '../base/program.ts'
+import { runDaemonTask } from '#client/base/program.ts'
 import { startNewHost } from '../base/setup.ts'
-import { readToken } from '../input/token.ts'
+import { readToken } from '../base/token.ts'
 import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from '../base/flags.ts'
 
 interface Flags extends NewHostFlags {

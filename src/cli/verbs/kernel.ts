@@ -1,7 +1,7 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { runDaemonTask } from '../base/program.ts'
+import { runDaemonTask } from '#client/base/program.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 const build: Command<Context> = buildCommand<JsonFlag, [], Context>({

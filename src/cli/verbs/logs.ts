@@ -5,8 +5,8 @@ import { escapedOutput, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import { type LogOptions, printDaemonLog } from '../host/daemon-log.ts'
-import { resolvePart } from '../input/names.ts'
-import { runSession } from '../streams/session.ts'
+import { resolvePart } from '#client/input/names.ts'
+import { runSession } from '#client/streams/session.ts'
 import { entityArgument } from '../base/flags.ts'
 
 interface Flags {

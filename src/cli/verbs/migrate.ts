@@ -1,9 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { resolvePart } from '../input/names.ts'
-import { showProgress } from '../base/progress.ts'
-import { RunningLab } from '../lab-folder/running-lab.ts'
+import { resolvePart } from '#client/input/names.ts'
+import { showProgress } from '#client/base/progress.ts'
+import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { ViolinError } from '#core/base/errors.ts'
 

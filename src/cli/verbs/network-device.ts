@@ -7,7 +7,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { lines, print, printJson, printLine, report, reportLine, type Styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
+import { showProgress } from '#client/base/progress.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 /** Keeps the mapping of a NAT open, so that members can reach an idle device. */

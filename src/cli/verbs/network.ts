@@ -7,9 +7,9 @@ import { milliseconds, table } from '#terminal/table.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
 import { describePath } from '../base/path.ts'
-import { showProgress } from '../base/progress.ts'
+import { showProgress } from '#client/base/progress.ts'
 import { assertRoot, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
-import { readToken } from '../input/token.ts'
+import { readToken } from '../base/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
 import {
   problemLines,

@@ -1,7 +1,7 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import type { Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
-import { resolvePart } from '../input/names.ts'
+import { showProgress } from '#client/base/progress.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {

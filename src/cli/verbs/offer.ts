@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
-import { resolvePart } from '../input/names.ts'
+import { showProgress } from '#client/base/progress.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { type JsonFlag, jsonFlag, lanArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {

@@ -5,7 +5,7 @@ import { printJson, printLine } from '#terminal/print.ts'
 import { milliseconds } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { describeFigures, entitySteps } from '../base/entity-path.ts'
-import { resolvePart, type Target } from '../input/names.ts'
+import { resolvePart, type Target } from '#client/input/names.ts'
 import { entityArgument, type JsonFlag, jsonFlag, memberArgument } from '../base/flags.ts'
 
 export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({

@@ -3,8 +3,8 @@ import { ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { ownMachines, resolvePart, resolveViolinOrEntity, type Target } from '../input/names.ts'
-import { RunningLab } from '../lab-folder/running-lab.ts'
+import { ownMachines, resolvePart, resolveViolinOrEntity, type Target } from '#client/input/names.ts'
+import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import {
   durationFlag,
   entityArgument,

@@ -2,9 +2,9 @@ import { buildCommand, type Command } from '@stricli/core'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { runDaemonTask } from '../base/program.ts'
+import { runDaemonTask } from '#client/base/program.ts'
 import { startDaemon, stopDaemon } from '../base/setup.ts'
-import { readToken } from '../input/token.ts'
+import { readToken } from '../base/token.ts'
 import {
   viaFlag,
   jsonFlag,

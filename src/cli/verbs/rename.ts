@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
+import { showProgress } from '#client/base/progress.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 export const rename: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({

@@ -14,9 +14,9 @@ import { isFileContent } from '#topology/files.ts'
 import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { resolveViolin } from '../input/names.ts'
-import { RunningLab } from '../lab-folder/running-lab.ts'
-import { readOutput } from '../streams/entity-output.ts'
+import { resolveViolin } from '#client/input/names.ts'
+import { RunningLab } from '#client/lab-folder/running-lab.ts'
+import { readOutput } from '#client/streams/entity-output.ts'
 import {
   type FilesBeside,
   findTopologyFile,
@@ -25,9 +25,9 @@ import {
   readVariablesOfName,
   topologyFilesIn,
   type TopologyPath
-} from '../input/topology-file.ts'
+} from '#client/input/topology-file.ts'
 import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from '../base/flags.ts'
-import { readFileAt, writeInside, writeUserFile } from '../base/user-file.ts'
+import { readFileAt, writeInside, writeUserFile } from '#client/base/user-file.ts'
 
 interface Saved {
   /** Written files, with the entities from which they come. */

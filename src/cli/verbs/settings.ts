@@ -5,9 +5,9 @@ import { print, printJson, printLine, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { runDaemonTask } from '../base/program.ts'
+import { runDaemonTask } from '#client/base/program.ts'
 import { findDaemon } from '../base/setup.ts'
-import { daemonRemedies } from '../base/systemd.ts'
+import { daemonRemedies } from '#client/base/systemd.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
 
 interface ChangeFlags extends JsonFlag {

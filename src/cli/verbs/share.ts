@@ -4,7 +4,7 @@ import { type ShareRole, shareRoles } from '#core/records/format/sharing-body.ts
 import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
+import { showProgress } from '#client/base/progress.ts'
 import { type JsonFlag, jsonFlag, violinArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {

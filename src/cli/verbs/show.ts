@@ -19,7 +19,7 @@ import {
 import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { isLabHost } from '#process/labs-folder.ts'
-import { resolvePart } from '../input/names.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { describePath, formatLoss } from '../base/path.ts'
 import {
   problemLines,

@@ -8,8 +8,8 @@ import { columnsOf, print, printJson, printLine } from '#terminal/print.ts'
 import { type Cell, table } from '#terminal/table.ts'
 import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
-import { parseDuration } from '../base/duration.ts'
-import { resolvePart } from '../input/names.ts'
+import { parseDuration } from '#client/base/duration.ts'
+import { resolvePart } from '#client/input/names.ts'
 import { entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {

@@ -7,8 +7,8 @@ import { listFirst } from '#core/base/list-first.ts'
 import { print, printJson, printLine, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { showProgress } from '../base/progress.ts'
-import { receiveFolder, rethrow } from '../streams/copy.ts'
+import { showProgress } from '#client/base/progress.ts'
+import { receiveFolder, rethrow } from '#client/streams/copy.ts'
 import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
 
 const maxNamed = 5

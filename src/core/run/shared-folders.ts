@@ -1,7 +1,7 @@
 /** Identifies a host's copies of the folders in `shared:`, and decides which of them a machine loses. */
 import type { SharedFolder, SpecEntity } from '../spec/spec.ts'
 
-/** Start of the path of the empty file that marks a folder which follows the folder of a lab (cli/lab-folder). */
+/** Start of the path of the empty file that marks a folder which follows the folder of a lab (client/lab-folder). */
 export const labMarkPrefix = '/.violin-lab-'
 
 /** Returns a text that is equal for the folders that are one copy. Stored copies are named by its digest, so it must not change. */

@@ -272,7 +272,7 @@ async function renameEntry(from: KeptEntry, to: KeptEntry): Promise<boolean> {
   return true
 }
 
-/** A machine can still run. By the mode, the removal of a shared folder does not reach the folder of its lab (cli/lab-folder). */
+/** A machine can still run. By the mode, the removal of a shared folder does not reach the folder of its lab (client/lab-folder). */
 export async function removeContent({ folder, name }: KeptEntry): Promise<void> {
   await runInFolder(folder, ['chmod', '0', `./${name}`]).catch(() => undefined)
   await removeGuestFiles(join(folder, name))

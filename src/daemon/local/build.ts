@@ -71,7 +71,7 @@ export async function importFromFile(
   return { name: imported.name, hash: imported.hash, env, run: '', user, command: argv, ports }
 }
 
-/** Returns the standard input of the command line (cli/base/program.ts). A socket cannot be opened by its path. */
+/** Returns the standard input of the command line (client/base/program.ts). A socket cannot be opened by its path. */
 function callerInput(): string | Socket {
   const fd = 3
   return fstatSync(fd).isSocket() ? new Socket({ fd, writable: false }) : `/proc/self/fd/${fd}`

@@ -171,7 +171,7 @@ function writeDraft(
   return { name, yaml, execPlaces: places, files: files.all }
 }
 
-/** Returns whether the lab's name of a node works as its host name, in /etc/hosts, and in commands (cli/input/names.ts). */
+/** Returns whether the lab's name of a node works as its host name, in /etc/hosts, and in commands (client/input/names.ts). */
 function keepsName(node: Node, tool: LabTool | null): boolean {
   const { name } = node.foreign
   const isUsable = tool !== null && isConfigured(node) && isAlias(name) && toValidName(name) === node.name

@@ -14,7 +14,7 @@ import { ConsoleDevice } from '#slice/vhost/console-device.ts'
 import { openVhostPort } from '#slice/vhost/net-port.ts'
 import { allocate } from '#syscalls/libc.ts'
 import { unpackWork } from '../../../src/cli/class/unpack-work.ts'
-import { unpack } from '../../../src/cli/streams/unpack.ts'
+import { unpack } from '../../../src/client/streams/unpack.ts'
 import {
   Guest,
   HandLoop,
@@ -274,7 +274,7 @@ function summed(archive: Uint8Array): Buffer {
 
 const archives: Target = {
   name: 'archive from an entity',
-  enters: ['cli/streams/unpack.ts unpack', 'cli/class/unpack-work.ts unpackWork'],
+  enters: ['client/streams/unpack.ts unpack', 'cli/class/unpack-work.ts unpackWork'],
   form: 'bytes',
   samples: [
     Buffer.concat([

@@ -27,8 +27,8 @@ import { headerBytes, parseHeader, parseMessage, request } from '#slice/vhost/pr
 import { formatIp, parseIp } from '#syscalls/sockets/socket-address.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseAddress } from '#mesh/addresses.ts'
-import { receiveOutput } from '../../../src/cli/streams/session.ts'
-import { parseDuration } from '../../../src/cli/base/duration.ts'
+import { receiveOutput } from '../../../src/client/streams/session.ts'
+import { parseDuration } from '../../../src/client/base/duration.ts'
 import { type Target, bytesOf, text } from '../target.ts'
 
 const frame = (type: number, payload: string | Uint8Array): Uint8Array =>
@@ -93,7 +93,7 @@ const nowhere = (): Writable => new Writable({ write: (_chunk, _encoding, done) 
 
 const sessionEnds: Target = {
   name: 'end of a session',
-  enters: ['cli/streams/session.ts drain'],
+  enters: ['client/streams/session.ts drain'],
   form: 'bytes',
   samples: sessionSamples.slice(1),
   maxBytes: 4096,
@@ -337,7 +337,7 @@ const words: Target = {
     'core/ip/ipv6.ts parseSubnet6',
     'core/ip/networks.ts parseNetwork',
     'syscalls/sockets/socket-address.ts parseIp',
-    'cli/base/duration.ts parseDuration'
+    'client/base/duration.ts parseDuration'
   ],
   form: 'text',
   samples: ['192.168.1.1', '10.0.0.0/8', 'fd00:1::7', 'fd00:1::/64', '24h', '1.5m', '500ms'].map(bytesOf),

@@ -2,7 +2,7 @@
 import { buffer } from 'node:stream/consumers'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { readFileAt } from '../base/user-file.ts'
+import { readFileAt } from '#client/base/user-file.ts'
 
 /** Returns the text of the invite. Throws ViolinError `usage`. */
 export async function readToken(argument: string | undefined): Promise<string> {

@@ -6,7 +6,7 @@ import {
   sessionFrameType,
   type SessionRequest
 } from '#core/base/session.ts'
-import { receiveOutput, resize } from './session.ts'
+import { receiveOutput, resize } from '#client/streams/session.ts'
 
 /** Ctrl-] */
 const leaveKey = 0x1d

@@ -9,7 +9,7 @@ import { errorFrom, type ErrorData, ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
 
 /** The folders of their sources. */
-const sources = { daemon: 'daemon', lab: 'lab', 'lab-folder': 'cli/lab-folder' } as const
+const sources = { daemon: 'daemon', lab: 'lab', 'lab-folder': 'client/lab-folder' } as const
 
 type Program = keyof typeof sources
 

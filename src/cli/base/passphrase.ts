@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { report, reportLine, styled } from '#terminal/print.ts'
-import { readFileAt } from '../base/user-file.ts'
+import { readFileAt } from '#client/base/user-file.ts'
 
 /** Returns the first line of a file, or of standard input for `-`. Throws ViolinError `usage`. */
 export async function readPassphrase(path: string): Promise<string> {
