@@ -17,7 +17,7 @@ import {
   captureDirection
 } from '#frame/pcapng.ts'
 import { type CaptureCounts, runCapture } from '../../src/client/streams/capture.ts'
-import { runStep } from '../../src/cli/experiment/actions.ts'
+import { runStep } from '../../src/experiment/actions.ts'
 import { readPcapng } from '../frame/pcapng-reader.ts'
 
 const stamp = { seconds: 1_700_000_000, nanoseconds: 123_456_789 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isMeasuring, meansOf, parseMeasurements } from '../../src/cli/experiment/measured.ts'
+import { isMeasuring, meansOf, parseMeasurements } from '../../src/experiment/measured.ts'
 
 test('extracts round trips and rates from the output of ping and iperf3', () => {
   const line = (

@@ -6,7 +6,7 @@ import {
   queuePlots,
   queueValues,
   sampleBetween
-} from '../../src/cli/experiment/queues.ts'
+} from '../../src/experiment/queues.ts'
 
 const counters = (
   sentFrames: number,

@@ -7,7 +7,7 @@ import {
   summaryCsv,
   summaryPlots,
   valuesCsv
-} from '#cli/experiment/summary.ts'
+} from '#experiment/summary.ts'
 
 const runs = [
   ['10ms', 1, 20],

@@ -55,7 +55,7 @@ test('no decoder does more for an input than its length allows', async () => {
 /** Decoders of input from this host's own user, and of files that only their writer reads. */
 const own = new Set([
   'slice/machines/qemu/saving/saved-folder.ts verifySaved',
-  'cli/experiment/measured.ts parseMeasurements',
+  'experiment/measured.ts parseMeasurements',
   'client/streams/capture.ts parseCaptureTarget',
   'cli/classroom/address.ts parseAddress',
   'cli/classroom/address.ts parseHostAndPort',

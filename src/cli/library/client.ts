@@ -2,11 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import type { EventRow, ListRow, Plan } from '#api/results.ts'
 import { hostDir, serviceOf } from '#client/base/host.ts'
-import {
-  type ExperimentOptions,
-  type ExperimentResult,
-  runScenarioFile
-} from '../experiment/scenario-file.ts'
+import { type ExperimentOptions, type ExperimentResult, runScenarioFile } from '#experiment/scenario-file.ts'
 import { type ApplyOptions, applySource, type PlanOptions, planSource, type TopologySource } from './apply.ts'
 import { variablesOf } from './objects.ts'
 import { Resources, type Subscription } from './resources.ts'

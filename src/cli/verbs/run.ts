@@ -5,9 +5,9 @@ import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
-import { resultNames } from '../experiment/results.ts'
-import { runScenarioFile } from '../experiment/scenario-file.ts'
-import type { SeriesOutcome } from '../experiment/series.ts'
+import { resultNames } from '#experiment/results.ts'
+import { runScenarioFile } from '#experiment/scenario-file.ts'
+import type { SeriesOutcome } from '#experiment/series.ts'
 import {
   durationFlag,
   type JsonFlag,

@@ -1,5 +1,5 @@
 /**
- * Schedules the steps of an experiment, which begin at given times or after other steps. Pure: cli/experiment runs the
+ * Schedules the steps of an experiment, which begin at given times or after other steps. Pure: experiment runs the
  * steps and reports their results.
  */
 import type { LinkChange } from './link.ts'
