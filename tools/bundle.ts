@@ -29,7 +29,7 @@ const programs = {
   'lab-folder': 'src/client/lab-folder/main.ts',
   'class-server': 'src/cli/classroom/main.ts',
   'guest-tree': 'src/process/trees/main.ts',
-  library: 'src/cli/library/index.ts'
+  library: 'src/library/index.ts'
 } as const
 
 /**

@@ -46,7 +46,10 @@ export async function interfacesOf(folder: string): Promise<Interfaces> {
     routes: Object.keys(api.methods)
       .map((method) => api.methodPath?.(method) ?? `/${method}`)
       .toSorted(),
-    exports: [...exportsOf((await load<object>('cli/library/index.ts')) ?? {}), ...pythonNamesIn(folder)]
+    exports: [
+      ...exportsOf((await load<object>('library/index.ts', 'cli/library/index.ts')) ?? {}),
+      ...pythonNamesIn(folder)
+    ]
   }
 }
 

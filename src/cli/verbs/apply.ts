@@ -20,7 +20,7 @@ import { type ExecPlaces, withExecPlaces } from '#client/input/import-notes.ts'
 import { getBuiltImage, type PullPolicy } from '#client/input/lab-images.ts'
 import { readTopology } from '#client/input/topology-file.ts'
 import { withFolderSync, withRunningLab } from '#client/lab-folder/running-lab.ts'
-import { findOtherLab, imageSources, planRequest } from '../library/apply.ts'
+import { findOtherLab, imageSources, planRequest } from '#library/apply.ts'
 import {
   durationFlag,
   type JsonFlag,

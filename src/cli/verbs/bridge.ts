@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
-import { serveBridge } from '../bridge/serve.ts'
-import { Client } from '../library/client.ts'
+import { serveBridge } from '#library/bridge/serve.ts'
+import { Client } from '#library/client.ts'
 import type { NoFlags } from '../base/flags.ts'
 
 export const bridge: Command<Context> = buildCommand<NoFlags, [], Context>({

@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { formatCounts } from '#client/streams/capture.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { entityArgument, lanArgument } from '../base/flags.ts'
-import { Violin } from '../library/violin.ts'
+import { Violin } from '#library/violin.ts'
 
 interface Flags {
   readonly write?: string

@@ -6,7 +6,7 @@ import { escapedOutput, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import type { NoFlags } from '../base/flags.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { Violin } from '../library/violin.ts'
+import { Violin } from '#library/violin.ts'
 import type { CopyOptions } from '#client/streams/copy.ts'
 
 interface Remote {

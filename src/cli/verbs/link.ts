@@ -16,7 +16,7 @@ import { print, printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { resolveNic, resolveViolinOrEntity } from '#client/input/names.ts'
-import { readLinkWord } from '../library/link.ts'
+import { readLinkWord } from '#library/link.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
 
 interface ChangeFlags extends JsonFlag {

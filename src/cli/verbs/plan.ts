@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '#client/base/plan-text.ts'
 import { readTopology } from '#client/input/topology-file.ts'
 import { withRunningLab } from '#client/lab-folder/running-lab.ts'
-import { describeClash, planRequest } from '../library/apply.ts'
+import { describeClash, planRequest } from '#library/apply.ts'
 import { fileArgument } from './apply.ts'
 import {
   type JsonFlag,

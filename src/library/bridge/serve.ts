@@ -8,7 +8,7 @@ import type { Readable, Writable } from 'node:stream'
 import { encodeBody } from '#api/methods.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'
-import type { Client } from '../library/client.ts'
+import type { Client } from '../client.ts'
 import { Calls } from './calls.ts'
 
 interface Request {
