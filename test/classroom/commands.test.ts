@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { classFolder, writeClass } from '#cli/class/store.ts'
+import { classFolder, writeClass } from '#class/store.ts'
 import { parseAddress } from '#cli/classroom/address.ts'
 import {
   browserWarning,
@@ -13,7 +13,7 @@ import {
   readCertificate,
   selfSignedCertificate
 } from '#cli/classroom/certificate.ts'
-import { LinkFiles } from '#cli/classroom/link-files.ts'
+import { LinkFiles } from '#class/link-files.ts'
 import { splitCsv } from '#core/base/csv.ts'
 import { enrol } from '#core/class/enrol.ts'
 import { parseRoster } from '#core/class/roster.ts'

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { packTar } from 'modern-tar'
-import { unpackWork } from '../../src/cli/class/unpack-work.ts'
+import { unpackWork } from '../../src/class/unpack-work.ts'
 
 type Entry = Parameters<typeof packTar>[0][number]
 const file = (name: string): Entry => ({ header: { name, size: 2, mode: 0o4755 }, body: 'ok' })

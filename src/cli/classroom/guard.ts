@@ -2,8 +2,8 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { type Link, studentsOf } from '#core/class/links.ts'
-import { classFolder, readClass } from '../class/store.ts'
-import { LinkFiles } from './link-files.ts'
+import { classFolder, readClass } from '#class/store.ts'
+import { LinkFiles } from '#class/link-files.ts'
 
 /** The holder of a valid link. */
 export interface Visitor {

@@ -13,7 +13,7 @@ import { unpackMemory } from '#slice/machines/netns/memory.ts'
 import { ConsoleDevice } from '#slice/vhost/console-device.ts'
 import { openVhostPort } from '#slice/vhost/net-port.ts'
 import { allocate } from '#syscalls/libc.ts'
-import { unpackWork } from '../../../src/cli/class/unpack-work.ts'
+import { unpackWork } from '../../../src/class/unpack-work.ts'
 import { unpack } from '../../../src/client/streams/unpack.ts'
 import {
   Guest,
@@ -274,7 +274,7 @@ function summed(archive: Uint8Array): Buffer {
 
 const archives: Target = {
   name: 'archive from an entity',
-  enters: ['client/streams/unpack.ts unpack', 'cli/class/unpack-work.ts unpackWork'],
+  enters: ['client/streams/unpack.ts unpack', 'class/unpack-work.ts unpackWork'],
   form: 'bytes',
   samples: [
     Buffer.concat([

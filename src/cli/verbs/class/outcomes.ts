@@ -4,7 +4,7 @@ import { listFirst } from '#core/base/list-first.ts'
 import type { Student } from '#core/class/class.ts'
 import { emphasis, paragraph, printJson, printLine, styled } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
-import { inParallel, type Warn } from './copies.ts'
+import { inParallel, type Warn } from '#class/copies.ts'
 
 /** Students that an error names. */
 const maxNamed = 5

@@ -1,11 +1,11 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printJson, reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import { chooseStudents, classArgument, type StudentFlag, studentFlag } from '../class/arguments.ts'
-import { classFolder, readClass } from '../class/store.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
-import { LinkFiles } from './link-files.ts'
+import type { Context } from '../../base/context.ts'
+import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
+import { classFolder, readClass } from '#class/store.ts'
+import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
+import { LinkFiles } from '#class/link-files.ts'
 
 interface Flags extends StudentFlag, JsonFlag {
   readonly all?: boolean

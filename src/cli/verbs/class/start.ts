@@ -11,8 +11,8 @@ import { hostWarning, withHostIds } from '#core/class/hosts.ts'
 import { parseRoster, type Roster } from '#core/class/roster.ts'
 import { findHost } from '#core/layout/placement/placement.ts'
 import { reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import { noticeOnInterrupt } from '../base/interruption.ts'
+import type { Context } from '../../base/context.ts'
+import { noticeOnInterrupt } from '../../base/interruption.ts'
 import { readFileAt } from '#client/base/user-file.ts'
 import { findImages, pullImages, type PullPolicy } from '#client/input/lab-images.ts'
 import { pullImage } from '#client/input/pull-container.ts'
@@ -30,13 +30,13 @@ import {
   topologyFlags,
   type ViolinNameFlag,
   violinNameFlag
-} from '../base/flags.ts'
+} from '../../base/flags.ts'
 import { checksFlag } from './arguments.ts'
-import { findCopy, stateOf, type Warn } from './copies.ts'
-import { applyCopy, copyReader } from './exercise.ts'
+import { findCopy, stateOf, type Warn } from '#class/copies.ts'
+import { applyCopy, copyReader } from '#class/exercise.ts'
 import { forEachCopy, reportOutcomes } from './outcomes.ts'
-import { giveRole, withdrawFormerHosts, withFormerHostIds } from './roles.ts'
-import { listClasses, lockClasses, readClass, writeClass } from './store.ts'
+import { giveRole, withdrawFormerHosts, withFormerHostIds } from '#class/roles.ts'
+import { listClasses, lockClasses, readClass, writeClass } from '#class/store.ts'
 
 interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinNameFlag {
   readonly on?: readonly string[]

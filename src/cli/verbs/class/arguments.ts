@@ -2,8 +2,8 @@
 import { ViolinError } from '#core/base/errors.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { Class, Student } from '#core/class/class.ts'
-import type { Context } from '../base/context.ts'
-import { listClasses } from './store.ts'
+import type { Context } from '../../base/context.ts'
+import { listClasses } from '#class/store.ts'
 
 export const classArgument = {
   parse: (text: string): string => text,

@@ -1,11 +1,11 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import type { Context } from '../../base/context.ts'
+import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
 import { classArgument } from './arguments.ts'
-import { findCopy, inParallel, stateOf } from './copies.ts'
-import { listClasses, readClass } from './store.ts'
+import { findCopy, inParallel, stateOf } from '#class/copies.ts'
+import { listClasses, readClass } from '#class/store.ts'
 
 export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Context>({
   docs: { brief: 'List the classes, or the copies of one' },

@@ -3,11 +3,11 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Link } from '#core/class/links.ts'
 import { printLine, reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import { classArgument } from '../class/arguments.ts'
-import { readCopyChecks } from '../class/exercise.ts'
-import { gradeCopy } from '../class/grade.ts'
-import { classFolder, readClass } from '../class/store.ts'
+import type { Context } from '../../base/context.ts'
+import { classArgument } from './arguments.ts'
+import { readCopyChecks } from '#class/exercise.ts'
+import { gradeCopy } from './grade.ts'
+import { classFolder, readClass } from '#class/store.ts'
 import {
   type Address,
   addressFlag,
@@ -17,17 +17,17 @@ import {
   resolveAddress,
   storeAddress,
   urlOf
-} from './address.ts'
+} from '../../classroom/address.ts'
 import {
   browserWarning,
   type Certificate,
   fingerprintOf,
   readCertificate,
   selfSignedCertificate
-} from './certificate.ts'
-import type { RunChecks } from './check-runs.ts'
-import { LinkFiles } from './link-files.ts'
-import { serveClass } from './start.ts'
+} from '../../classroom/certificate.ts'
+import type { RunChecks } from '../../classroom/check-runs.ts'
+import { LinkFiles } from '#class/link-files.ts'
+import { serveClass } from '../../classroom/start.ts'
 
 interface Flags {
   readonly address?: Address
