@@ -27,7 +27,7 @@ const programs = {
   'console-worker': 'src/slice/vhost/console-worker.ts',
   lab: 'src/lab/main.ts',
   'lab-folder': 'src/client/lab-folder/main.ts',
-  'class-server': 'src/cli/classroom/main.ts',
+  'class-server': 'src/web/class/main.ts',
   'guest-tree': 'src/process/trees/main.ts',
   library: 'src/library/index.ts'
 } as const

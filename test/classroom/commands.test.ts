@@ -6,13 +6,13 @@ import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { classFolder, writeClass } from '#class/store.ts'
-import { parseAddress } from '#cli/classroom/address.ts'
+import { parseAddress } from '#web/class/address.ts'
 import {
   browserWarning,
   fingerprintOf,
   readCertificate,
   selfSignedCertificate
-} from '#cli/classroom/certificate.ts'
+} from '#web/class/certificate.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { splitCsv } from '#core/base/csv.ts'
 import { enrol } from '#core/class/enrol.ts'

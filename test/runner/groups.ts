@@ -101,7 +101,9 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   pages: {
     sources: [
-      ...src('cli/ client/ experiment/ library/ class/ core/class/ dashboard/ picture/ plot/ terminal/ lab/'),
+      ...src(
+        'cli/ client/ experiment/ library/ class/ web/ core/class/ dashboard/ picture/ plot/ terminal/ lab/'
+      ),
       ...['README.md', 'docs/tutorials/', 'examples/', 'python/']
     ],
     tests: [

@@ -6,8 +6,8 @@ import { type Browser, chromium, type Page } from 'playwright-core'
 import { serveApi } from '#api/server.ts'
 import type { Service } from '#api/contract.ts'
 import { connectApi } from '#api/client.ts'
-import { EditedFile } from '#cli/dashboard/edited-file.ts'
-import { type Dashboard, serveDashboard } from '#cli/dashboard/server.ts'
+import { EditedFile } from '#web/ui/edited-file.ts'
+import { type Dashboard, serveDashboard } from '#web/ui/server.ts'
 
 export interface Window {
   readonly width: number

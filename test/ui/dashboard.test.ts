@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, afterEach, before, describe, it } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
-import type { Dashboard } from '#cli/dashboard/server.ts'
+import type { Dashboard } from '#web/ui/server.ts'
 import { recordTime } from '../time-limits.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import {

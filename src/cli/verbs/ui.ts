@@ -4,8 +4,8 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { EditedFile } from '../dashboard/edited-file.ts'
-import { serveDashboard, defaultDashboardPort } from '../dashboard/server.ts'
+import { EditedFile } from '#web/ui/edited-file.ts'
+import { serveDashboard, defaultDashboardPort } from '#web/ui/server.ts'
 
 interface Flags {
   readonly port: number

@@ -11,7 +11,7 @@ import { writeUserFile } from '#client/base/user-file.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { classFolder, readClass } from '#class/store.ts'
 import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
-import { type Address, addressFlag, chooseAddress, storeAddress, urlOf } from '../../classroom/address.ts'
+import { type Address, addressFlag, chooseAddress, storeAddress, urlOf } from '#web/class/address.ts'
 import { LinkFiles } from '#class/link-files.ts'
 
 interface Flags extends StudentFlag, JsonFlag {

@@ -17,17 +17,17 @@ import {
   resolveAddress,
   storeAddress,
   urlOf
-} from '../../classroom/address.ts'
+} from '#web/class/address.ts'
 import {
   browserWarning,
   type Certificate,
   fingerprintOf,
   readCertificate,
   selfSignedCertificate
-} from '../../classroom/certificate.ts'
-import type { RunChecks } from '../../classroom/check-runs.ts'
+} from '#web/class/certificate.ts'
+import type { RunChecks } from '#web/class/check-runs.ts'
 import { LinkFiles } from '#class/link-files.ts'
-import { serveClass } from '../../classroom/start.ts'
+import { serveClass } from '#web/class/start.ts'
 
 interface Flags {
   readonly address?: Address

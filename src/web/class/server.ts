@@ -11,9 +11,9 @@ import { type WebSocket, WebSocketServer } from 'ws'
 import type { SocketRequest } from '#api/dashboard.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'
-import { isOwnOrigin, keyOf } from '../dashboard/access.ts'
-import { refuse, refuseUpgrade, sendFile, sharedFiles } from '../dashboard/answers.ts'
-import { denySocket, maxMessageBytes, serveConsole, serveSocket } from '../dashboard/socket.ts'
+import { isOwnOrigin, keyOf } from '../base/access.ts'
+import { refuse, refuseUpgrade, sendFile, sharedFiles } from '../base/answers.ts'
+import { denySocket, maxMessageBytes, serveConsole, serveSocket } from '../base/socket.ts'
 import {
   type Answer,
   brokerPath,

@@ -102,7 +102,7 @@ function serverProgram(): JailedProgram {
   const here = dirname(fileURLToPath(import.meta.url))
   if (import.meta.url.endsWith('.ts')) {
     const [root, parts] = [resolve(here, '../../..'), ['package.json', 'src', 'dist/dashboard']]
-    return { root, parts, main: 'src/cli/classroom/main.ts', modules: moduleFolders('ws', 'zod') }
+    return { root, parts, main: 'src/web/class/main.ts', modules: moduleFolders('ws', 'zod') }
   }
   const main = join(basename(here), 'class-server.js')
   const parts = ['package.json', main, join(basename(here), 'dashboard')]
