@@ -1,7 +1,7 @@
 /** Sends the files of a topology to the daemon before a request that has the topology, if its record cannot contain them. */
 import { createHash } from 'node:crypto'
 import type { EntityFile, StoredContent, Topology, TopologyEntity } from '#core/spec/spec.ts'
-import { encodeFileIndex, type IndexEntry, type StoredFile, storedFile } from '#core/run/file-index.ts'
+import { encodeFileIndex, type IndexEntry, type StoredFile, storedFile } from '#core/files/file-index.ts'
 import { fitsRecord } from '#core/spec/stored-files.ts'
 import type { FilePart, Service } from './contract.ts'
 

@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { StoredContent } from '#core/spec/spec.ts'
-import { contentsOf, decodeFileIndex, type FileIndex, maxIndexBytes } from '#core/run/file-index.ts'
+import { contentsOf, decodeFileIndex, type FileIndex, maxIndexBytes } from '#core/files/file-index.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
 import { fileSetFolder, type ImageStore, nullIfMissing } from './store.ts'
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
-import { growthSlackMiB, reservedDiskMiB, usageProblem } from '#core/run/kept-files.ts'
+import { growthSlackMiB, reservedDiskMiB, usageProblem } from '#core/files/kept-files.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 

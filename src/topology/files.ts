@@ -5,7 +5,7 @@ import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { clickPath, firewallPath, frrPath, servicePaths } from '#core/routing/config-paths.ts'
 import { contentAt, withUnixLines } from '#core/spec/line-ends.ts'
 import type { EntityFile, SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
-import { loadedFiles, maxLoadedBytes } from '#core/run/file-index.ts'
+import { loadedFiles, maxLoadedBytes } from '#core/files/file-index.ts'
 import {
   isEntityPath,
   maxFileCount,

@@ -31,7 +31,7 @@ import {
   type SessionRequest
 } from '#core/base/session.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { takesChanges } from '#core/run/lab-paths.ts'
+import { takesChanges } from '#core/files/lab-paths.ts'
 import { needs } from '../abilities.ts'
 
 type Texts = Readonly<Record<string, string>>

@@ -10,8 +10,8 @@ import {
   topologyDigest,
   withCheckpoint,
   withRollback
-} from '#core/run/checkpoints.ts'
-import { withKeptPlaces } from '#core/run/kept-files.ts'
+} from '#core/files/checkpoints.ts'
+import { withKeptPlaces } from '#core/files/kept-files.ts'
 import { restartCauses } from '#core/run/machine-change.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import type { Checkpoint, Spec, SpecEntity, TopologyEntity } from '#core/spec/spec.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { copiesAheadAgain, topologyChanges } from '#core/run/copies.ts'
+import { copiesAheadAgain, topologyChanges } from '#core/files/copies.ts'
 
 test('a machine is frozen after a short round, or when rounds stop shrinking', () => {
   const rounds = [[], [9_000], [9_000, 800], [20], [9_000, 20], [9_000, 800, 700]]

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { descendsFrom, extendHistory, maxHistoryRuns, newestCopy } from '#core/run/file-history.ts'
+import { descendsFrom, extendHistory, maxHistoryRuns, newestCopy } from '#core/files/file-history.ts'
 
 const early = extendHistory(null, { run: 'a', until: 10 })
 const late = extendHistory(null, { run: 'a', until: 20 })

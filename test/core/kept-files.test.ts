@@ -9,7 +9,7 @@ import {
   strandedMachines,
   usageProblem,
   withKeptPlaces
-} from '#core/run/kept-files.ts'
+} from '#core/files/kept-files.ts'
 import { entity, host, id, lan, rank, settle, topology } from './topologies.ts'
 
 const [a, b, c] = ['A', 'B', 'C'].map(id) as [HostId, HostId, HostId]

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fateOfPackedFiles, isHandedOver } from '#core/run/move-reports.ts'
+import { fateOfPackedFiles, isHandedOver } from '#core/files/move-reports.ts'
 
 const report = (state: string, reason = '', again = false) => ({ state, reason, again })
 const former = report('running')

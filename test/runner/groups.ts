@@ -53,7 +53,8 @@ export const groups: Readonly<Record<string, Group>> = {
     ]
   },
   moves: {
-    sources: src(`core/run/ core/layout/ core/liveness/ daemon/files/ daemon/runtime/ daemon/violins/
+    sources:
+      src(`core/run/ core/files/ core/layout/ core/liveness/ daemon/files/ daemon/runtime/ daemon/violins/
       daemon/status/ process/copy/ slice/copies/`),
     tests: [
       ...tests(

@@ -23,7 +23,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     checks: ['base', 'ip', 'spec', 'trace'],
     class: ['base', 'spec'],
     routing: ['base', 'ip', 'spec', 'layout'],
-    run: ['base', 'spec', 'layout', 'access', 'records', 'routing']
+    run: ['base', 'spec', 'layout', 'access', 'records', 'routing'],
+    files: ['base', 'spec', 'records', 'routing', 'run']
   },
   daemon: {
     slices: [],
@@ -31,20 +32,19 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     events: ['local'],
     records: ['local', 'events'],
     dns: [],
-    doors: ['local', 'events', 'records', 'dns'],
+    doors: ['local', 'events', 'records'],
     exits: ['local', 'events', 'dns', 'doors'],
     peers: ['slices', 'local', 'events', 'records'],
     membership: ['local', 'events', 'records', 'peers'],
-    nat: ['local', 'events', 'peers'],
-    relay: ['local', 'events'],
-    trunks: ['slices', 'local', 'events', 'records', 'peers', 'relay'],
+    nat: ['local', 'peers'],
+    relay: ['local'],
+    trunks: ['slices', 'local', 'records', 'peers', 'relay'],
     images: ['local', 'events', 'records', 'peers'],
     files: ['slices', 'local', 'events', 'records', 'peers'],
     runtime: ['slices', 'local', 'events', 'records', 'doors', 'peers', 'images', 'files'],
     status: ['slices', 'local', 'events', 'records', 'peers', 'membership', 'trunks', 'images', 'runtime'],
     violins: [
       'slices',
-      'files',
       'local',
       'events',
       'records',
@@ -52,17 +52,18 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'peers',
       'membership',
       'images',
+      'files',
       'runtime',
       'status'
     ],
     networks: [
-      'exits',
-      'dns',
       'slices',
       'local',
       'events',
       'records',
+      'dns',
       'doors',
+      'exits',
       'peers',
       'images',
       'runtime',
@@ -72,7 +73,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
     grading: ['slices', 'violins', 'trace'],
-    checks: ['slices', 'local', 'events', 'dns', 'doors', 'exits', 'peers'],
+    checks: ['slices', 'local', 'dns', 'doors', 'exits', 'peers'],
     recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
   }
 }

@@ -1,6 +1,6 @@
 /** Reports the trash for commands that change many VIOLINs, and do not print the progress of each. */
 import type { Service } from '#api/contract.ts'
-import { trashDays } from '#core/run/trash.ts'
+import { trashDays } from '#core/files/trash.ts'
 import { reportLine } from '#terminal/print.ts'
 
 /** Runs a change, and prints one line if it has added to the trash. */

@@ -14,7 +14,7 @@ import type { Folder, ForeignLab, Notes } from '#importer/foreign.ts'
 import { readGraphml } from '#importer/formats/graphml.ts'
 import { readKathara } from '#importer/formats/kathara.ts'
 import { readTopotest } from '#importer/formats/topotest.ts'
-import { maxLabEntries, ownPrefix } from '#core/run/lab-paths.ts'
+import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import { readZipFolder } from './zip-folder.ts'
 import { isBelow, readFileAt, readInside } from '../base/user-file.ts'
 

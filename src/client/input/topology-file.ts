@@ -21,7 +21,7 @@ import {
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { withFormerFiles } from '#importer/former/files.ts'
 import { imagesOf } from '#importer/container.ts'
-import { appliedFilesFolder } from '#core/run/lab-paths.ts'
+import { appliedFilesFolder } from '#core/files/lab-paths.ts'
 import { violinNameOf, type WriteOptions, writeTopology } from '#importer/output/write.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'

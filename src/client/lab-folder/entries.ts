@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { isEntityPath, maxFilesBytes, parentFolders } from '#core/spec/stored-files.ts'
-import { ownPrefix } from '#core/run/lab-paths.ts'
+import { ownPrefix } from '#core/files/lab-paths.ts'
 
 /** The version of every folder. That of a file is the hash of its content, with `x` if it is executable. */
 export const folderVersion = 'folder'

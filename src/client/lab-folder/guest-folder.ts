@@ -7,7 +7,7 @@ import type { Service } from '#api/contract.ts'
 import { readTar } from '#archive/tar.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import { maxLabEntries, ownPrefix } from '#core/run/lab-paths.ts'
+import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import { runSession } from '../streams/session.ts'
 import {
   type Base,

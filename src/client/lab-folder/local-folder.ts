@@ -25,7 +25,7 @@ import { basename, dirname, join } from 'node:path'
 import { reasonOf } from '#core/base/errors.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { codeOf, ignoring, TreeFolder } from '#process/trees/tree.ts'
-import { asideFolder, maxLabEntries, ownPrefix } from '#core/run/lab-paths.ts'
+import { asideFolder, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import {
   type Entries,
   type Entry,

@@ -21,11 +21,11 @@ import {
   isUndecided,
   savesMemory,
   stagedName
-} from '#core/run/checkpoints.ts'
-import { maxCopyFactor } from '#core/run/copies.ts'
-import { keptName, reservedDiskMiB } from '#core/run/kept-files.ts'
+} from '#core/files/checkpoints.ts'
+import { maxCopyFactor } from '#core/files/copies.ts'
+import { keptName, reservedDiskMiB } from '#core/files/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import type { TrashItem } from '#core/run/trash.ts'
+import type { TrashItem } from '#core/files/trash.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
 import { atRest } from '#process/copy/rounds.ts'

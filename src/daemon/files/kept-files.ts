@@ -1,6 +1,6 @@
 /**
  * Provides the files of machines with `keep:` before they start here: creates them, or takes them over from the host that
- * has them (core/run/kept-files.ts). Moves them to the trash when no record names them any more.
+ * has them (core/files/kept-files.ts). Moves them to the trash when no record names them any more.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
@@ -9,10 +9,10 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { maxCopyFactor } from '#core/run/copies.ts'
-import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/run/kept-files.ts'
+import { maxCopyFactor } from '#core/files/copies.ts'
+import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/files/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/run/trash.ts'
+import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { Mesh } from '#mesh/contract.ts'

@@ -1,7 +1,7 @@
 /**
  * Keeps copies of the changed files of machines with `snapshot:` that run on this host or may fail over to it. The copies
  * stay on this host's disk, so that they outlive the machines and this daemon. A copy is replaced only by a descendant of
- * it (core/run/file-history.ts). Otherwise it is set aside.
+ * it (core/files/file-history.ts). Otherwise it is set aside.
  */
 import { createReadStream, existsSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { link, rename } from 'node:fs/promises'
@@ -12,7 +12,7 @@ import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { descendsFrom, type FileHistory, newestCopy } from '#core/run/file-history.ts'
+import { descendsFrom, type FileHistory, newestCopy } from '#core/files/file-history.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'

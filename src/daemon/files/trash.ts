@@ -23,10 +23,10 @@ import {
   trashDays,
   type TrashItem,
   type TrashOrigin
-} from '#core/run/trash.ts'
+} from '#core/files/trash.ts'
 import { type Checkpoint, operationIdPattern } from '#core/spec/spec.ts'
 import { hasAccepted } from '#core/records/sharing/consent.ts'
-import { reservedDiskMiB } from '#core/run/kept-files.ts'
+import { reservedDiskMiB } from '#core/files/kept-files.ts'
 import { makeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { atRest } from '#process/copy/rounds.ts'
 import { freeBytes, runInFolder } from '#process/folder-jail.ts'

@@ -3,7 +3,7 @@ import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Store } from '#store/contract.ts'
-import { labSourcesOf } from '#core/run/lab-paths.ts'
+import { labSourcesOf } from '#core/files/lab-paths.ts'
 import type { TopologyFiles } from '../images/topology-files.ts'
 import { LocalTexts } from './local-texts.ts'
 

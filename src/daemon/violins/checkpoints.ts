@@ -1,6 +1,6 @@
 /**
  * Saves the checkpoints of this host's owner, and returns VIOLINs to them. All hosts prepare their part first. Then one
- * version of the record commits the operation (core/run/checkpoints.ts).
+ * version of the record commits the operation (core/files/checkpoints.ts).
  */
 import { randomBytes } from 'node:crypto'
 import type { Service } from '#api/contract.ts'
@@ -23,7 +23,7 @@ import {
   withCheckpoint,
   withoutCheckpoint,
   withRollback
-} from '#core/run/checkpoints.ts'
+} from '#core/files/checkpoints.ts'
 import type { Checkpoint, Spec, SpecEntity } from '#core/spec/spec.ts'
 import { heldNotice } from '#slice/contract.ts'
 import { crypto } from '../local/crypto.ts'

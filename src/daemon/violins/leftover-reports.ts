@@ -22,7 +22,7 @@ import {
   leftoversOf
 } from '#core/records/sharing/leftovers.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { filesOnlyOn } from '#core/run/kept-files.ts'
+import { filesOnlyOn } from '#core/files/kept-files.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { crypto } from '../local/crypto.ts'

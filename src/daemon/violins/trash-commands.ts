@@ -9,7 +9,7 @@ import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { withPower, withReset } from '#core/layout/edits.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { assertCanSave, withVersionUpTo, withCheckpoint } from '#core/run/checkpoints.ts'
+import { assertCanSave, withVersionUpTo, withCheckpoint } from '#core/files/checkpoints.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import {
@@ -19,7 +19,7 @@ import {
   storesFiles,
   trashDays,
   type TrashItem
-} from '#core/run/trash.ts'
+} from '#core/files/trash.ts'
 import type { Checkpoint } from '#core/spec/spec.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import { type TrashQuestion, type TrashRequests, wrongKindError } from '../files/trash-requests.ts'

@@ -2,7 +2,7 @@
 import { isEntityPath, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { systemFolders } from '#topology/files.ts'
 import type { ForeignFile, ForeignFolder, ForeignNode, Notes } from '../foreign.ts'
-import { takesChanges } from '#core/run/lab-paths.ts'
+import { takesChanges } from '#core/files/lab-paths.ts'
 
 /** Adds a note for each shared folder that differs from a mounted one. `isInSync`: changes reach the lab's folder, and come from it. */
 export function noteSharedFolders(nodes: readonly ForeignNode[], isInSync: boolean, notes: Notes): void {

@@ -1,6 +1,6 @@
 /** The files of a lab that release 0.2.0 read. */
 import type { ForeignLab } from '../foreign.ts'
-import { placeholderFile } from '#core/run/lab-paths.ts'
+import { placeholderFile } from '#core/files/lab-paths.ts'
 
 /** That release skipped larger files. */
 const formerFileBytes: number = 256 * 1024

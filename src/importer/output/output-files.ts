@@ -6,7 +6,7 @@ import { isEntityPath, labFunctionsPath, maxScriptBytes } from '#core/spec/store
 import type { LocalFile } from '#topology/files.ts'
 import type { ForeignFile, Notes } from '../foreign.ts'
 import type { Node } from '../node.ts'
-import { sharedFilesPath } from '#core/run/lab-paths.ts'
+import { sharedFilesPath } from '#core/files/lab-paths.ts'
 
 /** The files of an imported topology. */
 export class OutputFiles {

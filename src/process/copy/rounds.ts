@@ -3,7 +3,7 @@
  * machine runs, freezes it, and copies the rest. So the copy is one instant of the whole tree.
  */
 import { ViolinError } from '#core/base/errors.ts'
-import { copiesAheadAgain } from '#core/run/copies.ts'
+import { copiesAheadAgain } from '#core/files/copies.ts'
 
 /** A running `copy-tree send`. If it runs in a guest, its output is untrusted. */
 export interface TreeSender {

@@ -3,7 +3,7 @@
  * history is the file name of an empty gzip member (RFC 1952), which every release skips when it unpacks the archive.
  */
 import { closeSync, openSync, readSync } from 'node:fs'
-import { type FileHistory, maxHistoryRuns, runIdPattern } from '#core/run/file-history.ts'
+import { type FileHistory, maxHistoryRuns, runIdPattern } from '#core/files/file-history.ts'
 
 /** A member's header with the flag FNAME, and the start of the name. */
 const header = '\x1f\x8b\x08\x08\0\0\0\0\0\x03history'

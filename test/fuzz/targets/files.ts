@@ -6,7 +6,7 @@ import { listZip } from '#archive/zip.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { parsePublishedPort } from '#core/spec/published-port.ts'
-import { decodeFileIndex, encodeFileIndex, storedFile } from '#core/run/file-index.ts'
+import { decodeFileIndex, encodeFileIndex, storedFile } from '#core/files/file-index.ts'
 import { decodeManifest, encodeManifest, imageLimits } from '#core/spec/image.ts'
 import {
   linkParameters,
@@ -51,7 +51,7 @@ const file = storedFile({ path: '/etc/motd', mode: 0o644 }, { hash: 'ab'.repeat(
 
 const fileIndexes: Target = {
   name: 'index of file sets',
-  enters: ['core/run/file-index.ts decodeFileIndex'],
+  enters: ['core/files/file-index.ts decodeFileIndex'],
   form: 'bytes',
   samples: [
     encodeFileIndex(

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after, test } from 'node:test'
-import { holdTimeoutMs } from '#core/run/kept-files.ts'
+import { holdTimeoutMs } from '#core/files/kept-files.ts'
 import { OverlaySender } from '#slice/machines/release-0.3/overlay-sender.ts'
 import { Pauses } from '#slice/machines/qemu/saving/pauses.ts'
 

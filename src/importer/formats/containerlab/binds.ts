@@ -2,7 +2,7 @@
 import { posix } from 'node:path'
 import { reasonOf } from '#core/base/errors.ts'
 import type { Folder, ForeignFile, Place } from '../../foreign.ts'
-import { placeholderFile } from '#core/run/lab-paths.ts'
+import { placeholderFile } from '#core/files/lab-paths.ts'
 import type { ContainerlabFile, Found } from './file.ts'
 import { expandMagic } from './variables.ts'
 

@@ -14,10 +14,10 @@ import { isMachine } from '../spec/drivers.ts'
 import { withoutLinkSettings } from '../spec/equality.ts'
 import { specLimits } from '../spec/limits.ts'
 import { type Checkpoint, nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
-import { expectedRunner, generationOf } from './claims.ts'
+import { expectedRunner, generationOf } from '../run/claims.ts'
 import { expectedKeeper } from './kept-files.ts'
-import { restartValues } from './machine-change.ts'
-import { machineSpecOf } from './reconcile.ts'
+import { restartValues } from '../run/machine-change.ts'
+import { machineSpecOf } from '../run/reconcile.ts'
 
 /** A hold ends by itself if the owner's host does not renew it for this time. */
 export const holdLeaseMs = 15_000

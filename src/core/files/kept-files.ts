@@ -7,7 +7,7 @@ import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
 import { nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
-import { generationOf, publishedClaimHolder } from './claims.ts'
+import { generationOf, publishedClaimHolder } from '../run/claims.ts'
 
 /** What one host has of a machine's files. */
 export type KeptState =
