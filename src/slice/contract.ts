@@ -7,7 +7,7 @@
  */
 import type { LanAccess } from '#core/access/policy.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
-import type { PingOutcome, PingRoute } from '#core/run/ping.ts'
+import type { PingOutcome, PingRoute } from '#core/status/ping.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'

@@ -24,7 +24,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     class: ['base', 'spec'],
     routing: ['base', 'ip', 'spec', 'layout'],
     run: ['base', 'spec', 'layout', 'access', 'records', 'routing'],
-    files: ['base', 'spec', 'records', 'routing', 'run']
+    files: ['base', 'spec', 'records', 'routing', 'run'],
+    status: ['base', 'spec', 'layout', 'access', 'records', 'run']
   },
   daemon: {
     slices: [],

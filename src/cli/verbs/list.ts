@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { ListRow } from '#api/results.ts'
-import { revokedHostProblem } from '#core/run/revoked-host.ts'
+import { revokedHostProblem } from '#core/status/revoked-host.ts'
 import { line, print, printJson, styled, type Styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'

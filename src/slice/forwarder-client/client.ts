@@ -5,7 +5,7 @@
  */
 import { unreachable } from '#core/base/ids.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
-import type { PingOutcome } from '#core/run/ping.ts'
+import type { PingOutcome } from '#core/status/ping.ts'
 import type { Mark } from '#core/trace/packet.ts'
 import type { ThreadSockets } from '../contract.ts'
 import type { CaptureEvents } from '../captures.ts'

@@ -1,6 +1,6 @@
 /** Repeats the request of a ping until a worker reports its reply. */
 import { randomInt } from 'node:crypto'
-import type { PingOutcome } from '#core/run/ping.ts'
+import type { PingOutcome } from '#core/status/ping.ts'
 
 /** A request can be lost, or meet a failover. */
 const repeatMs = 150

@@ -5,7 +5,7 @@ import type { HostId } from '../base/ids.ts'
 import { expectedEntities, isAttached } from '../layout/doors.ts'
 import type { RunsRecord } from '../records/record.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
-import { expectedRunner } from './claims.ts'
+import { expectedRunner } from '../run/claims.ts'
 import { missingVswitchProblem, type Problem } from './vswitch-problems.ts'
 
 export interface PingPort {

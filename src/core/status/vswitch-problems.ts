@@ -5,7 +5,7 @@ import type { HostId } from '../base/ids.ts'
 import { listFirst } from '../base/list-first.ts'
 import type { MeshView } from '../records/view.ts'
 import type { Spec } from '../spec/spec.ts'
-import { followsFirstCandidatesOnly, lanMembers, switchCandidates } from './reconcile.ts'
+import { followsFirstCandidatesOnly, lanMembers, switchCandidates } from '../run/reconcile.ts'
 
 /** Hosts and vLANs that one message names. */
 const maxNamed = 5
