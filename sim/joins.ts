@@ -1,7 +1,7 @@
 /** Hosts of one image join a mesh and its private network at the same moment, with one invite and through its founder. */
-import { admissionPauseMs, type Applicant, withAdmissions } from '#core/layout/admissions.ts'
+import { admissionPauseMs, type Applicant, withAdmissions } from '#core/networks/admissions.ts'
 import { entryOf } from '#core/layout/networks.ts'
-import { addressesOf } from '#core/layout/stated-entries.ts'
+import { addressesOf } from '#core/networks/stated-entries.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { Host, World } from './contract.ts'

@@ -3,7 +3,7 @@
  * off while several hosts join at once with the same name, and adopts their entries when it is back.
  */
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
-import { withAdmissions } from '#core/layout/admissions.ts'
+import { withAdmissions } from '#core/networks/admissions.ts'
 import { withLink } from '#core/layout/edits.ts'
 import { entryOf, networkLan, withoutAttachedHosts } from '#core/layout/networks.ts'
 import {
@@ -12,7 +12,7 @@ import {
   entryState,
   isEntryFree,
   type StatedEntry
-} from '#core/layout/stated-entries.ts'
+} from '#core/networks/stated-entries.ts'
 import { confirmEntry, type NetworkView } from '#core/records/entries.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import type { ViolinView } from '#core/records/view.ts'

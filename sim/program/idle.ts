@@ -1,5 +1,5 @@
 /** `violin-sim idle`: measures the traffic of the members of an idle private network. */
-import { maxStatedMembers } from '#core/layout/stated-entries.ts'
+import { maxStatedMembers } from '#core/networks/stated-entries.ts'
 import { switchCandidates } from '#core/run/reconcile.ts'
 import { type IdleTraffic, playIdleNetwork } from '../idle-network.ts'
 import { type Options, UsageError } from './options.ts'

@@ -1,5 +1,5 @@
 /** `violin-sim joins`: lets hosts join one private network at once, and measures how long that takes. */
-import { maxStatedMembers } from '#core/layout/stated-entries.ts'
+import { maxStatedMembers } from '#core/networks/stated-entries.ts'
 import { joinsWithinMs, playJoins } from '../joins.ts'
 import { type Options, UsageError } from './options.ts'
 import type { Row } from './rows.ts'

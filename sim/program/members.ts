@@ -1,5 +1,5 @@
 /** `violin-sim members`: lets all hosts join one private network, and measures what a change costs. */
-import { maxStatedMembers } from '#core/layout/stated-entries.ts'
+import { maxStatedMembers } from '#core/networks/stated-entries.ts'
 import { minMembers, playPrivateNetwork } from '../private-network.ts'
 import { type Options, UsageError } from './options.ts'
 import type { Row } from './rows.ts'

@@ -5,7 +5,7 @@ import {
   asJoinedLan,
   joinedSubnets,
   withJoinedAddresses
-} from '#core/layout/joined-subnets.ts'
+} from '#core/networks/joined-subnets.ts'
 import { routesToOtherLans } from '#core/layout/networks.ts'
 import type { SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import { specEntity } from './topologies.ts'

@@ -1,6 +1,6 @@
 /** Addresses of both families as numbers of 128 bits. An IPv4 address is mapped as in RFC 4291, 2.5.5.2. */
 import { parseNetwork } from '../ip/networks.ts'
-import { notInternet } from '../layout/exits.ts'
+import { notInternet } from '../networks/exits.ts'
 
 export interface AddressRange {
   readonly first: bigint

@@ -2,7 +2,7 @@
 import { ViolinError } from '../base/errors.ts'
 import { isName } from '../base/name.ts'
 import { closestMatch } from '../base/suggest.ts'
-import { isRemovedDevice } from '../layout/devices.ts'
+import { isRemovedDevice } from '../networks/devices.ts'
 import { isSinglePort } from '../spec/access/ports.ts'
 import { type Access, accessLimits, allMembers, internet } from '../spec/access/words.ts'
 import type { Spec } from '../spec/spec.ts'

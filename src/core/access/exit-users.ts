@@ -1,5 +1,5 @@
 /** Decides who can use the exits of a private network at all. The filter decides about each connection. */
-import { devicesOf } from '../layout/devices.ts'
+import { devicesOf } from '../networks/devices.ts'
 import { accessProtocols, portRangeOf } from '../spec/access/ports.ts'
 import type { Spec } from '../spec/spec.ts'
 import { isPublic, rangesOf } from './addresses.ts'

@@ -1,9 +1,9 @@
 /** Decides which port of a private network may send from which addresses, and whose port it is. */
 import type { HostId } from '../base/ids.ts'
 import { withoutPrefixLength } from '../layout/addresses.ts'
-import { ruleKeyOf } from '../layout/devices.ts'
+import { ruleKeyOf } from '../networks/devices.ts'
 import { isAttached } from '../layout/doors.ts'
-import { exitsOf } from '../layout/exits.ts'
+import { exitsOf } from '../networks/exits.ts'
 import { offeredRoutes } from '../layout/networks.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'

@@ -1,5 +1,5 @@
 /** Decides about connections by access rules. The filter, `explain` and the tests of rules all use this. */
-import { exitProbe, exitResolver } from '../layout/exits.ts'
+import { exitProbe, exitResolver } from '../networks/exits.ts'
 import { accessProtocols, type PortRange, portRangeOf } from '../spec/access/ports.ts'
 import { type Access, type AccessRule, allMembers, internet } from '../spec/access/words.ts'
 import { type AddressRange, includesAddress, isPublic, rangesOf } from './addresses.ts'

@@ -4,7 +4,7 @@
  * mesh's own traffic pass, by its ports or by a firewall mark.
  */
 import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
-import { exitProbe, exitResolver, notInternet } from '../layout/exits.ts'
+import { exitProbe, exitResolver, notInternet } from '../networks/exits.ts'
 import { chain, matching } from './exit-rules.ts'
 import { attachedPrefix } from './firewall-conflicts.ts'
 import { bypassMark, meshSelectors } from './mesh-bypass.ts'

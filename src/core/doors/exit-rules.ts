@@ -3,7 +3,7 @@
  * the table of the door drops all others (jetway-rules.ts). So the exit is closed when this table is lost.
  */
 import { isIpv6 } from '../layout/addresses.ts'
-import { exitProbe, exitResolver, notInternet } from '../layout/exits.ts'
+import { exitProbe, exitResolver, notInternet } from '../networks/exits.ts'
 import { attachedPrefix, jetwayPrefix } from './firewall-conflicts.ts'
 
 /** Firewall mark of the packets that an exit carries. Tailscale, Kubernetes and Cilium use only higher bits. */

@@ -3,7 +3,7 @@
  * in two places. The first is its own network namespace, which the vLAN's addresses never leave. The second is the
  * host, which sees only one address of the jetway.
  */
-import { notInternet } from '../layout/exits.ts'
+import { notInternet } from '../networks/exits.ts'
 import { carriedMark, chain, matching } from './exit-rules.ts'
 import { bypassMark } from './mesh-bypass.ts'
 

@@ -9,7 +9,7 @@
  */
 import { parseNetwork } from '../ip/networks.ts'
 import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
-import type { Exit } from '../layout/exits.ts'
+import type { Exit } from '../networks/exits.ts'
 import type { SpecEntity, SpecLan } from '../spec/spec.ts'
 
 /** Address of every portal inside its tunnel (RFC 2544). It answers DNS queries, and no vLAN sees it. */

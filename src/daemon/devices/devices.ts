@@ -15,10 +15,10 @@ import {
   isRemovedDevice,
   withChangedDevice,
   withDevice
-} from '#core/layout/devices.ts'
+} from '#core/networks/devices.ts'
 import { isGuestHost, withoutEntity } from '#core/layout/doors.ts'
-import { anyExit, exitsOf } from '#core/layout/exits.ts'
-import { addressesOf } from '#core/layout/stated-entries.ts'
+import { anyExit, exitsOf } from '#core/networks/exits.ts'
+import { addressesOf } from '#core/networks/stated-entries.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Device, Spec, SpecLan } from '#core/spec/spec.ts'
 import type { DeviceRow, DeviceService, DeviceSettings } from '#api/devices.ts'

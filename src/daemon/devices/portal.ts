@@ -16,7 +16,7 @@ import {
   portName,
   tunnelCommands
 } from '#core/doors/portal-rules.ts'
-import type { Exit } from '#core/layout/exits.ts'
+import type { Exit } from '#core/networks/exits.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { programPath } from '#process/programs.ts'
 import { close } from '#syscalls/libc.ts'

@@ -2,7 +2,7 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Zone } from '#core/doors/zone.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
-import { exitResolver } from '#core/layout/exits.ts'
+import { exitResolver } from '#core/networks/exits.ts'
 import { errno, SyscallError } from '#syscalls/libc.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
 import type { Sources } from './answers.ts'

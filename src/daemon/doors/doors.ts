@@ -20,7 +20,7 @@ import {
   lanOfMember,
   withAgreedRoutes,
   withJoinedAddresses
-} from '#core/layout/joined-subnets.ts'
+} from '#core/networks/joined-subnets.ts'
 import { addressOf } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { hostInterfaceOf } from '#core/spec/host-interface.ts'

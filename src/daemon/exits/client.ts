@@ -1,7 +1,7 @@
 /** Leads the Internet traffic of this host through an exit that works, and keeps it blocked while none does. */
 import type { ExitUse } from '#api/results.ts'
 import type { GuardedHost } from '#core/doors/exit-guard.ts'
-import { chooseExit, type Exit, wantedExits } from '#core/layout/exits.ts'
+import { chooseExit, type Exit, wantedExits } from '#core/networks/exits.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { currentGateway, type ExitChoice, installGuard, resumeGuard, routeThrough } from './guard.ts'
 import type { Attachment, ExitMonitor } from './probes.ts'

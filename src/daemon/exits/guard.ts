@@ -21,7 +21,7 @@ import {
   routingRules,
   serverPortsRules
 } from '#core/doors/exit-guard.ts'
-import type { Exit } from '#core/layout/exits.ts'
+import type { Exit } from '#core/networks/exits.ts'
 import { makeFolder, replaceFile, syncPath } from '#process/durable.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
 import { deleteTable, hasRules, ip, ipJson, nft, routingRulePriorities } from '../doors/tools.ts'

@@ -4,7 +4,7 @@ import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import * as dns from 'dns-packet'
 import { bypassMark } from '#core/doors/mesh-bypass.ts'
-import { exitResolver } from '#core/layout/exits.ts'
+import { exitResolver } from '#core/networks/exits.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
 import { exchange, nameServersIn } from '../dns/forwarder.ts'
 

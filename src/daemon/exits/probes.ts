@@ -6,7 +6,7 @@ import { connect } from 'node:net'
 import * as z from 'zod'
 import type { ViolinId } from '#core/base/ids.ts'
 import { exitProtocol } from '#core/doors/exit-guard.ts'
-import { type Exit, exitProbe, probeAddressOf } from '#core/layout/exits.ts'
+import { type Exit, exitProbe, probeAddressOf } from '#core/networks/exits.ts'
 import { ip, ipJson } from '../doors/tools.ts'
 
 /** Interval of the tests of an exit that is in use, or can take over. */

@@ -1,7 +1,7 @@
 /** Describes what the revocation of a host ends, and what it cannot achieve, before the admin confirms it. */
 import type { Chain } from '#core/admission/chain.ts'
 import type { PublicKey } from '#core/base/ids.ts'
-import { devicesOnlyAt } from '#core/layout/devices.ts'
+import { devicesOnlyAt } from '#core/networks/devices.ts'
 import { maxHandoverHosts } from '#core/records/format/handover-body.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import type { RecordDraft } from '#core/records/record.ts'

@@ -1,7 +1,12 @@
 /** Signs the admissions to this owner's private networks in batches. */
 import { setTimeout } from 'node:timers/promises'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import { admissionPauseMs, type Admissions, type Applicant, withAdmissions } from '#core/layout/admissions.ts'
+import {
+  admissionPauseMs,
+  type Admissions,
+  type Applicant,
+  withAdmissions
+} from '#core/networks/admissions.ts'
 import { entryOf, withoutAttachedHosts } from '#core/layout/networks.ts'
 import { directRecipients } from '#core/records/holders.ts'
 import type { ViolinView } from '#core/records/view.ts'

@@ -13,7 +13,7 @@ import {
   type AttachedNetworks,
   attachedNetworks,
   attachRemedy
-} from '#core/layout/joined-subnets.ts'
+} from '#core/networks/joined-subnets.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { AttachedRow, AttachRow } from '#api/results.ts'

@@ -1,9 +1,9 @@
 /** Changes this host's entry in a private network: through an owner if one is connected, otherwise by stating it. */
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import { assertAddressFor } from '#core/layout/admissions.ts'
+import { assertAddressFor } from '#core/networks/admissions.ts'
 import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
-import { needsApproval } from '#core/layout/stated-entries.ts'
+import { needsApproval } from '#core/networks/stated-entries.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec } from '#core/spec/spec.ts'

@@ -2,17 +2,17 @@
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
-import { exitProbe } from '#core/layout/exits.ts'
+import { exitProbe } from '#core/networks/exits.ts'
 import type { HostsRow } from '#core/doors/hosts-file.ts'
 import { domainOf, zoneOf } from '#core/doors/zone.ts'
-import { reachableNames } from '#core/layout/network-ipv6.ts'
+import { reachableNames } from '#core/networks/network-ipv6.ts'
 import {
   isWithin,
   joinedSubnets,
   lanOfMember,
   subnetsOfLan,
   withJoinedAddresses
-} from '#core/layout/joined-subnets.ts'
+} from '#core/networks/joined-subnets.ts'
 import { acceptableRoutes, entryOf, routesToOtherLans, withoutAttachedHosts } from '#core/layout/networks.ts'
 import { addressOf, namesOf } from '#core/layout/addresses.ts'
 import type { ViolinView } from '#core/records/view.ts'

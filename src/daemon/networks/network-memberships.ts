@@ -35,7 +35,7 @@ export interface NetworkMembership {
   readonly acceptsRoutes: boolean
   /** The name of the network when this host joined it; absent: none is stored yet. */
   readonly network?: string
-  /** The subnets that this host has joined (core/layout/joined-subnets.ts); absent: none are stored yet. */
+  /** The subnets that this host has joined (core/networks/joined-subnets.ts); absent: none are stored yet. */
   readonly subnets?: readonly string[]
   /** The address that this host has asked for; absent: none. */
   readonly ip?: string

@@ -1,6 +1,6 @@
 /** Notices when this host is cut off from one of its private networks, and attaches it again. */
 import type { ViolinId } from '#core/base/ids.ts'
-import { asJoinedLan } from '#core/layout/joined-subnets.ts'
+import { asJoinedLan } from '#core/networks/joined-subnets.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { retryNotice } from '#slice/contract.ts'
 import { assertNoOverlap } from '../doors/attached.ts'

@@ -7,7 +7,7 @@ import { never } from '#core/admission/link.ts'
 import type { HostId, Signer, WallTime } from '#core/base/ids.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { withEntity } from '#core/layout/doors.ts'
-import { withIpv6 } from '#core/layout/network-ipv6.ts'
+import { withIpv6 } from '#core/networks/network-ipv6.ts'
 import { networkTopology, offeredRoutes, withOfferedRoutes } from '#core/layout/networks.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import {
@@ -18,7 +18,7 @@ import {
   maxStatedMembers,
   type StatedEntry,
   withStatedEntries
-} from '#core/layout/stated-entries.ts'
+} from '#core/networks/stated-entries.ts'
 import { confirmEntry, type NetworkView } from '#core/records/entries.ts'
 import type { EntryBody } from '#core/records/format/entry-body.ts'
 import { holdersOf } from '#core/records/holders.ts'

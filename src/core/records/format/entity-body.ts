@@ -40,7 +40,7 @@ import {
   readText
 } from '../../base/cbor.ts'
 import { isInterface, maxNameLength } from '../../base/name.ts'
-import { anyExit } from '../../layout/exits.ts'
+import { anyExit } from '../../networks/exits.ts'
 import { readOperationId } from './checkpoint-body.ts'
 import { readHostIndexes } from './host-list.ts'
 import { linkFromWire, linkToWire } from './link-body.ts'

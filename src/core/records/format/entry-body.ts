@@ -14,7 +14,7 @@ import {
 import { hex, unhex } from '../../base/derive.ts'
 import type { PublicKey, ViolinId, WallTime } from '../../base/ids.ts'
 import { maxOfferedRoutes } from '../../layout/networks.ts'
-import type { StatedEntry } from '../../layout/stated-entries.ts'
+import type { StatedEntry } from '../../networks/stated-entries.ts'
 
 /** Longest address or route, characters. */
 export const maxEntryText = 64

@@ -7,8 +7,8 @@ import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import { contains, type Network, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
-import { addressOf, isIpv6, withoutPrefixLength } from './addresses.ts'
-import { entryOf } from './networks.ts'
+import { addressOf, isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
+import { entryOf } from '../layout/networks.ts'
 
 /** RFC 1918, the shared addresses of RFC 6598, and the unique local ones of RFC 4193. */
 const privateNetworks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7']

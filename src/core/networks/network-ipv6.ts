@@ -2,8 +2,8 @@
 import { formatIpv6 } from '../ip/ipv6.ts'
 import type { HostId } from '../base/ids.ts'
 import type { Spec } from '../spec/spec.ts'
-import { assignAddresses, isIpv6, namesOf } from './addresses.ts'
-import { isAttached, topologyOf } from './doors.ts'
+import { assignAddresses, isIpv6, namesOf } from '../layout/addresses.ts'
+import { isAttached, topologyOf } from '../layout/doors.ts'
 
 /** Returns the first /64 of the unique local prefix with this random number of 40 bits (RFC 4193). */
 export function uniqueLocalPrefix(globalId: number): string {

@@ -7,10 +7,10 @@ import type { HostId } from '../base/ids.ts'
 import { isHostAddress, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
-import { isIpv6, withoutPrefixLength } from './addresses.ts'
-import { attachedEntity, freeName } from './attached-entity.ts'
-import { isAttached, withEntities } from './doors.ts'
-import { entryOf, offeredRoutes, withOfferedRoutes, withoutAttachedHosts } from './networks.ts'
+import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
+import { attachedEntity, freeName } from '../layout/attached-entity.ts'
+import { isAttached, withEntities } from '../layout/doors.ts'
+import { entryOf, offeredRoutes, withOfferedRoutes, withoutAttachedHosts } from '../layout/networks.ts'
 
 /** Size up to which hosts can join without an owner. The owner's record must have room for all of them. */
 export const maxStatedMembers = 2_000

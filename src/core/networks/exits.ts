@@ -2,8 +2,8 @@
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
 import type { Spec } from '../spec/spec.ts'
-import { addressOf } from './addresses.ts'
-import { isAttached } from './doors.ts'
+import { addressOf } from '../layout/addresses.ts'
+import { isAttached } from '../layout/doors.ts'
 
 /** Exits of one private network. */
 export const maxExits = 16

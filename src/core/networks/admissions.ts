@@ -3,9 +3,9 @@ import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
 import { isHostAddress, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
 import type { Spec } from '../spec/spec.ts'
-import { attachedEntity, freeName } from './attached-entity.ts'
-import { withEntity } from './doors.ts'
-import { entryOf, withOfferedRoutes } from './networks.ts'
+import { attachedEntity, freeName } from '../layout/attached-entity.ts'
+import { withEntity } from '../layout/doors.ts'
+import { entryOf, withOfferedRoutes } from '../layout/networks.ts'
 import { addressesOf } from './stated-entries.ts'
 
 const pauseMsPerMember = 20
