@@ -11,7 +11,7 @@ import {
 } from '#core/admission/join.ts'
 import type { Token } from '#core/admission/token.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { JoinGrants } from '#core/records/join-grants.ts'
+import { JoinGrants } from '#core/records/joins/grants.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { linkNewcomer } from './bootstrap.ts'
 import type { Host, Joining, World } from './contract.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { WallTime } from '#core/base/ids.ts'
-import { evidenceOfNewHost, isJoinConfirmed, joinSpreadMs } from '#core/records/join-evidence.ts'
+import { evidenceOfNewHost, isJoinConfirmed, joinSpreadMs } from '#core/records/joins/evidence.ts'
 
 test('a host that was connected when an invite ended knows which hosts joined in time', () => {
   const end = 1_000_000_000 as WallTime

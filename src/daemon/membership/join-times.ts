@@ -6,7 +6,12 @@
 import { type Chain, inviteOf } from '#core/admission/chain.ts'
 import type { PublicKey, WallTime } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
-import { evidenceOfNewHost, inviteEnd, type JoinEvidence, joinSpreadMs } from '#core/records/join-evidence.ts'
+import {
+  evidenceOfNewHost,
+  inviteEnd,
+  type JoinEvidence,
+  joinSpreadMs
+} from '#core/records/joins/evidence.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'

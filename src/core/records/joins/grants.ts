@@ -1,9 +1,9 @@
 /** Reserves the slots and names that a member has granted, until the records of the new hosts show them. */
-import { type Chain, slotOf } from '../admission/chain.ts'
-import { isEphemeral } from '../admission/ephemeral.ts'
-import type { PublicKey, WallTime } from '../base/ids.ts'
-import type { HostRecord } from './record.ts'
-import type { RecordSet } from './set.ts'
+import { type Chain, slotOf } from '../../admission/chain.ts'
+import { isEphemeral } from '../../admission/ephemeral.ts'
+import type { PublicKey, WallTime } from '../../base/ids.ts'
+import type { HostRecord } from '../record.ts'
+import type { RecordSet } from '../set.ts'
 
 /** Time for a new host to publish its record. After it, its name is free, and so is the slot of an ephemeral host. */
 export const reservationMs: number = 10 * 60_000

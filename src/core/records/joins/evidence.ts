@@ -3,10 +3,10 @@
  * member that admitted the host checks the expiry. That member may be hostile. So an admin that was offline at the end
  * of the invite asks other members what they know.
  */
-import { type Chain, inviteOf } from '../admission/chain.ts'
-import { isEphemeral } from '../admission/ephemeral.ts'
-import type { PublicKey, WallTime } from '../base/ids.ts'
-import { endsWithInvite } from './renewal.ts'
+import { type Chain, inviteOf } from '../../admission/chain.ts'
+import { isEphemeral } from '../../admission/ephemeral.ts'
+import type { PublicKey, WallTime } from '../../base/ids.ts'
+import { endsWithInvite } from '../renewal.ts'
 
 /** Time in which connected hosts learn of a join, and a daemon restarts. */
 export const joinSpreadMs: number = 10 * 60 * 1000
