@@ -16,7 +16,7 @@ import { joinNetworkRequest } from './local/pending-joins-file.ts'
 import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { markMeshSockets } from './local/bypass.ts'
-import { folderState } from './checks/folder.ts'
+import { folderState } from './doctor/folder.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
 import { replaceIdentity } from './membership/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
@@ -93,7 +93,7 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   folder: folderState,
   'exit-off': removeGuard,
   async doctor(dir) {
-    const { doctor } = await import('./doctor.ts')
+    const { doctor } = await import('./doctor/doctor.ts')
     return { checks: await doctor(dir, (await options(checking)).full) }
   }
 }

@@ -1,6 +1,6 @@
 /** Keeps a running host's records, membership, images and settings current. */
 import { errorData } from '#core/base/errors.ts'
-import { watchNeighbourTables } from './checks/neighbour-tables.ts'
+import { watchNeighbourTables } from './doctor/neighbour-tables.ts'
 import type { DaemonParts } from './connect-parts.ts'
 import { keepMembership } from './membership/create.ts'
 import { followFormerName } from './membership/duplicate-identity.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkNeighbourTables, judgeNeighbourTables } from '#daemon/checks/neighbour-tables.ts'
+import { checkNeighbourTables, judgeNeighbourTables } from '#daemon/doctor/neighbour-tables.ts'
 
 function table(title: string, limit: number, entries: number, overflows: number): string {
   return `${title} 

@@ -42,7 +42,7 @@ export const groups: Readonly<Record<string, Group>> = {
     ]
   },
   machines: {
-    sources: src('slice/ guest/ images/ process/ archive/ daemon/slices/ daemon/images/ daemon/checks/'),
+    sources: src('slice/ guest/ images/ process/ archive/ daemon/slices/ daemon/images/ daemon/doctor/'),
     tests: [
       ...tests('e2e', 'cleanup daemon disks doctor hosts-file images init nics power restart sessions users'),
       ...tests('e2e', 'warnings without-root'),

@@ -75,8 +75,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
     grading: ['slices', 'violins', 'trace'],
-    checks: ['slices', 'local', 'dns', 'doors', 'exits', 'peers'],
-    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
+    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks'],
+    doctor: ['slices', 'local', 'dns', 'doors', 'exits', 'peers']
   }
 }
 

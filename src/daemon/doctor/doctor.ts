@@ -2,7 +2,7 @@
 import type { Check } from '#api/tasks.ts'
 import { canFetchQemuKernel, fetchQemuKernel, hasQemuKernel } from '#images/qemu-kernel.ts'
 import { findAcceleration } from '#process/qemu.ts'
-import { failedBy } from './checks/check.ts'
+import { failedBy } from './check.ts'
 import {
   checkClock,
   checkDoors,
@@ -10,13 +10,13 @@ import {
   checkOptionalFeatures,
   checkPrograms,
   checkUsers
-} from './checks/features.ts'
-import { checkFolder } from './checks/folder.ts'
-import { checkGuestSystem } from './checks/guest-system.ts'
-import { checkNeighbourTables } from './checks/neighbour-tables.ts'
-import { runTrial } from './checks/trial.ts'
-import { allowsNetnsByDefault } from './local/settings.ts'
-import { findMissingDrivers, withSettings } from './peers/drivers.ts'
+} from './features.ts'
+import { checkFolder } from './folder.ts'
+import { checkGuestSystem } from './guest-system.ts'
+import { checkNeighbourTables } from './neighbour-tables.ts'
+import { runTrial } from './trial.ts'
+import { allowsNetnsByDefault } from '../local/settings.ts'
+import { findMissingDrivers, withSettings } from '../peers/drivers.ts'
 
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
