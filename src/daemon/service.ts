@@ -73,7 +73,7 @@ import type { Violins } from './status/violins.ts'
 import { findRunningHost } from './status/running-host.ts'
 import { watchViolin } from './status/watch.ts'
 import { captureHosts } from './status/capture-hosts.ts'
-import { Checker } from './grading/checker.ts'
+import { Checker } from './checks/checker.ts'
 import { trace } from './trace/trace.ts'
 
 export interface ServiceParts extends ConfirmationParts {

@@ -92,7 +92,7 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   imports: {
     sources: src(
-      'topology/ importer/ core/routing/ core/spec/ core/checks/ daemon/grading/ client/input/ client/lab-folder/'
+      'topology/ importer/ core/routing/ core/spec/ core/checks/ daemon/checks/ client/input/ client/lab-folder/'
     ),
     tests: [
       ...tests('e2e', 'checks import lab-edits multicast multicast6 ring routing services'),

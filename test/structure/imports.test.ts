@@ -74,9 +74,9 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     ],
     devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
-    grading: ['slices', 'violins', 'trace'],
     recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks'],
-    doctor: ['slices', 'local', 'dns', 'doors', 'exits', 'peers']
+    doctor: ['slices', 'local', 'dns', 'doors', 'exits', 'peers'],
+    checks: ['slices', 'violins', 'trace']
   }
 }
 
