@@ -79,7 +79,7 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   networks: {
     sources:
-      src(`core/access/ core/doors/ core/ip/ core/networks/ daemon/networks/ daemon/doors/ daemon/exits/ daemon/devices/
+      src(`core/access/ core/doors/ core/ip/ core/networks/ daemon/networks/ daemon/attach/ daemon/doors/ daemon/exits/ daemon/devices/
       daemon/dns/ cli/verbs/network cli/verbs/attach.ts`),
     tests: [
       ...tests(

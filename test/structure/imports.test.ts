@@ -58,6 +58,11 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'runtime',
       'status'
     ],
+    devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
+    trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
+    doctor: ['slices', 'local', 'dns', 'doors', 'exits', 'peers'],
+    checks: ['slices', 'violins', 'trace'],
+    attach: ['local', 'events', 'records', 'doors', 'peers', 'images', 'runtime', 'status', 'violins'],
     networks: [
       'slices',
       'local',
@@ -70,13 +75,10 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'images',
       'runtime',
       'status',
-      'violins'
+      'violins',
+      'attach'
     ],
-    devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
-    trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
-    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks'],
-    doctor: ['slices', 'local', 'dns', 'doors', 'exits', 'peers'],
-    checks: ['slices', 'violins', 'trace']
+    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
   }
 }
 

@@ -20,7 +20,7 @@ import { type ExitChoice, isGuarded, readChoice, removeGuard, storeChoice } from
 import { type Attachment, ExitMonitor, setProbeRoutes } from '../exits/probes.ts'
 import { portRanges } from '../local/identity.ts'
 import type { Settings } from '../local/settings.ts'
-import type { AttachmentsParts } from './attachments.ts'
+import type { AttachmentsParts } from '../attach/attachments.ts'
 import { type JoinedNetworks, updateAgainMs } from './joined-networks.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 

@@ -4,7 +4,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { entryOf, mayJoin } from '#core/layout/networks.ts'
 import type { Member, ViolinView } from '#core/records/view.ts'
 import { memberName } from './absent-owner.ts'
-import type { AttachmentsParts } from './attachments.ts'
+import type { AttachmentsParts } from '../attach/attachments.ts'
 import type { NetworkAdmission, OfferedNetwork } from './network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 

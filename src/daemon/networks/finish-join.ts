@@ -4,7 +4,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { joinPatienceMs } from '../local/pending-joins-file.ts'
 import { localMembership } from '../peers/host.ts'
-import type { AttachmentsParts } from './attachments.ts'
+import type { AttachmentsParts } from '../attach/attachments.ts'
 import type { OwnName } from './own-name.ts'
 
 const exchangeTimeoutMs = 10_000

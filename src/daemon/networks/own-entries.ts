@@ -15,7 +15,7 @@ import { isUpToDate } from '#core/records/republish.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { Backoff } from '../local/backoff.ts'
-import type { AttachmentsParts } from './attachments.ts'
+import type { AttachmentsParts } from '../attach/attachments.ts'
 import { requestConfirmation, serveConfirmations, witnessesOf } from './entry-witness.ts'
 
 /** Time limit for exchanging records with the connected holders. Slower ones get them by anti-entropy. */
