@@ -10,8 +10,8 @@ import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { memberName, outdatedReason, ownerAway } from './absent-owner.ts'
 import type { Attachments, AttachmentsParts } from '../attach/attachments.ts'
-import type { Admitted } from './admission-queue.ts'
-import type { NetworkAdmission, OfferedNetwork, WantedEntry } from './network-admission.ts'
+import type { Admitted } from './joins/admission-queue.ts'
+import type { NetworkAdmission, OfferedNetwork, WantedEntry } from './joins/network-admission.ts'
 import type { OwnEntries } from './own-entries.ts'
 
 const fetchTimeoutMs = 10_000

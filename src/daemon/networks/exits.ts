@@ -13,7 +13,7 @@ import type { ViolinEditor } from '../violins/editor.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { type ExitNetwork, type ExitParts, ExitUpkeep } from './exit-upkeep.ts'
 import { joinedOrOwned } from './find-network.ts'
-import type { NetworkAdmission } from './network-admission.ts'
+import type { NetworkAdmission } from './joins/network-admission.ts'
 
 /** Tests of an exit before `use` gives up. The first packets to a member may wait for a trunk. */
 const maxAttempts = 3

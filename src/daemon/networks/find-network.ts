@@ -5,7 +5,7 @@ import { entryOf, mayJoin } from '#core/layout/networks.ts'
 import type { Member, ViolinView } from '#core/records/view.ts'
 import { memberName } from './absent-owner.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
-import type { NetworkAdmission, OfferedNetwork } from './network-admission.ts'
+import type { NetworkAdmission, OfferedNetwork } from './joins/network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 
 /**

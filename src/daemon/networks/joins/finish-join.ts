@@ -2,10 +2,10 @@
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { joinPatienceMs } from '../local/pending-joins-file.ts'
-import { localMembership } from '../peers/host.ts'
-import type { AttachmentsParts } from '../attach/attachments.ts'
-import type { OwnName } from './own-name.ts'
+import { joinPatienceMs } from '../../local/pending-joins-file.ts'
+import { localMembership } from '../../peers/host.ts'
+import type { AttachmentsParts } from '../../attach/attachments.ts'
+import type { OwnName } from '../own-name.ts'
 
 const exchangeTimeoutMs = 10_000
 const checkAgainMs = 100

@@ -12,9 +12,9 @@ import { directRecipients } from '#core/records/holders.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
-import type { ViolinEditor } from '../violins/editor.ts'
+import type { Peers } from '../../peers/peers.ts'
+import type { Records } from '../../records/records.ts'
+import type { ViolinEditor } from '../../violins/editor.ts'
 
 /** Time for which an answer waits until the connected members have the version. Slower ones get it later. */
 const sendTimeoutMs = 6_000

@@ -6,19 +6,19 @@ import { entryOf } from '#core/layout/networks.ts'
 import type { JoinNetworkRequest } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { EventLog } from '../events/event-log.ts'
-import { Backoff } from '../local/backoff.ts'
+import type { EventLog } from '../../events/event-log.ts'
+import { Backoff } from '../../local/backoff.ts'
 import {
   joinPatienceMs,
   loadPendingJoins,
   pendingJoin,
   type PendingJoin,
   savePendingJoins
-} from '../local/pending-joins-file.ts'
+} from '../../local/pending-joins-file.ts'
 import { finishJoin, type FinishJoinParts } from './finish-join.ts'
-import type { NetworkMemberships } from './network-memberships.ts'
-import type { Networks } from './networks.ts'
-import type { OwnEntries } from './own-entries.ts'
+import type { NetworkMemberships } from '../network-memberships.ts'
+import type { Networks } from '../networks.ts'
+import type { OwnEntries } from '../own-entries.ts'
 
 /** Longest pause of a command between two attempts. */
 const maxPauseMs = 2_000
