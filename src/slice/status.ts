@@ -13,7 +13,7 @@ import { linkDirections } from '#core/spec/link.ts'
 import { maxThreads } from '#core/spec/words.ts'
 import { maxHostNics } from '#core/spec/limits.ts'
 import { maxWarnings } from './machines/contract.ts'
-import { kemText } from './trunk-kem.ts'
+import { kemText } from './trunks/kem.ts'
 
 type Infer<Schema> = DeepReadonly<z.output<Schema>>
 

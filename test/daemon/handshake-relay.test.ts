@@ -23,7 +23,7 @@ import { withoutKem } from '#daemon/trunks/handshake-relay.ts'
 import type { DatagramRelay } from '#daemon/relay/datagram-relay.ts'
 import { TrunkAgreement } from '#daemon/trunks/trunks.ts'
 import { encodeJson, parseJsonBytes } from '#daemon/local/wire.ts'
-import { createKeyShare } from '#slice/trunk-keys.ts'
+import { createKeyShare } from '#slice/trunks/keys.ts'
 import type { KeyShare } from '#slice/status.ts'
 
 const violin = 'ab'.repeat(32) as ViolinId

@@ -24,7 +24,7 @@ const emulatedSystems = systems('debian13 debian12 network first-ping restricted
 export const groups: Readonly<Record<string, Group>> = {
   forwarding: {
     sources:
-      src(`frame/ packet/ syscalls/ slice/forwarder/ slice/forwarder-client/ slice/trunk- core/election/
+      src(`frame/ packet/ syscalls/ slice/forwarder/ slice/forwarder-client/ slice/trunks/ core/election/
       core/shortcuts/ core/trace/ daemon/trunks/ daemon/trace/`),
     tests: [
       ...tests(

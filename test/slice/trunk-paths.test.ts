@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
 import type { TrunkReport } from '#slice/forwarder/base/contract.ts'
 import { pathKind } from '#frame/paths/underlay-paths.ts'
-import { TrunkPaths } from '#slice/trunk-paths.ts'
+import { TrunkPaths } from '#slice/trunks/paths.ts'
 
 const [school, bank, office] = ['school', 'bank', 'office'] as unknown as [HostId, HostId, HostId]
 const tunnel = { kind: 'tunnelled', ip: '127.0.0.1', port: 4780 } as const

@@ -21,7 +21,7 @@ import type {
 import { type ForwarderStatus, mergeStatuses, type WorkerStatus } from './merged-status.ts'
 import { Pings } from './pings.ts'
 import { ForwarderThreads, sendingThreads } from './threads.ts'
-import { deriveThreadSession } from '../trunk-keys.ts'
+import { deriveThreadSession } from '../trunks/keys.ts'
 
 /**
  * After this many failures of one worker within {@link failureWindowMs}, the slice ends too, because restarting the

@@ -70,7 +70,7 @@ import { RequestVerifier, signRequest, signedRequest } from '#daemon/peers/owner
 import type { Records } from '#daemon/records/records.ts'
 import type { Host } from '#daemon/peers/host.ts'
 import { knownPeers } from '#daemon/peers/known-peers.ts'
-import { createKeyShare } from '#slice/trunk-keys.ts'
+import { createKeyShare } from '#slice/trunks/keys.ts'
 import { entityStatus, sliceAnswers, sliceEvent, switchStatus, keyShare } from '#slice/status.ts'
 import { decodeJson, encodeJson, maxJsonBytes } from '#daemon/local/wire.ts'
 import {

@@ -6,7 +6,12 @@ import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
 import { datagramHeaderBytes, datagramType, threadShift } from '#frame/trunk/datagram.ts'
 import type { KeyShare } from '#slice/status.ts'
 import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
-import { createKeyShare, deriveThreadSession, deriveTrunkSession, type LocalHalf } from '#slice/trunk-keys.ts'
+import {
+  createKeyShare,
+  deriveThreadSession,
+  deriveTrunkSession,
+  type LocalHalf
+} from '#slice/trunks/keys.ts'
 import { sealing } from '#slice/forwarder/crypto/datagram-cipher.ts'
 import {
   maxPhaseMs,

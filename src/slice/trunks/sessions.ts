@@ -8,9 +8,9 @@
 import { ViolinError } from '#core/base/errors.ts'
 import { spareTrunkMs } from '#core/election/settings.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import type { KeyShare } from './status.ts'
-import type { TrunkSessionParams } from './forwarder/base/contract.ts'
-import { deriveTrunkSession, createKeyShare, type LocalHalf } from './trunk-keys.ts'
+import type { KeyShare } from '../status.ts'
+import type { TrunkSessionParams } from '../forwarder/base/contract.ts'
+import { deriveTrunkSession, createKeyShare, type LocalHalf } from './keys.ts'
 
 /** Time after which a key share without an answer expires. */
 const pendingMs = 30_000

@@ -6,10 +6,10 @@ import { createHash, type KeyObject, randomInt } from 'node:crypto'
 import { unhex } from '#core/base/derive.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import type { KeyShare } from './status.ts'
-import type { TrunkSessionParams } from './forwarder/base/contract.ts'
-import { expandPhase, generateDhKey, keysOfSide, sharedSecret } from './forwarder/crypto/key-schedule.ts'
-import { answerKem, hasKem, type KemPart, offerKem } from './trunk-kem.ts'
+import type { KeyShare } from '../status.ts'
+import type { TrunkSessionParams } from '../forwarder/base/contract.ts'
+import { expandPhase, generateDhKey, keysOfSide, sharedSecret } from '../forwarder/crypto/key-schedule.ts'
+import { answerKem, hasKem, type KemPart, offerKem } from './kem.ts'
 
 /** This side's key share and its private keys, which never leave the process. */
 export interface LocalHalf {

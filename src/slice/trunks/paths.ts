@@ -3,9 +3,9 @@
  */
 import type { HostId, HostKey } from '#core/base/ids.ts'
 import { formatEndpoint, parseIp } from '#syscalls/sockets/socket-address.ts'
-import type { TrunkPath } from './contract.ts'
-import type { TrunkPathKind, TrunkStatus } from './status.ts'
-import type { Command, TrunkReport } from './forwarder/base/contract.ts'
+import type { TrunkPath } from '../contract.ts'
+import type { TrunkPathKind, TrunkStatus } from '../status.ts'
+import type { Command, TrunkReport } from '../forwarder/base/contract.ts'
 import { type PathKind, pathKind } from '#frame/paths/underlay-paths.ts'
 
 type WorkerPaths = Extract<Command, { kind: 'trunk-paths' }>['paths']
