@@ -9,7 +9,7 @@ import { lintGutter, setDiagnostics } from '@codemirror/lint'
 import { Compartment, EditorState, Transaction } from '@codemirror/state'
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
-import type { TextProblem } from '#api/dashboard.ts'
+import type { TextProblem } from '#api/pages/dashboard.ts'
 
 export interface TextField {
   /** Replaces the text, without calling `changed`. Undo does not go back beyond a text that `isLoaded`. */

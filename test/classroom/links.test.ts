@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { describe, it } from 'node:test'
-import type { ProgressRow } from '#api/class-page.ts'
+import type { ProgressRow } from '#api/pages/class-page.ts'
 import { removeClass, writeClass } from '#class/store.ts'
 import { checkPauseMs, maxCheckRuns } from '#web/class/check-runs.ts'
 import { maxConsoles, maxMachineConsoles } from '#web/class/consoles.ts'

@@ -1,7 +1,7 @@
 /** The shapes, labels and marks of the map. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Outline } from '#api/dashboard.ts'
+import type { Outline } from '#api/pages/dashboard.ts'
 import { arrangeMap } from '#picture/map/arrange.ts'
 import { drawMap } from '#picture/map/drawing.ts'
 import { graphOf, type Places, type Point } from '#picture/map/graph.ts'

@@ -1,7 +1,7 @@
 /** The panel with the results of a copy's checks. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { CheckRun } from '#api/class-page.ts'
+import type { CheckRun } from '#api/pages/class-page.ts'
 import type { CheckResult } from '#core/spec/check.ts'
 import { Icon } from '../components/icons.tsx'
 import { describeRun, Mark, Score } from './parts.tsx'

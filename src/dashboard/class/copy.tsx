@@ -1,7 +1,7 @@
 /** The page of one copy: its map, its checks, and consoles. */
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { CopyView, Visit } from '#api/class-page.ts'
+import type { CopyView, Visit } from '#api/pages/class-page.ts'
 import type { Show, Stats } from '#api/results.ts'
 import { addRates, type Rates } from '#picture/rates.ts'
 import { healthOf, summarize, type Summary } from '#picture/summary.ts'

@@ -1,6 +1,6 @@
 /** Parts that the pages of a class share. */
 import type { VNode } from 'preact'
-import type { CheckRun } from '#api/class-page.ts'
+import type { CheckRun } from '#api/pages/class-page.ts'
 import type { CheckResult } from '#core/spec/check.ts'
 import { Icon } from '../components/icons.tsx'
 

@@ -1,7 +1,7 @@
 /** The teacher's page: a row for each copy, with a column for each check. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { ProgressRow, Visit } from '#api/class-page.ts'
+import type { ProgressRow, Visit } from '#api/pages/class-page.ts'
 import { ThemeButton } from '../components/header.tsx'
 import { Icon } from '../components/icons.tsx'
 import { describeRun, Mark, Notice, Score } from './parts.tsx'

@@ -1,6 +1,6 @@
 /** Requests of the page to `violin class serve`. */
 import { useState } from 'preact/hooks'
-import type { ClassAnswers } from '#api/class-page.ts'
+import type { ClassAnswers } from '#api/pages/class-page.ts'
 import { type Polled, usePolled } from '../mesh/polled.ts'
 import { answerOf, NoAccessError, NoAnswerError } from '../state/api.ts'
 

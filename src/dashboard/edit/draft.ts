@@ -1,6 +1,6 @@
 /** The text that the user edits or draws, and what applying it would change. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { EditRequest, Outline, PlannedText, SourceText, Stroke } from '#api/dashboard.ts'
+import type { EditRequest, Outline, PlannedText, SourceText, Stroke } from '#api/pages/dashboard.ts'
 import { applyTopology, askEditor } from '../state/api.ts'
 import { keptText, keepText } from './kept-text.ts'
 

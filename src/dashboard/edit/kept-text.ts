@@ -1,5 +1,5 @@
 /** Keeps an edited text for as long as its window, by the name of its VIOLIN; the name is empty before that exists. */
-import type { SourceText } from '#api/dashboard.ts'
+import type { SourceText } from '#api/pages/dashboard.ts'
 
 export function keptText(name: string): SourceText | null {
   return JSON.parse(sessionStorage.getItem(`text ${name}`) ?? 'null') as SourceText | null

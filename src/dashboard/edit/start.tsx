@@ -1,7 +1,7 @@
 /** The page of a VIOLIN that does not exist yet: the examples, then the map and the text of the chosen one. */
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Outline, SourceText, Start } from '#api/dashboard.ts'
+import type { Outline, SourceText, Start } from '#api/pages/dashboard.ts'
 import { arrangeMap } from '#picture/map/arrange.ts'
 import { drawMap } from '#picture/map/drawing.ts'
 import { graphOf } from '#picture/map/graph.ts'

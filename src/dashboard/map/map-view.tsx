@@ -1,7 +1,7 @@
 /** The map: machines, switches and their links, independent of the hosts that run them. */
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
-import type { Outline } from '#api/dashboard.ts'
+import type { Outline } from '#api/pages/dashboard.ts'
 import type { Show } from '#api/results.ts'
 import { type Box, drawMap } from '#picture/map/drawing.ts'
 import { type Highlight, marksOf } from '#picture/map/highlight.ts'

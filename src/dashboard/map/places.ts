@@ -1,6 +1,6 @@
 /** The places of the nodes of a map. The browser stores those that the user chose, by the name of the VIOLIN. */
 import { useMemo, useState } from 'preact/hooks'
-import type { Outline } from '#api/dashboard.ts'
+import type { Outline } from '#api/pages/dashboard.ts'
 import { arrangeMap, snap } from '#picture/map/arrange.ts'
 import { type Graph, graphOf, type Places, type Point } from '#picture/map/graph.ts'
 

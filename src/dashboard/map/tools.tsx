@@ -1,7 +1,7 @@
 /** The tools that draw machines, switches and links on the map. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { Stroke } from '#api/dashboard.ts'
+import type { Stroke } from '#api/pages/dashboard.ts'
 import { type Point, switchId } from '#picture/map/graph.ts'
 import type { Arrangement } from './places.ts'
 import { NodeSymbol } from './symbols.tsx'

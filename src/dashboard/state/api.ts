@@ -1,5 +1,5 @@
 /** Requests of a page to its server, with the key of this window. */
-import type { EditAnswers, EditRequest, SocketRequest } from '#api/dashboard.ts'
+import type { EditAnswers, EditRequest, SocketRequest } from '#api/pages/dashboard.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 

@@ -1,5 +1,5 @@
 /** Turns a VIOLIN into the nodes and links of its map, without the hosts that run it. Pure. */
-import type { Outline } from '#api/dashboard.ts'
+import type { Outline } from '#api/pages/dashboard.ts'
 import { shortAddress } from '../layout.ts'
 
 /** Above this number of entities, the vHosts of a switch are tiles below it. */

@@ -1,8 +1,8 @@
-/** Serves the WebSockets of the dashboard and of a class (src/api/dashboard.ts). */
+/** Serves the WebSockets of the dashboard and of a class (src/api/pages/dashboard.ts). */
 import type { Duplex } from 'node:stream'
 import * as z from 'zod'
 import { createWebSocketStream, type WebSocket } from 'ws'
-import type { SocketRequest } from '#api/dashboard.ts'
+import type { SocketRequest } from '#api/pages/dashboard.ts'
 import { splice } from '#api/splice.ts'
 import { errorData } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'

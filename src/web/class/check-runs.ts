@@ -1,5 +1,5 @@
 /** Runs the checks that the pages request, in the order of the requests, and keeps the last results of each copy. */
-import type { CheckRun } from '#api/class-page.ts'
+import type { CheckRun } from '#api/pages/class-page.ts'
 import type { Student } from '#core/class/class.ts'
 import type { CheckReport } from '#core/spec/check.ts'
 import { Refusal, type Visitor } from './guard.ts'

@@ -1,5 +1,5 @@
 /** Reports the state of copies, without anything about the mesh. */
-import type { CopyView } from '#api/class-page.ts'
+import type { CopyView } from '#api/pages/class-page.ts'
 import type { Service } from '#api/contract.ts'
 import type { Show, ShowEntity, Stats } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'

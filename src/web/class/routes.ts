@@ -1,5 +1,5 @@
 /** All requests that the server of a class answers. None passes a name or a request of a page on to the daemon. */
-import type { CheckRun, ClassAnswers, ProgressRow } from '#api/class-page.ts'
+import type { CheckRun, ClassAnswers, ProgressRow } from '#api/pages/class-page.ts'
 import type { Service } from '#api/contract.ts'
 import type { Student } from '#core/class/class.ts'
 import type { CheckRuns } from './check-runs.ts'

@@ -1,7 +1,7 @@
 /** Sends a capture to a WebSocket of the dashboard. */
 import type { WebSocket } from 'ws'
 import type { Service } from '#api/contract.ts'
-import type { SocketRequest } from '#api/dashboard.ts'
+import type { SocketRequest } from '#api/pages/dashboard.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseCaptureTarget, runCapture } from '#client/streams/capture.ts'
 

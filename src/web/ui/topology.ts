@@ -17,7 +17,7 @@ import type {
   SourceText,
   Start,
   TextProblem
-} from '#api/dashboard.ts'
+} from '#api/pages/dashboard.ts'
 import { encodeRows } from '#api/rows.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'

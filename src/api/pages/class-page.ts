@@ -1,6 +1,6 @@
 /** Messages between the pages of a class and `violin class serve`. They name a copy by the id of its student. */
 import type { CheckReport } from '#core/spec/check.ts'
-import type { Show, Stats, ViolinState } from './results.ts'
+import type { Show, Stats, ViolinState } from '../results.ts'
 
 /** The answers to `POST /class/ROUTE`. `copy` and `check` take `{ student }`, the others `{}`. */
 export interface ClassAnswers {

@@ -1,5 +1,5 @@
 /** Messages between the page of the dashboard and `violin ui`, apart from the methods of the daemon. */
-import type { Plan, ShowEntity, ShowJetway, ShowLan } from './results.ts'
+import type { Plan, ShowEntity, ShowJetway, ShowLan } from '../results.ts'
 
 /**
  * The first message of a WebSocket of the dashboard, in JSON. Later text messages are errors; all others are binary.
