@@ -5,7 +5,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
-import { allowCommand, restrictsUserNamespaces } from '#process/apparmor.ts'
+import { allowCommand, restrictsUserNamespaces } from '#process/confinement/apparmor.ts'
 import { busyboxPath, systemFiles, systemFolder } from '#process/guest-system.ts'
 
 /** Options of `unshare` that let an ordinary user mount and configure in the new namespaces. */

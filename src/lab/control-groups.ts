@@ -10,7 +10,7 @@ import { maxChainBytes } from '#core/admission/chain.ts'
 import { decodeCbor, MalformedDataError } from '#core/base/cbor.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { hostGroupName, sliceFolder } from '#core/run/control-groups.ts'
-import { groupsNamed, removeGroup, removeSliceUnit } from '#process/control-groups.ts'
+import { groupsNamed, removeGroup, removeSliceUnit } from '#process/confinement/control-groups.ts'
 import type { HostPlan } from './plan.ts'
 
 /** Returns the folders of the groups that the daemon of a host created. */

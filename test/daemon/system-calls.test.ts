@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { systemCallFilter } from '#process/seccomp.ts'
+import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { forMachines, needs } from '../abilities.ts'
 

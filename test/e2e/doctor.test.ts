@@ -9,7 +9,7 @@ import type { Check } from '#api/tasks.ts'
 import { findProcess } from '#process/process-id.ts'
 import { readJail } from '#daemon/slices/start.ts'
 import type { LabHost } from '#lab/host.ts'
-import { groupsNamed } from '#process/control-groups.ts'
+import { groupsNamed } from '#process/confinement/control-groups.ts'
 import { programPath } from '#process/programs.ts'
 import { apply, inside, meshOf, refused, until } from './world.ts'
 

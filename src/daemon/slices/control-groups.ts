@@ -31,7 +31,7 @@ import {
   planUnits,
   sliceUnit
 } from '#core/run/control-groups.ts'
-import { groupsRoot, removeGroup, removeIfEmpty } from '#process/control-groups.ts'
+import { groupsRoot, removeGroup, removeIfEmpty } from '#process/confinement/control-groups.ts'
 import { canCreateScopes, Scopes } from './scopes.ts'
 
 /**

@@ -22,7 +22,7 @@ import {
   programFolder
 } from '#process/node-runtime.ts'
 import { qemuViewArguments } from './qemu-view.ts'
-import { systemCallFilter } from '#process/seccomp.ts'
+import { systemCallFilter } from '#process/confinement/seccomp.ts'
 
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
 const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const

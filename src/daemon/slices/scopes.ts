@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Unit, UnitPlan } from '#core/run/control-groups.ts'
-import { groupsRoot, removeSliceUnit } from '#process/control-groups.ts'
+import { groupsRoot, removeSliceUnit } from '#process/confinement/control-groups.ts'
 import { programPath } from '#process/programs.ts'
 import { run, runSync } from '#process/spawn.ts'
 

@@ -26,7 +26,7 @@ import { idsForFiles, keptFilesFolder } from './kept-folder.ts'
 import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts'
 import { linkProgram } from './program-copy.ts'
 import { createQemuView, hideQemuView } from './qemu-view.ts'
-import { systemCallFilter } from '#process/seccomp.ts'
+import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'
 import type { TapDescriptors } from './taps.ts'
 

@@ -5,7 +5,7 @@
  */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { removeGroup } from '#process/control-groups.ts'
+import { removeGroup } from '#process/confinement/control-groups.ts'
 
 /** Folder in the slice's jail that contains the VIOLIN's group in each hierarchy: `cpu` and `memory`, or `unified`. */
 export const groupsFolder = '/groups'

@@ -19,7 +19,7 @@ import {
   programFolder
 } from '#process/node-runtime.ts'
 import { programPath } from '#process/programs.ts'
-import { systemCallFilter } from '#process/seccomp.ts'
+import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { spawn } from '#process/spawn.ts'
 import { brokerPath, listenerDescriptor } from './calls.ts'
 import type { Certificate } from './certificate.ts'

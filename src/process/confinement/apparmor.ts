@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { quote } from '#core/base/shell.ts'
-import { violinCommand } from './violin-command.ts'
+import { violinCommand } from '../violin-command.ts'
 
 /** Returns whether AppArmor restricts user namespaces, as on Ubuntu. */
 export function restrictsUserNamespaces(): boolean {

@@ -2,8 +2,8 @@
 import { existsSync, readdirSync, rmdirSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { programPath } from './programs.ts'
-import { run } from './spawn.ts'
+import { programPath } from '../programs.ts'
+import { run } from '../spawn.ts'
 
 export const groupsRoot = '/sys/fs/cgroup'
 /** Time for the processes of a group to leave it after they were killed. */
