@@ -13,7 +13,7 @@ import type { ZodError } from 'zod'
 import { type ErrorData, ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { parseJson } from '#core/base/json.ts'
-import { failSession } from '#process/fail-session.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
 import type { Service } from './contract.ts'
 import {
   type Method,

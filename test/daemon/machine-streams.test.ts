@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { test } from 'node:test'
 import { receive } from '#daemon/files/machine-streams.ts'
-import { sendOutput } from '#process/send-output.ts'
+import { sendOutput } from '#process/sessions/send-output.ts'
 
 test('a received copy takes space from the trash as it grows, and not for its largest possible size', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-streams-'))

@@ -18,7 +18,7 @@ import { toolsOf } from '../slices/guest-tools.ts'
 import { ConcurrencyLimit } from '#mesh/limits/concurrency-limit.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { spawn } from '#process/spawn.ts'
-import { sendOutput } from '#process/send-output.ts'
+import { sendOutput } from '#process/sessions/send-output.ts'
 import {
   archiveNames,
   maxMemoryAgeMs,

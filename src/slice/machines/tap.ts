@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { type SessionRequest } from '#core/base/session.ts'
 import { close } from '#syscalls/libc.ts'
-import { failSession } from '#process/fail-session.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
 import type { Machine, MachineSetup, StartMachine } from './contract.ts'
 
 /** Starts an entity of driver `tap`; see StartMachine. */

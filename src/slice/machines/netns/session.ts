@@ -18,7 +18,7 @@ import {
 import { openPseudoterminal, resizeTerminal } from '#syscalls/pty.ts'
 import { signalGroup, type PipedProgram, type ProgramContext, spawnInside, spawnWithPipes } from './inside.ts'
 import { pipeBytes } from '#syscalls/files/pipe.ts'
-import { failSession } from '#process/fail-session.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
 import type { Jail } from './jail.ts'
 import type { JailLayer } from './layer.ts'
 

@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { encodeSessionFrame, maxSessionPayload, sessionFrameType } from '#core/base/session.ts'
-import { failSession } from '#process/fail-session.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
 import { maxSessions, readFrames } from '../virtual/sessions.ts'
 
 /** Bytes of earlier output that a new caller gets, so that it sees the prompt or the cause of a hang. */

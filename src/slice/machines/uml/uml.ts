@@ -43,7 +43,7 @@ import { PausedProcesses } from '../paused-processes.ts'
 import { guestLayer } from '../virtual/layer.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { consolePorts, Sessions } from '../virtual/sessions.ts'
-import { failSession } from '#process/fail-session.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
 import { listenAll, replaceSocket } from '../virtual/sockets.ts'
 
 /** Minimum memory for Debian's kernel with vNICs and sessions. */

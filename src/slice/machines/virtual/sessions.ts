@@ -14,7 +14,7 @@ import {
   type SessionRequest
 } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
-import { failSession } from '#process/fail-session.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
 import type { Agent } from './agent.ts'
 import { encodeSize, encodeTelnet, TelnetDecoder } from './telnet.ts'
 
