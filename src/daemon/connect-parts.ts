@@ -20,7 +20,7 @@ import type { ServiceParts } from './service.ts'
 import { ControlGroups } from './slices/control-groups.ts'
 import { Slices, type SlicesOptions } from './slices/slices.ts'
 import type { NetworkUpkeep } from './networks/network-upkeep.ts'
-import { Departure } from './violins/departure.ts'
+import { Departure } from './moves/departure.ts'
 import { Sessions } from './violins/sessions.ts'
 
 export interface DaemonParts extends OpenHost, ControlPlane, ServiceParts {

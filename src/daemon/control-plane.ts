@@ -27,7 +27,7 @@ import { createRuntime, type Runtime } from './runtime/create.ts'
 import type { Slices } from './slices/slices.ts'
 import { createStatus, type Status } from './status/create.ts'
 import type { PathRates } from './trunks/path-rates.ts'
-import { createEditing, type Editing } from './violins/create.ts'
+import { createEditing, type Editing } from './editing.ts'
 
 export interface ControlPlaneParts {
   readonly dir: string

@@ -10,7 +10,7 @@ import { OwnRecord } from './peers/own-record.ts'
 import { watchOwnRevocation } from './membership/own-revocation.ts'
 import type { Port, PortMappings } from './nat/port-mappings.ts'
 import { MetricsServer } from './metrics-server.ts'
-import { Adaptations } from './violins/adaptations.ts'
+import { Adaptations } from './moves/adaptations.ts'
 import { reloadSettings } from './violins/owner-policy.ts'
 
 /** Interval of checks for new addresses, changed settings and records that expire soon. */

@@ -5,7 +5,7 @@ import { chmod, chown, copyFile, cp, readdir, readFile, rename, rm, stat } from 
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { Departure } from '#daemon/violins/departure.ts'
+import { Departure } from '#daemon/moves/departure.ts'
 import { checkFolder } from '#daemon/doctor/folder.ts'
 import { deleteIdentity, findReadableSecrets, rootKeyFile } from '#daemon/local/identity.ts'
 import { blockOwner } from '#daemon/violins/owner-policy.ts'

@@ -78,7 +78,19 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'violins',
       'attach'
     ],
-    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
+    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks'],
+    moves: [
+      'slices',
+      'local',
+      'events',
+      'records',
+      'peers',
+      'images',
+      'files',
+      'runtime',
+      'status',
+      'violins'
+    ]
   }
 }
 

@@ -19,12 +19,12 @@ import { type Host, publishHostRecord } from '../peers/host.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import type { ViolinEditor } from './editor.ts'
+import type { ViolinEditor } from '../violins/editor.ts'
 import { type Move, MoveProgress, moveTimeoutMs, progressCheckMs } from './move-progress.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
-import type { TrashCommands } from './trash-commands.ts'
+import type { TrashCommands } from '../violins/trash-commands.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000

@@ -32,7 +32,7 @@ import type { StateWaiter } from '../status/state-waiter.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import { CheckpointHosts, type CheckpointHostsParts } from './checkpoint-hosts.ts'
-import type { ViolinEditor } from './editor.ts'
+import type { ViolinEditor } from '../violins/editor.ts'
 
 const maxNamed = 3
 
