@@ -11,7 +11,7 @@ import { watchOwnRevocation } from './membership/own-revocation.ts'
 import type { Port, PortMappings } from './nat/port-mappings.ts'
 import { MetricsServer } from './metrics-server.ts'
 import { Adaptations } from './moves/adaptations.ts'
-import { reloadSettings } from './violins/owner-policy.ts'
+import { reloadSettings } from './share/owner-policy.ts'
 
 /** Interval of checks for new addresses, changed settings and records that expire soon. */
 const maintenanceIntervalMs = 60_000

@@ -57,11 +57,11 @@ import {
   machinesStoppedBy,
   reloadSettings,
   revokeHost
-} from './violins/owner-policy.ts'
-import { withAcceptance } from './violins/named-changes.ts'
+} from './share/owner-policy.ts'
+import { withAcceptance } from './share/named-changes.ts'
 import type { Sessions } from './violins/sessions.ts'
-import type { Leftovers } from './violins/leftovers.ts'
-import type { Sharing } from './violins/sharing.ts'
+import type { Leftovers } from './share/leftovers.ts'
+import type { Sharing } from './share/sharing.ts'
 import type { Checkpoints } from './moves/checkpoints.ts'
 import type { ViolinEditor } from './violins/editor.ts'
 import type { Moves } from './moves/moves.ts'

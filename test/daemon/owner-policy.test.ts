@@ -5,7 +5,7 @@ import { join as joinPath } from 'node:path'
 import { test } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId } from '#core/base/ids.ts'
-import { blockOwner, machinesStoppedBy, reloadSettings } from '#daemon/violins/owner-policy.ts'
+import { blockOwner, machinesStoppedBy, reloadSettings } from '#daemon/share/owner-policy.ts'
 import { Settings } from '#daemon/local/settings.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 

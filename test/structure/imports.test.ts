@@ -90,7 +90,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'runtime',
       'status',
       'violins'
-    ]
+    ],
+    share: ['local', 'events', 'records', 'peers', 'membership', 'runtime', 'status', 'violins']
   }
 }
 

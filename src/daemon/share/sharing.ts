@@ -25,7 +25,7 @@ import { ownerKeyFor } from '../peers/owner-keys.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
-import type { ViolinEditor } from './editor.ts'
+import type { ViolinEditor } from '../violins/editor.ts'
 import type { Leftovers } from './leftovers.ts'
 import type { SharedCopies } from './shared-copies.ts'
 

@@ -15,7 +15,7 @@ import type { Host } from '../peers/host.ts'
 import { ownerKeyFor, signingKeyFor } from '../peers/owner-keys.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
-import type { ViolinEditor } from './editor.ts'
+import type { ViolinEditor } from '../violins/editor.ts'
 import { formerConsent } from './former-consent.ts'
 
 interface Parts {

@@ -26,7 +26,7 @@ import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
-import type { ViolinEditor } from './editor.ts'
+import type { ViolinEditor } from '../violins/editor.ts'
 import { type Finding, type Findings, LeftoverReports, type Question } from './leftover-reports.ts'
 
 const sendTimeoutMs = 5_000
