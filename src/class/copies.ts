@@ -1,4 +1,4 @@
-/** Finds the copies of a class, and works on several of them at once. */
+/** Finds the copies of a class. */
 import type { Service } from '#api/contract.ts'
 import type { Show, ViolinState } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -6,7 +6,7 @@ import type { Student } from '#core/class/class.ts'
 import { ownMachines } from '#client/input/names.ts'
 
 /** Copies that are worked on at once. More would only slow each other down until they time out. */
-const defaultWidth = 6
+export const parallelCopies = 6
 
 /** Returns the copy of a student; null: it does not exist. Throws ViolinError. */
 export async function findCopy(service: Service, { violin }: Student): Promise<Show | null> {
@@ -35,21 +35,6 @@ export function stateOf(copy: Show | null): CopyState {
   const isPaused = machines.length > 0 && machines.every(({ state }) => state === 'stopped')
   const runsOn = [...new Set(machines.flatMap(({ host }) => host ?? []))]
   return { state: isPaused ? 'paused' : copy.state, runsOn }
-}
-
-/** Maps items in order, with at most `width` calls pending. */
-export async function inParallel<T, R>(
-  items: readonly T[],
-  work: (item: T) => Promise<R>,
-  width: number = defaultWidth
-): Promise<R[]> {
-  const results: R[] = []
-  const waiting = items.entries()
-  const workOff = async (): Promise<void> => {
-    for (const [index, item] of waiting) results[index] = await work(item)
-  }
-  await Promise.all(Array.from({ length: width }, workOff))
-  return results
 }
 
 export type Warn = (text: string) => void

@@ -2,11 +2,12 @@
 import type { Service } from '#api/contract.ts'
 import type { Student } from '#core/class/class.ts'
 import { formerHostId } from '#core/class/hosts.ts'
-import { findCopy, inParallel, type Warn } from './copies.ts'
+import { inParallel } from '#process/in-parallel.ts'
+import { findCopy, parallelCopies, type Warn } from './copies.ts'
 
 /** Adds the ids that a class of release 0.3.0 lacks, from the roles in its copies. */
 export function withFormerHostIds(service: Service, students: readonly Student[]): Promise<Student[]> {
-  return inParallel(students, async (student) =>
+  return inParallel(students, parallelCopies, async (student) =>
     student.host === null || student.hostId !== undefined
       ? student
       : { ...student, hostId: formerHostId(student, await operatorsOf(service, student)) }

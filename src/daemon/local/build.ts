@@ -17,6 +17,7 @@ import { buildKernel } from '#images/kernel.ts'
 import { routerImage } from '#images/debian/router.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
+import { inParallel } from '#process/in-parallel.ts'
 import { run } from '#process/spawn.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { Settings } from './settings.ts'
@@ -104,22 +105,18 @@ export async function pullLabImages(
   const failures = new Map<string, string>()
   /** Registries that cannot be reached, with the reasons: asking each of them once is enough. */
   const unreachable = new Map<string, string>()
-  const remaining = images.values()
-  const work = async (): Promise<void> => {
-    for (const image of remaining) {
-      const registry = parseReference(image)?.registry ?? ''
-      const known = unreachable.get(registry)
-      try {
-        if (known === undefined) await pullFromRegistry(image, store, options)
-        else failures.set(image, known)
-      } catch (error: unknown) {
-        const { code, message } = errorData(error)
-        failures.set(image, message)
-        if (code === 'nobody-reachable') unreachable.set(registry, message)
-      }
+  await inParallel(images, maxParallelImages, async (image) => {
+    const registry = parseReference(image)?.registry ?? ''
+    const known = unreachable.get(registry)
+    try {
+      if (known === undefined) await pullFromRegistry(image, store, options)
+      else failures.set(image, known)
+    } catch (error: unknown) {
+      const { code, message } = errorData(error)
+      failures.set(image, message)
+      if (code === 'nobody-reachable') unreachable.set(registry, message)
     }
-  }
-  await Promise.all(Array.from({ length: maxParallelImages }, work))
+  })
   return Object.fromEntries(failures)
 }
 

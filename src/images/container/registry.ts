@@ -8,6 +8,7 @@ import { mkdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { ViolinError } from '#core/base/errors.ts'
+import { inParallel } from '#process/in-parallel.ts'
 import { fileDigest, imagesForMachines, readConfig } from './archive.ts'
 import { type Descriptor, isIndex, parseMetadata } from './format.ts'
 import { maxUnpackedBytes } from './layer.ts'
@@ -102,14 +103,10 @@ export async function downloadImage(
   // An image for another platform is refused before its layers are downloaded.
   await fetchBlob(config)
   await readConfig(blobPath(folder, config.digest))
-  const remaining = blobs.values()
-  const work = async (): Promise<void> => {
-    for (const blob of remaining) await fetchBlob(blob)
-  }
   // All downloads end before this function does, because the next pull continues with their files.
-  await Promise.all(
-    Array.from({ length: maxParallelLayers }, () => work().catch((error: unknown) => stop.abort(error)))
-  )
+  await inParallel(blobs.values(), maxParallelLayers, async (blob) => {
+    if (!stop.signal.aborted) await fetchBlob(blob).catch((error: unknown) => stop.abort(error))
+  })
   stop.signal.throwIfAborted()
   await writeFile(blobPath(folder, digest), manifest)
   await writeFile(join(folder, 'index.json'), JSON.stringify({ schemaVersion: 2, manifests: [{ digest }] }))

@@ -1,10 +1,11 @@
 import { buildCommand, type Command } from '@stricli/core'
+import { inParallel } from '#process/in-parallel.ts'
 import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../../base/context.ts'
 import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
 import { classArgument } from './arguments.ts'
-import { findCopy, inParallel, stateOf } from '#class/copies.ts'
+import { findCopy, parallelCopies, stateOf } from '#class/copies.ts'
 import { listClasses, readClass } from '#class/store.ts'
 
 export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Context>({
@@ -16,7 +17,7 @@ export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Co
   async func({ json }, name) {
     if (name === undefined) return listAll(this, json === true)
     const { students } = await readClass(this.dir, name)
-    const rows = await inParallel(students, async (student) => {
+    const rows = await inParallel(students, parallelCopies, async (student) => {
       const { id, name: fullName, host, copy, violin } = student
       return { id, name: fullName, host, copy, violin, ...stateOf(await findCopy(this.service, student)) }
     })

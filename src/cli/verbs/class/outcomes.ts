@@ -2,9 +2,10 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Student } from '#core/class/class.ts'
+import { inParallel } from '#process/in-parallel.ts'
 import { emphasis, paragraph, printJson, printLine, styled } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
-import { inParallel, type Warn } from '#class/copies.ts'
+import { parallelCopies, type Warn } from '#class/copies.ts'
 
 /** Students that an error names. */
 const maxNamed = 5
@@ -22,7 +23,7 @@ export async function forEachCopy(
   students: readonly Student[],
   activity: string,
   work: (student: Student, warn: Warn) => Promise<void>,
-  width?: number
+  width: number = parallelCopies
 ): Promise<Outcome[]> {
   using progress = new ProgressLine(activity)
   const print = (mark: string, text: string): void =>
@@ -37,7 +38,7 @@ export async function forEachCopy(
     progress.show(`${activity}: ${++done} of ${students.length}`)
     return { id, copy, problem, warnings }
   }
-  return await inParallel(students, workOn, width)
+  return await inParallel(students, width, workOn)
 }
 
 function describe(error: unknown): string {
