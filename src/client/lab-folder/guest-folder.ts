@@ -1,7 +1,7 @@
 /** Reads and changes a host's copy of a shared folder through one of its machines, which may be hijacked. */
 import { constants } from 'node:fs'
 import { posix } from 'node:path'
-import { PassThrough, Readable, Writable } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import type { Service } from '#api/contract.ts'
 import { readTar } from '#archive/tar.ts'
@@ -230,17 +230,10 @@ export class GuestFolder {
   ): Promise<[T, number]> {
     const { violin, entity, path } = this.#mount
     const output = new PassThrough()
-    const errors = new Writable({ write: (_chunk, _encoding, next) => next() })
     const ended = new AbortController()
     const timers = [maxSilenceMs, maxFetchMs].map((ms) => setTimeout(() => ended.abort(), ms))
     const argv = ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args]
-    const streams = {
-      input,
-      output,
-      errors,
-      signal: ended.signal,
-      onTransfer: () => void timers[0]?.refresh()
-    }
+    const streams = { input, output, signal: ended.signal, onTransfer: () => void timers[0]?.refresh() }
     const session = runSession(this.#service, { violin, entity, argv }, streams)
     try {
       return await Promise.all([read(output), session.finally(() => output.end())])

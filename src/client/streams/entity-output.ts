@@ -17,7 +17,7 @@ export interface OutputRequest {
 
 /** Returns the standard output of a command; null: it failed. Throws ViolinError `too-large`. */
 export async function readOutput(service: Service, request: OutputRequest): Promise<Uint8Array | null> {
-  const { violin, entity, argv, maxBytes, signal } = request
+  const { violin, entity, argv, maxBytes, errors, signal } = request
   const chunks: Buffer[] = []
   let bytes = 0
   const output = new Writable({
@@ -27,9 +27,7 @@ export async function readOutput(service: Service, request: OutputRequest): Prom
       next()
     }
   })
-  const errors = request.errors ?? new Writable({ write: (_chunk, _encoding, next) => next() })
-  const streams = { input: null, output, errors, ...(signal === undefined ? {} : { signal }) }
-  const status = await runSession(service, { violin, entity, argv }, streams)
+  const status = await runSession(service, { violin, entity, argv }, { input: null, output, errors, signal })
   if (status !== 0) return null
   if (bytes <= maxBytes) return Buffer.concat(chunks)
   throw new ViolinError(

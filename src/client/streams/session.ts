@@ -1,14 +1,13 @@
 /** Sessions with an entity, for `exec`, `console`, `cp` and `capture`. */
 import { once } from 'node:events'
 import type { Duplex, Readable, Writable } from 'node:stream'
-import { readError, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import {
+  type CaptureRequest,
   encodeSessionFrame,
   maxSessionPayload,
-  SessionDecoder,
+  readSession,
   sessionFrameType,
-  type SessionFrame,
-  type CaptureRequest,
   type SessionRequest
 } from '#core/base/session.ts'
 import type { Service } from '#api/contract.ts'
@@ -19,10 +18,11 @@ export const unreachableStatus = 125
 export interface SessionStreams {
   /** Input of the session; null: none. */
   readonly input: Readable | null
-  readonly output: Writable
-  readonly errors: Writable
+  /** Absent: it is discarded. */
+  readonly output?: Writable
+  readonly errors?: Writable | undefined
   /** Ends the session early. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Called with the number of bytes of each transfer. */
   readonly onTransfer?: (bytes: number) => void
 }
@@ -126,30 +126,17 @@ export async function receiveOutput(
   stream: Duplex,
   streams: Pick<SessionStreams, 'output' | 'errors' | 'onTransfer' | 'signal'>
 ): Promise<number> {
-  const decoder = new SessionDecoder()
-  for await (const chunk of chunksOf(stream)) {
-    for (const { type, payload } of decodeFrames(decoder, chunk)) {
-      if (type === sessionFrameType.stdout) {
-        await write(streams.output, payload, streams.signal)
-        streams.onTransfer?.(payload.length)
-      } else if (type === sessionFrameType.stderr) await write(streams.errors, payload, streams.signal)
-      else if (type === sessionFrameType.exit && payload.length === 4)
-        return new DataView(payload.buffer, payload.byteOffset).getInt32(0)
-      else if (type === sessionFrameType.exit) throw interruptedError('no exit status received')
-      else if (type === sessionFrameType.failed)
-        throw readError(Buffer.from(payload).toString('utf8')) ?? interruptedError('unknown reason')
-    }
-  }
-  throw interruptedError('connection closed')
-}
-
-/** Decodes session frames. Invalid frames end the session with an error, because the remote host may be hijacked. */
-function decodeFrames(decoder: SessionDecoder, chunk: Buffer): SessionFrame[] {
-  try {
-    return decoder.push(chunk)
-  } catch (error: unknown) {
-    throw interruptedError((error as Error).message, error)
-  }
+  const status = await readSession(chunksOf(stream), async ({ type, payload }) => {
+    if (type === sessionFrameType.stdout) {
+      await write(streams.output, payload, streams.signal)
+      streams.onTransfer?.(payload.length)
+    } else if (type === sessionFrameType.stderr) await write(streams.errors, payload, streams.signal)
+  }).catch((error: unknown) => {
+    // A hijacked host can send invalid frames.
+    throw error instanceof RangeError ? interruptedError(error.message, error) : error
+  })
+  if (status === null) throw interruptedError('connection closed')
+  return status
 }
 
 function interruptedError(why: string, cause?: unknown): ViolinError {
@@ -170,7 +157,12 @@ async function* chunksOf(stream: Duplex): AsyncGenerator<Buffer, void, void> {
   }
 }
 
-async function write(target: Writable, payload: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
+async function write(
+  target: Writable | undefined,
+  payload: Uint8Array,
+  signal: AbortSignal | undefined
+): Promise<void> {
+  if (target === undefined) return
   if (target.destroyed) throw new ViolinError('refused', 'the output was closed', 'try again')
   // The decoder reuses its buffer.
   if (!target.write(Buffer.from(payload))) await once(target, 'drain', { signal })

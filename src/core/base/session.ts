@@ -4,6 +4,7 @@
  *
  *     type u8 │ length u24 big-endian │ payload
  */
+import { readError, ViolinError } from './errors.ts'
 
 export const sessionFrameType = {
   /** JSON {@link SessionRequest} or {@link CaptureRequest}; first frame, from the caller. */
@@ -116,4 +117,41 @@ export class SessionDecoder {
     this.#rest = bytes.subarray(at)
     return frames
   }
+}
+
+/** Returns the frames of a stream, and closes it afterwards. Throws the error of a `failed` frame, and those of the stream. */
+export async function* sessionFrames(
+  stream: AsyncIterable<Uint8Array>,
+  errorOf: (payload: Uint8Array) => Error = sentError
+): AsyncGenerator<SessionFrame> {
+  const decoder = new SessionDecoder()
+  for await (const chunk of stream)
+    for (const frame of decoder.push(chunk)) {
+      if (frame.type === sessionFrameType.failed) throw errorOf(frame.payload)
+      yield frame
+    }
+}
+
+/** Returns the exit status; null: the stream ended without one. Throws as {@link sessionFrames}. */
+export async function readSession(
+  stream: AsyncIterable<Uint8Array>,
+  onOutput: (frame: SessionFrame) => void | Promise<void> = () => undefined
+): Promise<number | null> {
+  for await (const frame of sessionFrames(stream)) {
+    const { buffer, byteOffset, length } = frame.payload
+    if (frame.type === sessionFrameType.exit)
+      return length === 4 ? new DataView(buffer, byteOffset).getInt32(0) : null
+    await onOutput(frame)
+  }
+  return null
+}
+
+/** The core has no platform types. */
+declare const TextDecoder: new () => { decode(bytes: Uint8Array): string }
+
+function sentError(payload: Uint8Array): ViolinError {
+  return (
+    readError(new TextDecoder().decode(payload)) ??
+    new ViolinError('nobody-reachable', 'the session failed', 'try again')
+  )
 }

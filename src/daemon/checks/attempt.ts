@@ -1,7 +1,7 @@
 /** Attempts one check: sends its probe, or runs its command. */
 import { addAbortSignal, type Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import { encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
+import { encodeSessionFrame, readSession, sessionFrameType } from '#core/base/session.ts'
 import { maxOutputBytes, type Output } from '#core/checks/output.ts'
 import { queryOf } from '#core/checks/queries.ts'
 import { judgeReachable, judgeUnreachable, probeTimeoutMs } from '#core/checks/reachability.ts'
@@ -9,7 +9,6 @@ import type { Verdict } from '#core/checks/report.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Check } from '#core/spec/check.ts'
 import { toolsOf } from '../slices/guest-tools.ts'
-import { readSession } from '../slices/read-session.ts'
 import { findSender, observeProbe, openSession, portsByMac, type TraceParts } from '../trace/trace.ts'
 
 /** Time that a command gets even if the deadline is nearer. */

@@ -1,7 +1,7 @@
 /** Runs a program in a machine of a slice, without input or output. */
 import { addAbortSignal } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import { readSession } from '../slices/read-session.ts'
+import { readSession } from '#core/base/session.ts'
 import type { Slice } from '../slices/slice.ts'
 
 /** Returns the program's exit status. Throws ViolinError, or an AbortError. */

@@ -1,10 +1,10 @@
 /** A disk image of one boot sector. It tries QEMU, its jail and its firmware in a second, also under emulation. */
 import { addAbortSignal, Readable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
+import { readSession } from '#core/base/session.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { importDisk } from '#images/disk/import.ts'
 import { ImageStore } from '#images/store.ts'
-import { readSession } from '../slices/read-session.ts'
 import type { Slice } from '../slices/slice.ts'
 
 const program = [

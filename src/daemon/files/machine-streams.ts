@@ -6,7 +6,7 @@ import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
-import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
+import { sessionFrames, sessionFrameType } from '#core/base/session.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
 import { makeFolder, renameDurably, syncPath } from '#process/durable.ts'
@@ -148,32 +148,28 @@ export async function* sessionOutput(
   maxBytes: number,
   job: 'packed' | 'unpacked' = 'packed'
 ): AsyncGenerator<Uint8Array> {
-  const decoder = new SessionDecoder()
   let bytes = 0
   let problem = ''
-  // Leaving the loop closes the stream.
-  for await (const chunk of stream as AsyncIterable<Uint8Array>)
-    for (const { type, payload } of decoder.push(chunk)) {
-      if (type === sessionFrameType.failed) throw sentError(payload)
-      if (type === sessionFrameType.exit) {
-        const status = Buffer.from(payload).readInt32BE(0)
-        if (status === 0) return
-        const why = printable(problem.split('\n')[0] || `status ${status}`, maxProblemLength)
-        const code = status === noMarkStatus ? 'not-running-here' : 'refused'
-        throw new ViolinError(code, `they could not be ${job} (${why})`, 'it is retried')
-      }
-      if (type === sessionFrameType.stderr)
-        problem = (problem + Buffer.from(payload).toString()).slice(0, maxProblemLength)
-      if (type !== sessionFrameType.stdout) continue
-      bytes += payload.length
-      if (bytes > maxBytes)
-        throw new ViolinError(
-          'too-large',
-          `they have more than the ${Math.floor(maxBytes / 2 ** 20)} MiB for which this host has room`,
-          'delete files in the machine, or keep it where it is'
-        )
-      yield payload
+  for await (const { type, payload } of sessionFrames(stream, sentError)) {
+    if (type === sessionFrameType.exit) {
+      const status = Buffer.from(payload).readInt32BE(0)
+      if (status === 0) return
+      const why = printable(problem.split('\n')[0] || `status ${status}`, maxProblemLength)
+      const code = status === noMarkStatus ? 'not-running-here' : 'refused'
+      throw new ViolinError(code, `they could not be ${job} (${why})`, 'it is retried')
     }
+    if (type === sessionFrameType.stderr)
+      problem = (problem + Buffer.from(payload).toString()).slice(0, maxProblemLength)
+    if (type !== sessionFrameType.stdout) continue
+    bytes += payload.length
+    if (bytes > maxBytes)
+      throw new ViolinError(
+        'too-large',
+        `they have more than the ${Math.floor(maxBytes / 2 ** 20)} MiB for which this host has room`,
+        'delete files in the machine, or keep it where it is'
+      )
+    yield payload
+  }
   throw new ViolinError('refused', 'the connection ended', 'it is retried')
 }
 

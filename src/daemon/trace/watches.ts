@@ -3,10 +3,9 @@ import { once } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
+import { encodeSessionFrame, readSession, sessionFrameType } from '#core/base/session.ts'
 import { maxSightings, type Sighting } from '#core/trace/sighting.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { readSession } from '../slices/read-session.ts'
 import { decodeSighting } from './sightings.ts'
 
 /** Time for a host to start its watch, and to send its last sightings. */

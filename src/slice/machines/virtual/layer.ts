@@ -5,7 +5,7 @@
 import { duplexPair, type Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
+import { encodeSessionFrame, sessionFrames, sessionFrameType } from '#core/base/session.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { toolsFolder } from '#images/layout.ts'
 import type { TreeSender } from '#process/copy/rounds.ts'
@@ -78,15 +78,14 @@ function startSender(image: Image, sessions: Sessions): TreeSender {
 
 /** Throws at the first line of errors, because a frozen guest reports no exit status. */
 async function* outputOf(session: Duplex): AsyncGenerator<Uint8Array> {
-  const decoder = new SessionDecoder()
+  const failure = (text: string): ViolinError =>
+    new ViolinError('refused', printable(text.trim(), maxProblemLength), 'it is retried')
+  const sent = (payload: Uint8Array): Error =>
+    failure((JSON.parse(Buffer.from(payload).toString()) as Error).message)
   let problem = ''
-  for await (const chunk of session as AsyncIterable<Uint8Array>)
-    for (const { type, payload } of decoder.push(chunk)) {
-      if (type === sessionFrameType.stdout) yield payload
-      if (type === sessionFrameType.stderr) problem += Buffer.from(payload).toString()
-      if (type === sessionFrameType.failed)
-        problem = `${(JSON.parse(Buffer.from(payload).toString()) as Error).message}\n`
-      if (problem.includes('\n') || problem.length > maxProblemLength)
-        throw new ViolinError('refused', printable(problem.trim(), maxProblemLength), 'it is retried')
-    }
+  for await (const { type, payload } of sessionFrames(session, sent)) {
+    if (type === sessionFrameType.stdout) yield payload
+    if (type === sessionFrameType.stderr) problem += Buffer.from(payload).toString()
+    if (problem.includes('\n') || problem.length > maxProblemLength) throw failure(problem)
+  }
 }
