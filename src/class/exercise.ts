@@ -1,6 +1,7 @@
 /** Turns the exercise of a class into the copy of one student. */
 import { existsSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
+import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import type { Check } from '#core/spec/check.ts'
@@ -82,8 +83,9 @@ export async function applyCopy(
   warn: Warn,
   onSigned?: () => Promise<void>
 ): Promise<void> {
+  const lifecycle = new Lifecycle({ service, isCopy: true })
   try {
-    for await (const row of service.apply({ topology, wait: true, timeoutMs })) {
+    for await (const row of await lifecycle.apply({ topology, wait: true, timeoutMs })) {
       if (row.kind === 'plan') await onSigned?.()
       if (row.kind === 'warning') warn(row.text)
     }

@@ -4,6 +4,7 @@ import { Writable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import type { QueueCounters } from '#api/results.ts'
+import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { StepAction, ExperimentStep } from '#core/spec/experiment.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
@@ -75,6 +76,11 @@ async function runAction(
   signal: AbortSignal
 ): Promise<StepResult> {
   const { service, violin } = context
+  const lifecycle = new Lifecycle({
+    service,
+    isCopy: true,
+    notify: (text) => context.onOutput('stderr', text)
+  })
   const succeeded: StepResult = { good: true, status: null, reason: '' }
   switch (action.kind) {
     case 'exec':
@@ -90,11 +96,12 @@ async function runAction(
       return succeeded
     }
     case 'power':
-      for (const on of action.turns) await service.power({ violin, entity: action.entity, on, timeoutMs })
+      for (const on of action.turns)
+        await lifecycle[on ? 'start' : 'stop']({ violin, entity: action.entity, timeoutMs })
       return succeeded
     case 'migrate': {
       const { entity, to } = action
-      for await (const progress of service.move({ violin, entity, to, timeoutMs }))
+      for await (const progress of await lifecycle.move({ violin, entity, to, timeoutMs }))
         if ('text' in progress && progress.kind !== 'waiting') context.onOutput('stderr', progress.text)
       return succeeded
     }

@@ -1,6 +1,7 @@
 /** Runs an experiment once, in a VIOLIN that it creates and deletes. */
 import { release } from 'node:os'
 import type { Service } from '#api/contract.ts'
+import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { Schedule, type ExperimentStep } from '#core/spec/experiment.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
@@ -49,9 +50,10 @@ export async function runExperiment(
       `${topology.name} already exists`,
       `delete it first: violin delete ${topology.name}`
     )
+  const lifecycle = new Lifecycle({ service, isCopy: true })
   const startedAt = new Date().toISOString()
   try {
-    await applyTopology(service, topology, timeoutMs)
+    await applyTopology(lifecycle, topology, timeoutMs)
     const results = await createResults()
     const environment = await environmentOf(service, scenario, startedAt, again)
     await results.writeFile(resultNames.environment, `${JSON.stringify(environment, null, 2)}\n`)
@@ -68,10 +70,10 @@ export async function runExperiment(
     const values = results.values.filter(({ step }) => failed.every((one) => one.step !== step))
     const succeeded = steps.filter(({ name }) => failed.every(({ step }) => step !== name))
     const warnings = succeeded.flatMap((step) => missingValueWarning(step, values, results.cutSteps) ?? [])
-    for (const warning of warnings) printNote(`! ${warning}`)
+    for (const warning of warnings) reportLine(`! ${warning}`)
     return { steps: steps.length, good: succeeded.length, failed, warnings, values }
   } finally {
-    if (!keep) await remove(service, topology.name)
+    if (!keep) await remove(service, lifecycle, topology.name)
   }
 }
 
@@ -91,25 +93,25 @@ function missingValueWarning(
 
 /** Applies the topology and waits until it runs. */
 async function applyTopology(
-  service: Service,
+  lifecycle: Lifecycle,
   topology: Scenario['topology'],
   timeoutMs: number
 ): Promise<void> {
   using progress = new ProgressLine(`applying ${topology.name}`)
-  for await (const row of service.apply({ topology, wait: true, timeoutMs })) {
+  for await (const row of await lifecycle.apply({ topology, wait: true, timeoutMs })) {
     if (row.kind === 'waiting') progress.show(row.text)
     if (row.kind === 'warning' || row.kind === 'done') progress.report(line(row.text))
   }
 }
 
-async function remove(service: Service, name: string): Promise<void> {
+async function remove(service: Service, lifecycle: Lifecycle, name: string): Promise<void> {
   try {
     await withTrashNotice(service, async () => {
-      for await (const progress of service.delete({ name, timeoutMs: deleteTimeoutMs })) void progress
+      for await (const progress of await lifecycle.delete({ name, timeoutMs: deleteTimeoutMs })) void progress
     })
   } catch (error: unknown) {
     // This error is only printed, because an earlier error is more important.
-    printNote(`${name} was not deleted: ${errorData(error).message}`)
+    reportLine(`${name} was not deleted: ${errorData(error).message}`)
   }
 }
 
@@ -131,7 +133,7 @@ async function runSteps(
   const start = async (step: ExperimentStep): Promise<void> => {
     const does = describeAction(step.action)
     results.add({ kind: 'began', atMs: now(), step: step.name, does })
-    printNote(`${seconds(now())}  ${step.name}: ${does}`)
+    reportLine(`${seconds(now())}  ${step.name}: ${does}`)
     const ended = await runStep(step, {
       service,
       violin: scenario.topology.name,
@@ -154,7 +156,7 @@ async function runSteps(
     results.add({ kind: 'ended', atMs: now(), step: step.name, ...ended })
     if (!ended.good) {
       failed.push({ step: step.name, reason: ended.reason })
-      printNote(`${seconds(now())}  ${step.name} failed: ${ended.reason}`)
+      reportLine(`${seconds(now())}  ${step.name} failed: ${ended.reason}`)
     }
     schedule.finish(step.name, ended.good, now())
     wakeUp.resolve()
@@ -222,10 +224,6 @@ async function environmentOf(
     })),
     again
   }
-}
-
-function printNote(text: string): void {
-  reportLine(text)
 }
 
 function seconds(ms: number): string {

@@ -1,17 +1,19 @@
 /** Turns a topology object or file into a request, and applies it. */
-import type { Service } from '#api/contract.ts'
 import type { Plan, Progress } from '#api/results.ts'
+import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
+import {
+  findOtherLab,
+  prepareApply,
+  readRequest,
+  type Source,
+  type SourceOptions
+} from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { onHost } from '#core/layout/placement/whole.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
-import type { Topology } from '#core/spec/spec.ts'
+import { reportLine } from '#terminal/print.ts'
 import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
 import type { Host } from '#client/base/host.ts'
-import { type ExecPlaces, withExecPlaces } from '#client/input/import-notes.ts'
-import { findImages, type GetImages, pullImages, type PullPolicy } from '#client/input/lab-images.ts'
-import { pullImage } from '#client/input/pull-container.ts'
-import { readTopology } from '#client/input/topology-file.ts'
-import { withFolderSync, withRunningLab } from '#client/lab-folder/running-lab.ts'
+import type { PullPolicy } from '#client/input/lab-images.ts'
 import { readObject, type Variables, variablesOf } from './objects.ts'
 
 type EntityObject = Omit<FileEntity, 'nics'> & { readonly nics?: readonly (string | FileNic)[] }
@@ -56,9 +58,6 @@ export interface ApplyOptions extends PlanOptions {
   readonly onProgress?: (row: Progress) => void
 }
 
-type PlanRequest = Parameters<Service['plan']>[0]
-type ReadOptions = NonNullable<Parameters<typeof readTopology>[2]>
-
 /** Name of a topology object in messages. */
 const objectName = 'topology'
 
@@ -67,11 +66,7 @@ export async function planSource(
   source: TopologySource,
   options: PlanOptions
 ): Promise<Plan> {
-  return service.plan(
-    await requestOf(service, source, options, {
-      followLab: (next, lab) => withRunningLab(service, next, lab, false)
-    })
-  )
+  return service.plan(await readSource(source, options, (file, read) => readRequest(service, file, read)))
 }
 
 /** Returns the name of the VIOLIN. */
@@ -81,13 +76,10 @@ export async function applySource(
   options: ApplyOptions
 ): Promise<string> {
   const { wait = true, timeoutMs = 120_000, pull = 'missing', replace = false, onProgress } = options
-  let execPlaces: ExecPlaces = new Map()
-  const request = await requestOf(host.service, source, options, {
-    ...imageSources(host, pull, false),
-    onLab: (places) => void (execPlaces = places),
-    issuesCertificates: true,
-    followLab: (next, lab) => withRunningLab(host.service, next, lab, true)
-  })
+  const prepared = await readSource(source, options, (file, read) =>
+    prepareApply(host, file, { ...read, pull })
+  )
+  const { request } = prepared
   const clash = replace ? null : await findOtherLab(host.service, request)
   if (clash !== null)
     throw new ViolinError(
@@ -95,70 +87,25 @@ export async function applySource(
       clash.text,
       'run both with the option `name`, or use the option `replace`'
     )
-  const rows = withExecPlaces(host.service.apply({ ...request, wait, timeoutMs }), execPlaces)
-  for await (const row of withFolderSync(rows, host, request.topology)) onProgress?.(row)
+  const lifecycle = new Lifecycle({ ...host, notify: reportLine })
+  for await (const row of await prepared.apply(lifecycle, wait, timeoutMs)) onProgress?.(row)
   return request.topology.name
 }
 
-/** Returns how `readTopology` gets missing images. Downloads show their progress. */
-export function imageSources(
-  host: Host,
-  pull: PullPolicy,
-  json: boolean
-): { readonly getImages: GetImages; readonly pullImage?: (image: string) => Promise<void> } {
-  if (pull === 'never') return { getImages: findImages(host.service) }
-  return { getImages: pullImages(host), pullImage: (image) => pullImage(host, image, { json }) }
-}
-
-/** Describes the other VIOLIN of the same name that a lab would replace; null: none. */
-export async function findOtherLab(
-  service: Service,
-  request: PlanRequest
-): Promise<{ readonly text: string; readonly plan: Plan } | null> {
-  const { name, labFolder } = request.topology
-  if (labFolder === undefined || !(await service.list({})).some((row) => row.name === name)) return null
-  const plan = await service.plan(request)
-  const text = describeClash(plan)
-  return text === null ? null : { text, plan }
-}
-
-export function describeClash({ name, replacesLab, replacesViolin }: Plan): string | null {
-  if (replacesLab !== undefined) return `${name} is the lab of ${replacesLab}`
-  return replacesViolin === true ? `${name} is another VIOLIN of the same name` : null
-}
-
-async function requestOf(
-  service: Service,
+async function readSource<T>(
   source: TopologySource,
   { folder = '.', name, variables, driver, labRoot, local, update }: PlanOptions,
-  more: ReadOptions
-): Promise<PlanRequest> {
+  reader: (file: Source, options: SourceOptions) => Promise<T>
+): Promise<T> {
   const options = {
-    ...more,
     name,
     labRoot,
+    local,
+    update,
     variables: variablesOf(variables),
-    ...(driver === undefined ? {} : { driver })
+    ...(driver && { driver })
   }
-  const topology = await readSource(source, folder, (file) => readTopology(file, service, options))
-  return planRequest(service, topology, { local, update })
-}
-
-/** Returns the request for `plan` and `apply`. */
-export async function planRequest(
-  service: Pick<Service, 'about'>,
-  topology: Topology,
-  { local, update }: Readonly<Record<'local' | 'update', boolean | undefined>>
-): Promise<PlanRequest> {
-  const placed = local === true ? onHost(topology, (await service.about({})).id) : topology
-  return { topology: placed, ...(update === true ? { update } : {}) }
-}
-
-async function readSource(
-  source: TopologySource,
-  folder: string,
-  read: (file: Parameters<typeof readTopology>[0]) => Promise<Topology>
-): Promise<Topology> {
+  const read = (file: Source): Promise<T> => reader(file, options)
   // The standard input of a program is not a topology.
   if (typeof source === 'string') return read(source === '-' ? './-' : source)
   if (typeof source !== 'object' || source === null)

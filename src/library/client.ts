@@ -38,7 +38,7 @@ export class Client implements AsyncDisposable {
   async apply(source: TopologySource, options: ApplyOptions = {}): Promise<Violin> {
     const name = await applySource({ service: this.api, dir: this.dir }, source, options)
     const { id } = await this.api.show({ name, here: true })
-    return new Violin(this.api, name, this.#resources, id)
+    return new Violin(this.api, name, this.#resources, id, this.dir)
   }
 
   /** Returns what `apply` would change. */
@@ -58,7 +58,7 @@ export class Client implements AsyncDisposable {
 
   /** Returns an existing VIOLIN, by name, id or name@owner. */
   violin(name: string): Violin {
-    return new Violin(this.api, name, this.#resources)
+    return new Violin(this.api, name, this.#resources, name, this.dir)
   }
 
   /** Lists the VIOLINs that this host knows. */

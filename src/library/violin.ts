@@ -1,12 +1,13 @@
 /** The operations on one VIOLIN. */
 import type { Service, TraceRequest } from '#api/contract.ts'
 import type { ChangeEvent, CheckpointRow, EventRow, Show, Stats } from '#api/results.ts'
+import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { CheckReport } from '#core/spec/check.ts'
 import type { Trace } from '#core/trace/result.ts'
 import { resolveNic } from '#client/input/names.ts'
-import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import { copyIn, type CopyOptions, copyOut } from '#client/streams/copy.ts'
+import { reportLine } from '#terminal/print.ts'
 import { type Capture, type CaptureOptions, type CaptureOutput, startCapture } from './capture.ts'
 import type { CheckOptions, ChecksSource } from './checks.ts'
 import { type Command, type Completed, execIn, type ExecOptions } from './exec.ts'
@@ -39,13 +40,15 @@ export class Violin implements AsyncDisposable {
   /** What requests name: its id if that is known, because a name can pass to another VIOLIN. */
   readonly #id: string
   readonly #service: Service
+  readonly #lifecycle: Lifecycle
   readonly #resources: Resources
   #isDeleted = false
 
-  constructor(service: Service, name: string, owner?: Resources, id: string = name) {
+  constructor(service: Service, name: string, owner?: Resources, id: string = name, dir?: string) {
     this.name = name
     this.#id = id
     this.#service = service
+    this.#lifecycle = new Lifecycle({ service, dir, notify: reportLine })
     this.#resources = new Resources(owner)
   }
 
@@ -123,13 +126,12 @@ export class Violin implements AsyncDisposable {
 
   /** Stops an entity. Without `keep:` it loses its files. */
   async stop(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
-    await (await RunningLab.open(this.#service, this.#id)).prepareStop([entity])
-    await this.#service.power({ violin: this.#id, entity, on: false, timeoutMs })
+    await this.#lifecycle.stop({ violin: this.#id, entity, timeoutMs })
   }
 
   /** Starts a stopped entity. */
   async start(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
-    await this.#service.power({ violin: this.#id, entity, on: true, timeoutMs })
+    await this.#lifecycle.start({ violin: this.#id, entity, timeoutMs })
   }
 
   /** Saves a checkpoint, as `violin checkpoint`. The default time limit is 10 minutes. */
@@ -196,9 +198,8 @@ export class Violin implements AsyncDisposable {
   async delete({ timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
     try {
       await this.#resources.close()
-      await (await RunningLab.open(this.#service, this.#id)).prepareStop()
     } finally {
-      await collect(this.#service.delete({ name: this.#id, timeoutMs }))
+      await collect(await this.#lifecycle.delete({ name: this.#id, timeoutMs }))
       this.#isDeleted = true
     }
   }

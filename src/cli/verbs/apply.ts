@@ -4,8 +4,8 @@ import {
   type TypedCommandParameters,
   type TypedPositionalParameters
 } from '@stricli/core'
-import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
+import { findOtherLab, type PlanRequest, prepareApply } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
@@ -16,11 +16,7 @@ import { confirm, type Context } from '../base/context.ts'
 import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { type ExecPlaces, withExecPlaces } from '#client/input/import-notes.ts'
-import { getBuiltImage, type PullPolicy } from '#client/input/lab-images.ts'
-import { readTopology } from '#client/input/topology-file.ts'
-import { withFolderSync, withRunningLab } from '#client/lab-folder/running-lab.ts'
-import { findOtherLab, imageSources, planRequest } from '#library/apply.ts'
+import type { PullPolicy } from '#client/input/lab-images.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -39,6 +35,7 @@ import {
   updateFlag,
   yesFlag
 } from '../base/flags.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 
 export interface ApplyFlags
   extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
@@ -101,40 +98,21 @@ export async function applyFile(
   file: string | undefined,
   setUp?: () => Promise<void>
 ): Promise<string> {
-  const { service } = context
   let settingUp: Promise<void> | undefined
-  const withHost = async <T>(work: () => Promise<T>): Promise<T> => {
-    await (settingUp ??= setUp?.())
-    return work()
-  }
-  const sources = imageSources(context, pull, json)
-  let execPlaces: ExecPlaces = new Map()
-  const topology = await readTopology(
-    file,
-    { images: () => withHost(() => service.images({})) },
-    {
-      onLab: (places) => void (execPlaces = places),
-      issuesCertificates: true,
-      followLab: (next, lab) => withHost(() => withRunningLab(service, next, lab, true)),
-      name,
-      labRoot,
-      ...topologySettings(settings),
-      ...sources,
-      getImages: (images) => withHost(() => sources.getImages(images)),
-      ...(setUp === undefined ? {} : { buildImage: (image) => getBuiltImage(context, image) })
-    }
-  )
-  const request = await withHost(() => planRequest(service, topology, { local, update }))
-  await withHost(async () => {
-    if (!yes) await confirmOtherLab(context, request)
-    await confirmLosses(context, request, yes)
+  const prepared = await prepareApply(context, file, {
+    ...{ pull, json, name, labRoot, local, update },
+    ...topologySettings(settings),
+    setUp: setUp && (() => (settingUp ??= setUp()))
   })
+  const { request } = prepared
+  const { topology } = request
+  if (!yes) await confirmOtherLab(context, request)
+  await confirmLosses(context, request, yes)
   using _notice = noticeOnInterrupt(
     `stopped waiting; if its plan was accepted, ${topology.name} continues to start`,
     `watch it: violin wait ${topology.name}; remove it: violin down ${topology.name}`
   )
-  const rows = service.apply({ ...request, wait, timeoutMs: timeout })
-  const applying = withFolderSync(withExecPlaces(rows, execPlaces), context, topology)
+  const applying = await prepared.apply(lifecycleOf(context), wait, timeout)
   await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
   return topology.name
 }
@@ -166,7 +144,7 @@ async function* withKernelWarning(
  * has one of these machines, because CI checks a lab out anew for each run. Throws ViolinError `refused` for any other
  * VIOLIN, and if kept files would go to the trash.
  */
-async function confirmOtherLab({ service }: Context, request: Parameters<Service['plan']>[0]): Promise<void> {
+async function confirmOtherLab({ service }: Context, request: PlanRequest): Promise<void> {
   const clash = await findOtherLab(service, request)
   if (clash === null) return
   const { text, plan } = clash
@@ -176,7 +154,7 @@ async function confirmOtherLab({ service }: Context, request: Parameters<Service
   if (deleted.length > 0)
     throw new ViolinError(
       'refused',
-      `${text}, and the kept files of ${listFirst(deleted, maxNamed)} would be deleted`,
+      `${text}, and the kept files of ${listFirst(deleted, maxNamed)} would go to the trash`,
       remedy
     )
   const sharesEntity = plan.steps.some(
@@ -192,11 +170,7 @@ const hasProcesses: ReadonlySet<ShowEntity['state']> = new Set(['booting', 'runn
 /**
  * Asks for confirmation if the change removes or restarts running entities, because their files and processes are lost.
  */
-async function confirmLosses(
-  { service }: Context,
-  request: Parameters<Service['plan']>[0],
-  yes: boolean
-): Promise<void> {
+async function confirmLosses({ service }: Context, request: PlanRequest, yes: boolean): Promise<void> {
   if (yes || !process.stdin.isTTY) return
   const plan = await service.plan(request)
   const stopping = plan.steps.filter(

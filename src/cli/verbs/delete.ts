@@ -1,7 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -11,6 +10,7 @@ import {
   violinArgument,
   yesFlag
 } from '../base/flags.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag, NoTrashFlag {
   readonly yes?: boolean
@@ -25,9 +25,8 @@ export const deleteVerb: Command<Context> = buildCommand<Flags, [name: string], 
   },
   async func({ yes = false, 'no-trash': noTrash, timeout, json = false }, name) {
     await confirm(`delete ${name} and all files in its entities?`, yes)
-    await (await RunningLab.open(this.service, name)).prepareStop()
     await showProgress(
-      this.service.delete({ name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) }),
+      await lifecycleOf(this).delete({ name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) }),
       json,
       `deleting ${name}`
     )

@@ -3,11 +3,11 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 import { ensureDaemon } from '../base/setup.ts'
 import { isMember } from '#client/base/systemd.ts'
 import { resolveViolin } from '#client/input/names.ts'
 import { topologyFilesIn } from '#client/input/topology-file.ts'
-import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -65,23 +65,17 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
     const target = chosen ?? given ?? (topologyFilesIn('.').length > 0 ? '.' : null)
     const name =
       target === null ? await onlyViolin(this) : await resolveViolin(this.service, target, new Map(set))
-    const lab = await RunningLab.open(this.service, name)
-    const keepers = await machinesWithKeptFiles(this, name, lab)
+    const keepers = await machinesWithKeptFiles(this, name)
     const hasCheckpoints = keepers.length === 0 && (await checkpointsOf(this, name)).length > 0
     if (keepers.length > 0) await confirmKeptFiles(name, keepers, yes)
     else if (hasCheckpoints) await confirmLoss(`${name} has checkpoints`, 'delete them with --yes', yes)
     else if (target === null) await confirm(`remove ${name}?`, yes)
-    if (!(await lab.prepareStop()))
-      await confirmLoss(
-        `shared files of ${name} may not be saved`,
-        'correct the cause above, or delete them with --yes',
-        yes
-      )
-    await showProgress(
-      this.service.delete({ name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) }),
-      json,
-      `deleting ${name}`
+    const remedy = 'correct the cause above, or delete them with --yes'
+    const deleting = await lifecycleOf(this).delete(
+      { name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) },
+      () => confirmLoss(`shared files of ${name} may not be saved`, remedy, yes)
     )
+    await showProgress(deleting, json, `deleting ${name}`)
   }
 })
 
@@ -101,13 +95,10 @@ async function onlyViolin({ service }: Context): Promise<string> {
   )
 }
 
-async function machinesWithKeptFiles(
-  { service }: Context,
-  name: string,
-  lab: RunningLab
-): Promise<readonly string[]> {
+async function machinesWithKeptFiles(context: Context, name: string): Promise<readonly string[]> {
+  const lab = await lifecycleOf(context).labOf(name)
   try {
-    const { entities } = await service.topology({ name })
+    const { entities } = await context.service.topology({ name })
     return entities.flatMap((one) => (one.keep === true || !lab.savesAllOf(one) ? one.name : []))
   } catch (error: unknown) {
     // This host lacks large files of the topology, which list the shared folders.

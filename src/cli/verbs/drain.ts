@@ -1,8 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { saveLabs } from '#client/lab-folder/running-lab.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag {
   readonly off?: boolean
@@ -23,10 +23,8 @@ export const drain: Command<Context> = buildCommand<Flags, [], Context>({
     }
   },
   async func({ off = false, timeout, json = false }) {
-    const labs = off ? [] : await saveLabs(this.service, (await this.service.about({})).id)
-    for (const lab of labs) lab.keepInSync(this.dir)
     await showProgress(
-      this.service.drain({ off, timeoutMs: timeout }),
+      await lifecycleOf(this).drain({ off, timeoutMs: timeout }),
       json,
       off ? 'ending the drain' : 'moving entities to other hosts'
     )

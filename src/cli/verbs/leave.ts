@@ -1,8 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { saveLabs } from '#client/lab-folder/running-lab.ts'
 import { type JsonFlag, jsonFlag, type NoTrashFlag, noTrashFlag, yesFlag } from '../base/flags.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag, NoTrashFlag {
   readonly yes?: boolean
@@ -18,9 +18,8 @@ export const leave: Command<Context> = buildCommand<Flags, [], Context>({
   async func({ yes = false, 'no-trash': noTrash, json = false }) {
     const { name } = await this.service.about({})
     await confirm(`remove ${name} from its mesh for good?`, yes)
-    await saveLabs(this.service)
     await showProgress(
-      this.service.leave({ stop: yes, ...(noTrash === true && { trash: false }) }),
+      await lifecycleOf(this).leave({ stop: yes, ...(noTrash === true && { trash: false }) }),
       json,
       `moving entities to other hosts`
     )

@@ -3,9 +3,9 @@ import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag {
   readonly to?: string
@@ -41,10 +41,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
     if (entities.some(({ name }) => name === what)) {
       if (to === undefined)
         throw new ViolinError('usage', `${target} is an entity and needs a target host`, 'add --to HOST')
-      const lab = await RunningLab.open(this.service, violin)
-      await lab.prepareMove(what)
-      lab.keepInSync(this.dir)
-      const moving = this.service.move({ violin, entity: what, to, timeoutMs: timeout })
+      const moving = await lifecycleOf(this).move({ violin, entity: what, to, timeoutMs: timeout })
       return showProgress(moving, json === true, `moving ${target} to ${to}`)
     }
     const moved = await this.service.migrate({ violin, lan: what, ...(to === undefined ? {} : { to }) })

@@ -1,12 +1,10 @@
 import { buildCommand, type Command } from '@stricli/core'
+import { describeClash, readRequest } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { print, printJson, printLine, reportLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '#client/base/plan-text.ts'
-import { readTopology } from '#client/input/topology-file.ts'
-import { withRunningLab } from '#client/lab-folder/running-lab.ts'
-import { describeClash, planRequest } from '#library/apply.ts'
 import { fileArgument } from './apply.ts'
 import {
   type JsonFlag,
@@ -36,16 +34,14 @@ export const plan: Command<Context> = buildCommand<
   },
   async func({ json, update, name, labRoot, local, ...settings }, file) {
     const outside = new Set<string>()
-    const topology = await readTopology(file, this.service, {
+    const request = await readRequest(this.service, file, {
+      ...{ name, labRoot, local, update },
       ...topologySettings(settings),
-      name,
-      labRoot,
-      onOutside: (path) => outside.add(path),
-      followLab: (next, lab) => withRunningLab(this.service, next, lab, false)
+      onOutside: (path) => outside.add(path)
     })
-    const planned = await this.service.plan(await planRequest(this.service, topology, { local, update }))
+    const planned = await this.service.plan(request)
     if (json === true) printJson(outside.size === 0 ? planned : { ...planned, outsideFiles: [...outside] })
-    else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))
+    else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(request.topology) : ''))
     if (json !== true && outside.size > 0) {
       printLine("\nFiles from outside the topology's folder:")
       for (const path of outside) printLine(`  ${printable(path, 4_096)}`)

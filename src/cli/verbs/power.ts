@@ -1,10 +1,10 @@
 import { buildCommand, type Command } from '@stricli/core'
+import { Lifecycle, type PowerRequest } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { withProgressLine } from '#terminal/progress-line.ts'
-import { printJson, printLine, reportLine } from '#terminal/print.ts'
+import { ProgressLine } from '#terminal/progress-line.ts'
+import { line, printJson, printLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { ownMachines, resolvePart, resolveViolinOrEntity, type Target } from '#client/input/names.ts'
-import { RunningLab } from '#client/lab-folder/running-lab.ts'
 import {
   durationFlag,
   entityArgument,
@@ -20,20 +20,19 @@ interface Flags extends JsonFlag {
   readonly yes?: boolean
 }
 
-interface Step {
-  readonly on: boolean
-  readonly reset?: true
-  readonly trash?: boolean
-}
+const activities = { stop: 'stopping', start: 'starting', restart: 'restarting' } as const
+
+type Action = keyof typeof activities
 
 const flags = { timeout: durationFlag('Longest time to wait', '120s'), ...jsonFlag }
-export const stop: Command<Context> = powerCommand('Stop an entity or a VIOLIN; hosts and addresses stay', [
-  { on: false }
-])
-export const start: Command<Context> = powerCommand('Start a stopped entity or VIOLIN', [{ on: true }])
+export const stop: Command<Context> = powerCommand(
+  'Stop an entity or a VIOLIN; hosts and addresses stay',
+  'stop'
+)
+export const start: Command<Context> = powerCommand('Start a stopped entity or VIOLIN', 'start')
 export const restart: Command<Context> = powerCommand(
   'Restart an entity or a VIOLIN; only `keep:` keeps files',
-  [{ on: false }, { on: true }]
+  'restart'
 )
 
 export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target: string], Context>({
@@ -47,14 +46,14 @@ export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target
     await confirm(`delete all changed files of ${target.violin}/${target.entity}?`, yes)
     await switchEntity(
       this,
-      target,
-      [{ on: false, reset: true, ...(noTrash === true && { trash: false }) }, { on: true }],
+      { ...target, reset: true, ...(noTrash === true && { trash: false }) },
+      'restart',
       others
     )
   }
 })
 
-function powerCommand(brief: string, steps: readonly Step[]): Command<Context> {
+function powerCommand(brief: string, action: Action): Command<Context> {
   const parameter = {
     ...entityArgument,
     placeholder: 'NAME[/ENTITY]',
@@ -65,19 +64,20 @@ function powerCommand(brief: string, steps: readonly Step[]): Command<Context> {
     parameters: { flags: { ...yesFlag, ...flags }, positional: { kind: 'tuple', parameters: [parameter] } },
     async func(given, text) {
       const { violin, entity } = await resolveViolinOrEntity(this.service, text)
-      if (entity === undefined) return switchViolin(this, violin, steps, given)
-      return switchEntity(this, { violin, entity }, steps, given)
+      if (entity === undefined) return switchViolin(this, violin, action, given)
+      return switchEntity(this, { violin, entity }, action, given)
     }
   })
 }
 
 async function switchEntity(
   context: Context,
-  { violin, entity }: Target,
-  steps: readonly Step[],
+  target: Target & Pick<PowerRequest, 'reset' | 'trash'>,
+  action: Action,
   { timeout, json }: Flags
 ): Promise<void> {
-  const { state, version } = await switchPower(context, violin, [entity], steps, timeout)
+  const { violin, entity } = target
+  const { state, version } = await switchPower(context, action, { ...target, timeoutMs: timeout })
   if (json === true) return printJson({ violin, entity, state, version })
   printLine(`${violin}/${entity} is ${state} (version ${version})`)
 }
@@ -86,7 +86,7 @@ async function switchEntity(
 async function switchViolin(
   context: Context,
   violin: string,
-  steps: readonly Step[],
+  action: Action,
   { timeout, json, yes = false }: Flags
 ): Promise<void> {
   const show = await context.service.show({ name: violin, here: true })
@@ -97,43 +97,28 @@ async function switchViolin(
       `${show.name} has no machines that this host can switch`,
       `see \`violin show ${violin}\``
     )
-  if (steps.some(({ on }) => !on))
+  if (action !== 'start')
     await confirm(
       `stop all ${entities.length} machines of ${show.name}? Without \`keep:\` they lose their files.`,
       yes
     )
-  const { state, version } = await switchPower(context, violin, entities, steps, timeout)
+  const entity = entities.length === 1 ? (entities[0] as string) : entities
+  const { state, version } = await switchPower(context, action, { violin, entity, timeoutMs: timeout })
   if (json === true) return printJson({ violin, entities, state, version })
   printLine(
     `${show.name}: ${entities.length === 1 ? '1 machine is' : `${entities.length} machines are`} ${state} (version ${version})`
   )
 }
 
-/** Stops or starts entities, or both in order. */
 async function switchPower(
   { service, dir }: Context,
-  violin: string,
-  entities: readonly string[],
-  steps: readonly Step[],
-  timeout: number
+  action: Action,
+  request: PowerRequest
 ): Promise<{ readonly state: string; readonly version: number }> {
-  const lab = await RunningLab.open(service, violin)
-  if (steps.some(({ on }) => !on)) await lab.prepareStop(entities)
-  if (steps.some(({ on }) => on)) lab.keepInSync(dir)
-  const deadline = performance.now() + timeout
-  let version = 0
-  const entity = entities.length === 1 ? (entities[0] as string) : entities
-  const what = entities.length === 1 ? `${violin}/${entities[0]}` : violin
-  for (const step of steps) {
-    const timeoutMs = Math.max(0, Math.ceil(deadline - performance.now()))
-    const switching = service.power({ violin, entity, ...step, timeoutMs }).catch((error: unknown) => {
-      if (step === steps.at(-1) || !(error instanceof ViolinError) || error.code !== 'timeout') throw error
-      const remedy = `it stops once its hosts are reachable, and stays stopped until: violin start ${what}`
-      throw new ViolinError('timeout', error.message, remedy)
-    })
-    const done = await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${what}`, switching)
-    for (const warning of done.warnings ?? []) reportLine(warning)
-    version = done.version
-  }
-  return { state: steps.at(-1)?.on === true ? 'running' : 'stopped', version }
+  const { violin, entity } = request
+  using progress = new ProgressLine(
+    `${activities[action]} ${violin}${typeof entity === 'string' ? `/${entity}` : ''}`
+  )
+  const lifecycle = new Lifecycle({ service, dir, notify: (text) => progress.report(line(text)) })
+  return { state: action === 'stop' ? 'stopped' : 'running', version: await lifecycle[action](request) }
 }

@@ -15,7 +15,7 @@ import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolveViolin } from '#client/input/names.ts'
-import { RunningLab } from '#client/lab-folder/running-lab.ts'
+import type { SavedFolders } from '#client/lab-folder/running-lab.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
 import {
   type FilesBeside,
@@ -28,6 +28,7 @@ import {
 } from '#client/input/topology-file.ts'
 import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from '../base/flags.ts'
 import { readFileAt, writeInside, writeUserFile } from '#client/base/user-file.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Saved {
   /** Written files, with the entities from which they come. */
@@ -75,13 +76,14 @@ export const save: Command<Context> = buildCommand<
     const name = await resolveViolin(this.service, given, new Map(set))
     const place = folder ?? (name === given ? '.' : given)
     const info = statSync(place, { throwIfNoEntry: false })
-    const lab = await RunningLab.open(this.service, name)
+    const lifecycle = lifecycleOf(this)
+    const lab = await lifecycle.labOf(name)
     const isLab = (): boolean =>
       info?.isFile() === true
         ? readVariableNames(place, undefined) === null
         : info !== undefined && topologyFilesIn(place).length === 0
-    lab.keepInSync(this.dir)
-    if (lab.hasFolders && isLab()) return saveLab(lab, name, json)
+    lifecycle.keepInSync(lab)
+    if (lab.hasFolders && isLab()) return printLab(await lab.save(), name, json)
     const file = info?.isFile() === true ? place : findTopologyFile(place, `violin save ${name}`)
     const { entities, stale, name: running } = await this.service.show({ name })
     const variables = new Map([...readVariablesOfName(file, running), ...(set ?? [])])
@@ -127,8 +129,7 @@ function printSaved(violin: string, saved: Saved, json: boolean | undefined): vo
   if (saved.files.length === 0) printLine(`${violin}: nothing changed`)
 }
 
-async function saveLab(lab: RunningLab, violin: string, json: boolean | undefined): Promise<void> {
-  const { isComplete, ...saved } = await lab.save()
+function printLab({ isComplete, ...saved }: SavedFolders, violin: string, json: boolean | undefined): void {
   printSaved(violin, saved, json)
   if (!isComplete)
     throw new ViolinError(

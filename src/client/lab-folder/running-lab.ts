@@ -1,13 +1,12 @@
 /**
- * Runs the shutdown scripts of a lab, and keeps its shared folders in sync with the lab's folder. A process of the user does
+ * Keeps the shared folders of a lab in sync with the lab's folder. A process of the user does
  * this, so that no daemon writes the files of a guest to a path of the user.
  */
 import { createHash } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { Writable } from 'node:stream'
 import type { Service } from '#api/contract.ts'
-import type { Progress, ShowEntity } from '#api/results.ts'
+import type { ShowEntity } from '#api/results.ts'
 import { errorData, reasonOf } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
@@ -16,16 +15,9 @@ import type { ForeignLab } from '#importer/foreign.ts'
 import { withRunningNetwork } from '#importer/network/running-network.ts'
 import { syncFileSystem } from '#process/durable.ts'
 import { spawn } from '#process/spawn.ts'
-import { reportLine } from '#terminal/print.ts'
-import { appliedSourceOf, labSourceOf, shutdownPath } from '#core/files/lab-paths.ts'
+import { appliedSourceOf, labSourceOf } from '#core/files/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
-import { runSession } from '../streams/session.ts'
 import { FolderSync } from './folder-sync.ts'
-
-/** Time for the shutdown scripts of one machine. */
-const maxShutdownMs = 60_000
-/** Machines that run their shutdown scripts at the same time. */
-const parallelShutdowns = 8
 
 export interface SavedFolders {
   /** Written or removed files, with the machine from which the change comes. */
@@ -79,41 +71,16 @@ function withFolders(
 
 /**
  * Returns `next` with the cables, management addresses and shared folders of the running lab that it changes. The copies of
- * these folders have the lab's files already, so no machine restarts for them. With `saves`, it first makes sure of that.
+ * these folders have the lab's files already, so no machine restarts for them.
  */
 export async function withRunningLab(
   service: Service,
   next: Topology,
-  source: ForeignLab,
-  saves: boolean
+  source: ForeignLab
 ): Promise<Topology> {
   if (next.labFolder === undefined) return next
   const lab = await RunningLab.open(service, next.name)
-  const mark = markOf(next.labFolder)
-  return lab.prepareChange(withMark(lab.withNetwork(next, source), mark), mark, saves)
-}
-
-/** Passes on the rows of `apply`, and starts to keep the lab's folder in sync as soon as the plan is in force. */
-export async function* withFolderSync(
-  rows: AsyncIterable<Progress>,
-  { service, dir }: { readonly service: Service; readonly dir: string },
-  topology: Topology
-): AsyncGenerator<Progress> {
-  for await (const row of rows) {
-    if (row.kind === 'plan') new RunningLab(service, topology.name, topology).keepInSync(dir)
-    yield row
-  }
-}
-
-/** Saves the labs that this host applied, and returns them. With `host`, only those with a shared folder in use there. */
-export async function saveLabs(service: Service, host?: string): Promise<RunningLab[]> {
-  const saved: RunningLab[] = []
-  for (const { id, mine } of await service.list({})) {
-    if (!mine) continue
-    const lab = await RunningLab.open(service, id)
-    if (await lab.prepareDeparture(host)) saved.push(lab)
-  }
-  return saved
+  return lab.withFoldersInUse(withMark(lab.withNetwork(next, source), markOf(next.labFolder)))
 }
 
 /** Returns the topology of a VIOLIN, with the folders that this host syncs. Throws ViolinError. */
@@ -146,6 +113,10 @@ export class RunningLab {
     return this.#topology?.ownLab?.folder ?? this.#topology?.labFolder
   }
 
+  get entities(): readonly TopologyEntity[] {
+    return this.#topology?.entities ?? []
+  }
+
   get hasFolders(): boolean {
     return this.#folders().length > 0
   }
@@ -153,22 +124,6 @@ export class RunningLab {
   /** Returns whether {@link save} covers all shared folders of an entity. */
   savesAllOf(entity: TopologyEntity): boolean {
     return this.#foldersOf(entity).length === (entity.shared ?? []).length
-  }
-
-  /** Runs the shutdown scripts of these machines or all, saves, and reports on standard error. Returns whether all was saved. */
-  async prepareStop(names?: readonly string[]): Promise<boolean> {
-    const scripted = (this.#topology?.entities ?? []).filter(
-      ({ name, files }) => names?.includes(name) !== false && files.some(({ path }) => path === shutdownPath)
-    )
-    if (scripted.length > 0) {
-      const running = await this.#runningMachines()
-      const queue = scripted.filter(({ name }) => running.has(name)).values()
-      const work = async (): Promise<void> => {
-        for (const { name } of queue) await this.#shutDown(name)
-      }
-      await Promise.all(Array.from({ length: parallelShutdowns }, work))
-    }
-    return this.#report(await this.save()).isComplete
   }
 
   /** A lab from another folder keeps nothing of the one that it replaces. */
@@ -180,37 +135,41 @@ export class RunningLab {
   }
 
   /** See {@link withRunningLab}. */
-  async prepareChange(next: Topology, mark: string, saves: boolean): Promise<Topology> {
-    if (!this.hasFolders) return next
-    const running = await this.#runningMachines()
-    const live = this.#folders().filter(({ entity }) => running.has(entity))
-    const isMoved =
-      next.labFolder !== this.folder && live[0]?.folder.files.some(({ path }) => path === mark) === true
-    if (saves && live.length > 0 && !isMoved) this.#report(await this.save())
-    if (next.labFolder !== this.folder && !isMoved) return next
+  async withFoldersInUse(next: Topology): Promise<Topology> {
+    const live = await this.foldersInUse()
+    if (next.labFolder !== this.folder && !this.#hasMoved(next, live)) return next
     const bySource = new Map(live.map(({ source, folder }) => [source, folder]))
     return withFolders(next, (folder, source) => ({ ...(bySource.get(source) ?? folder), path: folder.path }))
   }
 
-  /** Saves before a machine leaves the copy of its host, and reports on standard error. */
-  async prepareMove(entity: string): Promise<void> {
-    if (this.#folders().some((one) => one.entity === entity)) this.#report(await this.save())
+  /** A moved lab keeps its copies, and its former folder is gone. */
+  async needsSaveBefore(next: Topology): Promise<boolean> {
+    const live = await this.foldersInUse()
+    return live.length > 0 && !this.#hasMoved(next, live)
   }
 
-  /** Saves if a machine with a shared folder runs on this host, or on any. Reports on standard error, and returns whether it did. */
-  async prepareDeparture(host?: string): Promise<boolean> {
-    if (!this.hasFolders) return false
+  #hasMoved({ labFolder }: Topology, [first]: readonly LabFolder[]): boolean {
+    if (first === undefined || labFolder === undefined || labFolder === this.folder) return false
+    const mark = markOf(labFolder)
+    return first.folder.files.some(({ path }) => path === mark)
+  }
+
+  hasFolderIn(entity: string): boolean {
+    return this.#folders().some((one) => one.entity === entity)
+  }
+
+  /** Returns the shared folders of the machines that run on this host, or on any. */
+  async foldersInUse(host?: string): Promise<LabFolder[]> {
+    if (!this.hasFolders) return []
     const machines = await this.#machines()
-    const isAffected = this.#folders().some(({ entity }) => {
+    return this.#folders().filter(({ entity }) => {
       const machine = machines.get(entity)
       return machine?.state === 'running' && (host === undefined || machine.hostId === host)
     })
-    if (isAffected) this.#report(await this.save())
-    return isAffected
   }
 
   /** Starts the process that repeats {@link save}. It ends at once if one runs already. `dir`: the folder of the host. */
-  keepInSync(dir: string): void {
+  keepInSync(dir: string, notify: (text: string) => void): void {
     if (this.#topology === null || this.folder === undefined || !this.hasFolders) return
     const { program, args } = programCommand('lab-folder', [
       join(dir, 'api.sock'),
@@ -219,7 +178,7 @@ export class RunningLab {
       ...(this.#topology.ownLab === undefined ? [] : ['wait'])
     ])
     spawn(program, args, { stdio: 'ignore', detached: true, cwd: '/' })
-      .once('error', (error) => reportLine(`only \`violin save\` copies shared files: ${reasonOf(error)}`))
+      .once('error', (error) => notify(`only \`violin save\` copies shared files: ${reasonOf(error)}`))
       .unref()
   }
 
@@ -254,41 +213,13 @@ export class RunningLab {
     return { ...saved, skipped: saved.skipped.map((text) => printable(text, 1_000)) }
   }
 
-  #report(saved: SavedFolders): SavedFolders {
-    const count = saved.files.length
-    for (const reason of saved.skipped) reportLine(`not saved: ${reason}`)
-    if (count > 0) reportLine(`saved ${count} ${count === 1 ? 'file' : 'files'} in ${this.folder}`)
-    return saved
-  }
-
-  /** As in Kathará, the status of a script is ignored. */
-  async #shutDown(entity: string): Promise<void> {
-    const output = new Writable({ write: (_chunk, _encoding, next) => next() })
-    const signal = AbortSignal.timeout(maxShutdownMs)
-    const request = { violin: this.#violin, entity, argv: ['sh', shutdownPath] }
-    const problem = await runSession(this.#service, request, {
-      input: null,
-      output,
-      errors: output,
-      signal
-    }).then(() => null, reasonOf)
-    const why = signal.aborted ? `it still ran after ${maxShutdownMs / 1_000} s` : problem
-    if (why !== null) reportLine(`the shutdown script of ${entity} did not finish: ${why}`)
-  }
-
   async #machines(): Promise<Map<string, ShowEntity>> {
     const { entities } = await this.#service.show({ name: this.#violin })
     return new Map(entities.map((entity) => [entity.name, entity]))
   }
 
-  async #runningMachines(): Promise<Set<string>> {
-    return new Set(
-      [...(await this.#machines())].flatMap(([name, { state }]) => (state === 'running' ? name : []))
-    )
-  }
-
   #folders(): LabFolder[] {
-    return (this.#topology?.entities ?? []).flatMap((entity) => this.#foldersOf(entity))
+    return this.entities.flatMap((entity) => this.#foldersOf(entity))
   }
 
   #foldersOf(entity: TopologyEntity): LabFolder[] {

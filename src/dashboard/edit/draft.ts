@@ -61,8 +61,11 @@ export function useDraft(options: DraftOptions): Draft {
     return name
   }
   const apply = async (): Promise<void> => {
-    for await (const row of applyTopology(requestOf(violin, latest())))
-      if (row.kind !== 'plan' && row.text !== '') report(row.text)
+    const warnings: string[] = []
+    for await (const row of applyTopology(requestOf(violin, latest()))) {
+      if (row.kind !== 'plan' && row.text !== '') report([row.text, ...warnings].join('; '))
+      if (row.kind === 'warning') warnings.push(row.text)
+    }
     if (outline !== null) applied?.(outline.name)
   }
   const save = async (): Promise<void> => {

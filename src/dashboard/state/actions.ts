@@ -1,6 +1,6 @@
 /** The actions of the page on the chosen VIOLIN. Each action reports its progress in the footer. */
 import type { Service } from '#api/contract.ts'
-import { ask, finish, follow } from './api.ts'
+import { ask, follow } from './api.ts'
 
 /** Time to wait for the effect of an action. */
 const actionTimeoutMs = 60_000
@@ -25,33 +25,39 @@ export function createActions(
   openConsole: (entity: string) => void,
   toggleCapture: (part: string) => void
 ): Actions {
-  const run = (doing: string, done: string, action: () => Promise<unknown>): Promise<void> => {
+  const run = (
+    doing: string,
+    done: string,
+    action: (warnings: string[]) => Promise<unknown>
+  ): Promise<void> => {
     report(doing)
-    const ended = action().then(
+    const warnings: string[] = []
+    const ended = action(warnings).then(
       () => done,
       (error: unknown) => (error as Error).message
     )
-    return ended.then(report)
+    return ended.then((text) => report([text, ...warnings].join('; ')))
   }
   const timeoutMs = actionTimeoutMs
-  const power = (entity: string, on: boolean): Promise<unknown> =>
-    ask('power', { violin, entity, on, timeoutMs })
+  const power = async (entity: string, on: boolean, warnings: string[]): Promise<void> =>
+    void warnings.push(...((await ask('power', { violin, entity, on, timeoutMs })).warnings ?? []))
   return {
     openConsole,
     toggleCapture,
     power: (entity, on) =>
-      run(`${on ? 'Starting' : 'Stopping'} ${entity}…`, `${entity} ${on ? 'runs' : 'stopped'}`, () =>
-        power(entity, on)
+      run(`${on ? 'Starting' : 'Stopping'} ${entity}…`, `${entity} ${on ? 'runs' : 'stopped'}`, (warnings) =>
+        power(entity, on, warnings)
       ),
     restart: (entity) =>
-      run(`Restarting ${entity}…`, `${entity} runs again`, async () => {
-        await power(entity, false)
-        await power(entity, true)
+      run(`Restarting ${entity}…`, `${entity} runs again`, async (warnings) => {
+        await power(entity, false, warnings)
+        await power(entity, true, warnings)
       }),
     move: (entity, to) =>
-      run(`Moving ${entity} to ${to}…`, `${entity} runs on ${to}`, () =>
-        finish(follow('move', { violin, entity, to, timeoutMs }))
-      ),
+      run(`Moving ${entity} to ${to}…`, `${entity} runs on ${to}`, async (warnings) => {
+        for await (const row of follow('move', { violin, entity, to, timeoutMs }))
+          if (row.kind === 'warning') warnings.push(row.text)
+      }),
     moveVswitch: (lan, to) =>
       run(`Moving the vSwitch of ${lan} to ${to}…`, `${to} switches ${lan}`, () =>
         ask('migrate', { violin, lan, to })

@@ -101,13 +101,6 @@ async function* rowsOf<R>(
   }
 }
 
-/** Waits for the end of a long operation, and returns its last text. */
-export async function finish(rows: AsyncIterable<Progress>): Promise<string> {
-  let text = ''
-  for await (const row of rows) if (row.kind === 'done') text = row.text
-  return text
-}
-
 type WithoutKey<T> = T extends unknown ? Omit<T, 'key'> : never
 
 export function openSocket(request: WithoutKey<SocketRequest>): WebSocket {

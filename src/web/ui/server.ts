@@ -12,20 +12,23 @@ import {
 } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname } from 'node:path'
-import { text } from 'node:stream/consumers'
+import { Readable } from 'node:stream'
+import { json, text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { WebSocketServer } from 'ws'
 import type { Method } from '#api/methods.ts'
 import type { Service } from '#api/contract.ts'
+import { encodeRows } from '#api/rows.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { daemonRemedies } from '#client/base/systemd.ts'
 import { Access, isLocalHost, isOwnOrigin, keyOf } from '../base/access.ts'
 import { refuse, refuseUpgrade, sendFile, sharedFiles } from '../base/answers.ts'
-import { serveMembers } from './members.ts'
+import { power, move } from './machines.ts'
+import { invite, revoke } from './members.ts'
 import type { EditedFile } from './edited-file.ts'
 import { sendCapture } from './capture.ts'
 import { denySocket, maxMessageBytes, serveConsole, serveSocket } from '../base/socket.ts'
-import { serveTopology } from './topology.ts'
+import { type Editor, maxRequestBytes, type Route, topologyRoutes } from './topology.ts'
 
 /** Default port of `violin ui`. */
 export const defaultDashboardPort = 4788
@@ -34,7 +37,7 @@ const maxCodeBytes = 256
 
 /**
  * Methods of the daemon that the page may call with any request. None of them admits or revokes hosts, or changes keys or
- * attached hosts. topology.ts serves `plan` and `apply`; members.ts serves `invite` and `revoke`.
+ * attached hosts.
  */
 const allowed: ReadonlySet<string> = new Set<Method>([
   'about',
@@ -48,9 +51,16 @@ const allowed: ReadonlySet<string> = new Set<Method>([
   'trace',
   'events',
   'link',
-  'power',
-  'move',
   'migrate'
+])
+
+/** Requests that this server answers itself. */
+const routes = new Map<string, Route>([
+  ['/api/invite', invite],
+  ['/api/revoke', revoke],
+  ['/api/power', power],
+  ['/api/move', move],
+  ...topologyRoutes
 ])
 
 const files = ['index.html', 'app.js', 'editor.js', 'app.css', ...sharedFiles]
@@ -96,15 +106,9 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
     }
     if (!access.isKey(keyOf(request.headers)))
       return refuse(response, 401, 'open the page with an address from the terminal')
-    const [, edit] = /^\/topology\/(start|read|plan|draw|save|apply)$/.exec(path) ?? []
-    if (edit !== undefined)
-      return serveTopology(options, edit, request, response).catch((error: unknown) => {
-        if (response.headersSent) throw error
-        const { message, remedy } = errorData(error)
-        refuse(response, 409, message, remedy)
-      })
-    if (path === '/api/invite' || path === '/api/revoke')
-      return serveMembers(options.service, path, request, response)
+    const route = routes.get(path)
+    if (route !== undefined)
+      return serveRoute(route, { ...options, dir: dirname(options.api) }, request, response)
     const method = path.slice('/api/'.length)
     if (!path.startsWith('/api/') || !allowed.has(method)) return refuse(response, 404, 'no such method')
     return forward(options.api, method, request, response)
@@ -120,6 +124,29 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
       server.closeAllConnections()
       await new Promise((resolve) => server.close(resolve))
     }
+  }
+}
+
+async function serveRoute(
+  route: Route,
+  editor: Editor,
+  request: IncomingMessage,
+  response: ServerResponse
+): Promise<void> {
+  const isTooLong = Number(request.headers['content-length'] ?? Infinity) > maxRequestBytes
+  try {
+    const answer = route(editor, isTooLong ? null : await json(request).catch(() => null))
+    if (answer instanceof Promise)
+      response.setHeader('content-type', 'application/json').end(JSON.stringify({ ok: await answer }))
+    else
+      await pipeline(
+        Readable.from(encodeRows(answer)),
+        response.setHeader('content-type', 'application/x-ndjson')
+      )
+  } catch (error: unknown) {
+    if (response.headersSent) throw error
+    response.writeHead(409, { 'content-type': 'application/json', connection: 'close' })
+    response.end(JSON.stringify({ error: errorData(error) }))
   }
 }
 

@@ -2,12 +2,7 @@
  * Serves the topology editor of the dashboard: the topology of a VIOLIN as text, and `plan` and `apply` of the edited
  * text. The text can use the files that the VIOLIN or the user's file already has, but no others of this machine.
  */
-import { type IncomingMessage, type ServerResponse } from 'node:http'
-import { Readable } from 'node:stream'
-import { json } from 'node:stream/consumers'
-import { pipeline } from 'node:stream/promises'
 import * as z from 'zod'
-import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import type {
   EditAnswers,
@@ -18,7 +13,7 @@ import type {
   Start,
   TextProblem
 } from '#api/pages/dashboard.ts'
-import { encodeRows } from '#api/rows.ts'
+import type { Host } from '#client/base/host.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { isAddress } from '#core/ip/address.ts'
@@ -30,9 +25,10 @@ import { parseTopology } from '#topology/parse.ts'
 import { parseWithImages } from '#client/input/topology-file.ts'
 import type { EditedFile } from './edited-file.ts'
 import { examples } from './examples.ts'
+import { change } from './machines.ts'
 
 /** Maximum length of a request, bytes: a text with as many entities as a VIOLIN can have. */
-const maxRequestBytes: number = 1024 * 1024
+export const maxRequestBytes: number = 1024 * 1024
 /** Longest time to wait until all entities run. */
 const applyTimeoutMs = 120_000
 
@@ -52,8 +48,7 @@ const editRequest: z.ZodType<EditRequest> = z.strictObject({
     .exactOptional()
 })
 
-interface Editor {
-  readonly service: Service
+export interface Editor extends Host {
   /** Absent: the user named none. */
   readonly file?: EditedFile
 }
@@ -68,25 +63,16 @@ const actions: {
   save
 }
 
-/** Answers a request to `/topology/ACTION`. Throws ViolinError. */
-export async function serveTopology(
-  editor: Editor,
-  action: string,
-  request: IncomingMessage,
-  response: ServerResponse
-): Promise<void> {
-  const edit = await readRequest(request)
-  if (action === 'apply') {
-    response.setHeader('content-type', 'application/x-ndjson')
-    return pipeline(Readable.from(encodeRows(applyText(editor, edit))), response)
-  }
-  const ok = await actions[action as keyof EditAnswers](editor, edit)
-  response.setHeader('content-type', 'application/json').end(JSON.stringify({ ok }))
-}
+/** Returns an answer or its rows. Throws ViolinError. */
+export type Route = (editor: Editor, body: unknown) => Promise<unknown> | AsyncIterable<Progress>
 
-async function readRequest(request: IncomingMessage): Promise<EditRequest> {
-  const isTooLong = Number(request.headers['content-length'] ?? Infinity) > maxRequestBytes
-  const parsed = editRequest.safeParse(isTooLong ? null : await json(request).catch(() => null))
+export const topologyRoutes: readonly (readonly [path: string, route: Route])[] = Object.entries({
+  ...actions,
+  apply: applyText
+}).map(([action, serve]) => [`/topology/${action}`, (editor, body) => serve(editor, readEdit(body))])
+
+function readEdit(body: unknown): EditRequest {
+  const parsed = editRequest.safeParse(body)
   if (parsed.success) return parsed.data
   throw new ViolinError(
     'usage',
@@ -144,7 +130,7 @@ async function planText(editor: Editor, edit: EditRequest): Promise<PlannedText>
 async function* applyText(editor: Editor, edit: EditRequest): AsyncGenerator<Progress, void, void> {
   if (edit.stamp !== undefined) editor.file?.readUnchanged(edit.stamp, 'applied')
   const topology = await parseText(editor, edit)
-  yield* editor.service.apply({ topology, wait: true, timeoutMs: applyTimeoutMs })
+  yield* change(editor, (lifecycle) => lifecycle.apply({ topology, wait: true, timeoutMs: applyTimeoutMs }))
 }
 
 /** Returns the text with a stroke. Refuses a stroke after which the text would have a mistake. */

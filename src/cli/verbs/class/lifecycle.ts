@@ -1,6 +1,7 @@
 /** The commands that pause, resume, reset and end the copies of a class. */
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
+import { Lifecycle, type PowerRequest } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { confirm, type Context } from '../../base/context.ts'
@@ -32,7 +33,7 @@ export const pause: Command<Context> = classCommand(
   async ({ service }, { stored, students }, { timeout, yes = false }) => {
     await confirm(`stop ${copiesText(stored, students)}? Settings that are not in files are lost.`, yes)
     return forEachCopy(students, `pausing ${stored.name}`, (one) =>
-      power(service, one, { on: false }, timeout)
+      power(service, one, 'stop', { timeoutMs: timeout })
     )
   }
 )
@@ -41,7 +42,9 @@ export const resume: Command<Context> = classCommand(
   'Start paused copies with their files',
   'running',
   ({ service }, { stored, students }, { timeout }) =>
-    forEachCopy(students, `resuming ${stored.name}`, (one) => power(service, one, { on: true }, timeout))
+    forEachCopy(students, `resuming ${stored.name}`, (one) =>
+      power(service, one, 'start', { timeoutMs: timeout })
+    )
 )
 
 export const reset: Command<Context> = classCommand(
@@ -53,7 +56,7 @@ export const reset: Command<Context> = classCommand(
     for (const student of students) await readCopy(student)
     await confirmLoss(stored, students, yes)
     return forEachCopy(students, `resetting ${stored.name}`, async (student, warn) => {
-      await power(service, student, { on: false, reset: true }, timeout)
+      await power(service, student, 'stop', { reset: true, timeoutMs: timeout })
       await applyCopy(service, await readCopy(student), timeout, warn)
     })
   }
@@ -79,10 +82,11 @@ export const end: Command<Context> = classCommand(
     await confirmLoss(stored, students, yes)
     // A later student can get the same id.
     await new LinkFiles(classFolder(dir, name)).withdraw((holder) => students.some(({ id }) => id === holder))
+    const lifecycle = new Lifecycle({ service, isCopy: true })
     const outcomes = await forEachCopy(students, `ending ${name}`, async (student, warn) => {
       const violin = (await findCopy(service, student))?.id ?? (await findUnstored(service, student))
       if (violin === undefined) return
-      for await (const row of service.delete({ name: violin, timeoutMs: timeout }))
+      for await (const row of await lifecycle.delete({ name: violin, timeoutMs: timeout }))
         if (row.kind === 'warning') warn(row.text)
     })
     const deleted = new Set(outcomes.flatMap(({ id, problem }) => (problem === null ? id : [])))
@@ -118,12 +122,13 @@ function classCommand(brief: string, result: string, work: Work): Command<Contex
 async function power(
   service: Service,
   student: Student,
-  step: { readonly on: boolean; readonly reset?: true },
-  timeoutMs: number
+  action: 'start' | 'stop',
+  options: Pick<PowerRequest, 'reset' | 'timeoutMs'>
 ): Promise<void> {
   const copy = await getCopy(service, student)
   const entity = ownMachines(copy).map(({ name }) => name)
-  if (entity.length > 0) await service.power({ violin: copy.id, entity, ...step, timeoutMs })
+  if (entity.length > 0)
+    await new Lifecycle({ service, isCopy: true })[action]({ violin: copy.id, entity, ...options })
 }
 
 /** Returns the id of a copy whose start was interrupted before its id was stored. */

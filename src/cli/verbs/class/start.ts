@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
+import { imageSources } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -14,9 +15,8 @@ import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../../base/context.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
 import { readFileAt } from '#client/base/user-file.ts'
-import { findImages, pullImages, type PullPolicy } from '#client/input/lab-images.ts'
-import { pullImage } from '#client/input/pull-container.ts'
-import { type ReadOptions, readViolinName } from '#client/input/topology-file.ts'
+import type { PullPolicy } from '#client/input/lab-images.ts'
+import { readViolinName } from '#client/input/topology-file.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -100,7 +100,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const before = await withFormerHostIds(service, former?.students ?? [])
     const enrolled = withRoster({ name, exercise, students: before }, roster, taken)
     const stored = { ...enrolled, students: withHostIds(enrolled.students, members) }
-    const readCopy = await copyReader(service, stored, imageOptions(this, flags))
+    const readCopy = await copyReader(service, stored, imageSources(this, flags.pull, flags.json === true))
     // Reports a mistake in the file or the roster before anything starts.
     for (const student of stored.students) await readCopy(student)
     await withdrawFormerHosts(service, before, stored.students)
@@ -202,11 +202,6 @@ function withRoster(
       return { ...student, cells: { ...Object.fromEntries(row.cells), ...used } }
     })
   }
-}
-
-function imageOptions(context: Context, { pull, json = false }: Flags): ReadOptions {
-  if (pull === 'never') return { getImages: findImages(context.service) }
-  return { getImages: pullImages(context), pullImage: (image) => pullImage(context, image, { json }) }
 }
 
 /** Returns a function that stores the id of a new copy. Writes happen one after the other. */

@@ -1,0 +1,147 @@
+/**
+ * Starts, stops, moves and deletes machines for all front ends. The daemon never writes to a user's folder, so the steps
+ * around its methods are here: the shutdown scripts of a lab, its last save, and the process that keeps it in sync.
+ */
+import type { Service } from '#api/contract.ts'
+import type { Progress } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { RunningLab } from '../lab-folder/running-lab.ts'
+import { runShutdownScripts } from './shutdown-scripts.ts'
+
+type Request<M extends keyof Service> = Parameters<Service[M]>[0]
+export type PowerRequest = Omit<Request<'power'>, 'on'>
+/** Resolves after the preparation. The change begins when its rows are read. */
+type Change = Promise<AsyncIterable<Progress>>
+
+export interface LifecycleOptions {
+  readonly service: Service
+  /** Folder of the host; absent: no process is started that keeps a lab in sync. */
+  readonly dir?: string | undefined
+  /** Gets what was saved, lost or moved to the trash. */
+  readonly notify?: (text: string) => void
+  /** The VIOLINs are copies for a class or an experiment: they run no shutdown scripts, and save to no lab's folder. */
+  readonly isCopy?: true
+}
+
+/** Its methods throw ViolinError. */
+export class Lifecycle {
+  readonly #options: LifecycleOptions
+  readonly #service: Service
+  readonly #notify: (text: string) => void
+
+  constructor(options: LifecycleOptions) {
+    this.#options = options
+    this.#service = options.service
+    this.#notify = options.notify ?? (() => undefined)
+  }
+
+  async apply(request: Request<'apply'>): Change {
+    const { topology } = request
+    const former = await this.labOf(topology.name)
+    if (await former.needsSaveBefore(topology)) await this.#save(former)
+    const next =
+      topology.labFolder === undefined ? former : new RunningLab(this.#service, topology.name, topology)
+    return afterPlan(this.#service.apply(request), () => this.keepInSync(next))
+  }
+
+  /** Returns the new version, as `stop` and `restart` do. */
+  async start(request: PowerRequest): Promise<number> {
+    this.keepInSync(await this.labOf(request.violin))
+    return this.#power({ ...request, on: true })
+  }
+
+  async stop(request: PowerRequest): Promise<number> {
+    await this.#beforeStop(request.violin, [request.entity].flat())
+    return this.#power({ ...request, on: false })
+  }
+
+  /** The time limit covers the stop and the start together. */
+  async restart(request: PowerRequest): Promise<number> {
+    const { violin, entity, timeoutMs } = request
+    await this.#beforeStop(violin, [entity].flat())
+    const deadline = performance.now() + timeoutMs
+    await this.#power({ ...request, on: false }).catch((error: unknown) => {
+      if (!(error instanceof ViolinError) || error.code !== 'timeout') throw error
+      const what = typeof entity === 'string' ? `${violin}/${entity}` : violin
+      const remedy = `it stops once its hosts are reachable, and stays stopped until: violin start ${what}`
+      throw new ViolinError('timeout', error.message, remedy)
+    })
+    return this.start({ violin, entity, timeoutMs: Math.max(0, Math.ceil(deadline - performance.now())) })
+  }
+
+  /** Saves first, because the machine leaves the shared folders of its host behind. */
+  async move(request: Request<'move'>): Change {
+    const lab = await this.labOf(request.violin)
+    if (lab.hasFolderIn(request.entity)) await this.#save(lab)
+    this.keepInSync(lab)
+    return this.#service.move(request)
+  }
+
+  /** Calls `confirmUnsaved` if shared files could not be saved. Its rejection prevents the deletion. */
+  async delete(request: Request<'delete'>, confirmUnsaved?: () => Promise<void>): Change {
+    if (!(await this.#beforeStop(request.name))) await confirmUnsaved?.()
+    return this.#service.delete(request)
+  }
+
+  async drain(request: Request<'drain'>): Change {
+    const labs = request.off ? [] : await this.#saveLabs((await this.#service.about({})).id)
+    for (const lab of labs) this.keepInSync(lab)
+    return this.#service.drain(request)
+  }
+
+  async leave(request: Request<'leave'>): Change {
+    await this.#saveLabs()
+    return this.#service.leave(request)
+  }
+
+  async labOf(violin: string): Promise<RunningLab> {
+    return this.#options.isCopy
+      ? new RunningLab(this.#service, violin, null)
+      : RunningLab.open(this.#service, violin)
+  }
+
+  keepInSync(lab: RunningLab): void {
+    if (this.#options.dir !== undefined) lab.keepInSync(this.#options.dir, this.#notify)
+  }
+
+  /** Takes the steps before these machines stop, or all. Returns whether all shared files are saved. */
+  async #beforeStop(violin: string, names?: readonly string[]): Promise<boolean> {
+    const lab = await this.labOf(violin)
+    const stopping = lab.entities.filter(({ name }) => names?.includes(name) !== false)
+    await runShutdownScripts(this.#service, violin, stopping, this.#notify)
+    return this.#save(lab)
+  }
+
+  async #power(request: Request<'power'>): Promise<number> {
+    const { version, warnings = [] } = await this.#service.power(request)
+    for (const warning of warnings) this.#notify(warning)
+    return version
+  }
+
+  async #save(lab: RunningLab): Promise<boolean> {
+    const { files, skipped, isComplete } = await lab.save()
+    for (const reason of skipped) this.#notify(`not saved: ${reason}`)
+    if (files.length > 0)
+      this.#notify(`saved ${files.length} ${files.length === 1 ? 'file' : 'files'} in ${lab.folder}`)
+    return isComplete
+  }
+
+  /** Saves the labs that this host applied, and returns them. With `host`, only those with a shared folder in use there. */
+  async #saveLabs(host?: string): Promise<RunningLab[]> {
+    const saved: RunningLab[] = []
+    for (const { id } of (await this.#service.list({})).filter(({ mine }) => mine)) {
+      const lab = await this.labOf(id)
+      if ((await lab.foldersInUse(host)).length === 0) continue
+      await this.#save(lab)
+      saved.push(lab)
+    }
+    return saved
+  }
+}
+
+async function* afterPlan(rows: AsyncIterable<Progress>, action: () => void): AsyncGenerator<Progress> {
+  for await (const row of rows) {
+    if (row.kind === 'plan') action()
+    yield row
+  }
+}

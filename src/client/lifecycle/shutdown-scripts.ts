@@ -1,0 +1,32 @@
+/** Runs the shutdown scripts of a lab's machines. As in Kathará, the status of a script is ignored. */
+import type { Service } from '#api/contract.ts'
+import { reasonOf } from '#core/base/errors.ts'
+import { shutdownPath } from '#core/files/lab-paths.ts'
+import type { TopologyEntity } from '#core/spec/spec.ts'
+import { inParallel } from '#process/in-parallel.ts'
+import { runSession } from '../streams/session.ts'
+
+/** Time for the shutdown scripts of one machine. */
+const maxShutdownMs = 60_000
+const parallelShutdowns = 8
+
+export async function runShutdownScripts(
+  service: Service,
+  violin: string,
+  entities: readonly TopologyEntity[],
+  notify: (text: string) => void
+): Promise<void> {
+  const scripted = new Set(
+    entities.flatMap(({ name, files }) => (files.some(({ path }) => path === shutdownPath) ? name : []))
+  )
+  if (scripted.size === 0) return
+  const show = await service.show({ name: violin })
+  const running = show.entities.filter(({ name, state }) => state === 'running' && scripted.has(name))
+  await inParallel(running, parallelShutdowns, async ({ name }) => {
+    const signal = AbortSignal.timeout(maxShutdownMs)
+    const request = { violin, entity: name, argv: ['sh', shutdownPath] }
+    const problem = await runSession(service, request, { input: null, signal }).then(() => null, reasonOf)
+    const why = signal.aborted ? `it still ran after ${maxShutdownMs / 1_000} s` : problem
+    if (why !== null) notify(`the shutdown script of ${name} did not finish: ${why}`)
+  })
+}

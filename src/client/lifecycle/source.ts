@@ -1,0 +1,97 @@
+/** Turns a topology file or a lab into the request for `plan` and `apply`. */
+import type { Service } from '#api/contract.ts'
+import type { Plan, Progress } from '#api/results.ts'
+import { onHost } from '#core/layout/placement/whole.ts'
+import type { Host } from '../base/host.ts'
+import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
+import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { pullImage } from '../input/pull-container.ts'
+import { type InlineTopology, type ReadOptions, readTopology } from '../input/topology-file.ts'
+import { withRunningLab } from '../lab-folder/running-lab.ts'
+import type { Lifecycle } from './lifecycle.ts'
+
+export type PlanRequest = Parameters<Service['plan']>[0]
+export type Source = string | InlineTopology | undefined
+
+export interface SourceOptions extends ReadOptions {
+  /** Runs all machines on this host. */
+  readonly local?: boolean | undefined
+  readonly update?: boolean | undefined
+  /** Called each time before the daemon is needed. A mistake in the file is reported before that. */
+  readonly setUp?: (() => Promise<void>) | undefined
+}
+
+export interface PreparedApply {
+  readonly request: PlanRequest
+  apply(lifecycle: Lifecycle, wait: boolean, timeoutMs: number): Promise<AsyncIterable<Progress>>
+}
+
+/** Throws ViolinError. */
+export async function readRequest(
+  service: Service,
+  source: Source,
+  {
+    local,
+    update,
+    setUp = () => Promise.resolve(),
+    getImages = findImages(service),
+    ...options
+  }: SourceOptions
+): Promise<PlanRequest> {
+  const topology = await readTopology(
+    source,
+    { images: () => setUp().then(() => service.images({})) },
+    {
+      ...options,
+      getImages: (images) => setUp().then(() => getImages(images)),
+      followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab))
+    }
+  )
+  await setUp()
+  const placed = local === true ? onHost(topology, (await service.about({})).id) : topology
+  return { topology: placed, ...(update === true ? { update } : {}) }
+}
+
+/** Reads a source, gets its images and issues its certificates. With `setUp`, it also builds images. Throws ViolinError. */
+export async function prepareApply(
+  host: Host,
+  source: Source,
+  { pull, json = false, ...options }: SourceOptions & { readonly pull: PullPolicy; readonly json?: boolean }
+): Promise<PreparedApply> {
+  let execPlaces: ExecPlaces = new Map()
+  const request = await readRequest(host.service, source, {
+    ...options,
+    ...imageSources(host, pull, json),
+    ...(options.setUp !== undefined && { buildImage: (image: string) => getBuiltImage(host, image) }),
+    onLab: (places) => void (execPlaces = places),
+    issuesCertificates: true
+  })
+  return {
+    request,
+    apply: async (lifecycle, wait, timeoutMs) =>
+      withExecPlaces(await lifecycle.apply({ ...request, wait, timeoutMs }), execPlaces)
+  }
+}
+
+/** Returns how `readTopology` gets missing images. Downloads show their progress. */
+export function imageSources(host: Host, pull: PullPolicy, json: boolean): ReadOptions {
+  if (pull === 'never') return { getImages: findImages(host.service) }
+  return { getImages: pullImages(host), pullImage: (image) => pullImage(host, image, { json }) }
+}
+
+/** Describes the other VIOLIN of the same name that a lab would replace; null: none. */
+export async function findOtherLab(
+  service: Service,
+  request: PlanRequest
+): Promise<{ readonly text: string; readonly plan: Plan } | null> {
+  const { name, labFolder } = request.topology
+  if (labFolder === undefined || !(await service.list({})).some((row) => row.name === name)) return null
+  const plan = await service.plan(request)
+  const text = describeClash(plan)
+  return text === null ? null : { text, plan }
+}
+
+export function describeClash({ name, replacesLab, replacesViolin }: Plan): string | null {
+  if (replacesLab !== undefined) return `${name} is the lab of ${replacesLab}`
+  return replacesViolin === true ? `${name} is another VIOLIN of the same name` : null
+}
