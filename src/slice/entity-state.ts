@@ -1,8 +1,9 @@
 /** The state that a slice keeps for each of its entities, and the status derived from it. */
 import type { HostId, Mac } from '#core/base/ids.ts'
+import { maxWarnings } from '#core/spec/limits.ts'
 import type { SliceEntity } from './contract.ts'
 import type { EntityRun, EntityState, EntityStatus } from './status.ts'
-import { maxWarnings, type IncomingCopy, type Machine } from './machines/contract.ts'
+import type { IncomingCopy, Machine } from './machines/contract.ts'
 
 /** The time in which the programs of a machine stand still for a copy (copies/outgoing.ts). */
 interface Freeze {

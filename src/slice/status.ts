@@ -11,8 +11,7 @@ import { maxHistoryRuns, runIdPattern } from '#core/files/file-history.ts'
 import { sliceCapabilities, type SliceFlags } from '#core/spec/capabilities.ts'
 import { linkDirections } from '#core/spec/link.ts'
 import { maxThreads } from '#core/spec/words.ts'
-import { maxHostNics } from '#core/spec/limits.ts'
-import { maxWarnings } from './machines/contract.ts'
+import { maxHostNics, maxWarnings } from '#core/spec/limits.ts'
 import { kemText } from './trunks/kem.ts'
 
 type Infer<Schema> = DeepReadonly<z.output<Schema>>

@@ -16,17 +16,16 @@ import {
 } from '#core/spec/stored-files.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { LinkReader } from './links/reader.ts'
+import {
+  commandAsScript,
+  isFileContent,
+  type ListFolder,
+  type LocalFile,
+  modeOfContent,
+  type ReadFile
+} from './local-files.ts'
 import type { FileEntity, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './source.ts'
-
-/** A file on this machine, or one that a VIOLIN already has. */
-export type LocalFile = Omit<EntityFile, 'path'>
-
-/** Returns the paths of all files below a folder, relative to it and sorted; null: it is no folder. Throws. */
-export type ListFolder = (path: string) => readonly string[] | null
-
-/** Reads a file by its path relative to the topology file. A disk is not read above `maxBytes`. Throws. */
-export type ReadFile = (path: string, maxBytes?: number) => LocalFile
 
 /** A file of an entity, as the topology declares it. */
 export interface DeclaredFile {
@@ -42,38 +41,6 @@ export interface DeclaredFile {
 
 /** Receives the names of equal entities, and one of their files. */
 export type FilesListener = (entities: readonly string[], file: DeclaredFile) => void
-
-/** Returns whether a topology has the content of a file, instead of its path: a text with a line break. */
-export function isFileContent(value: string): boolean {
-  return value.includes('\n')
-}
-
-/** Returns the mode of a file whose content a topology has. */
-export function modeOfContent(content: string): number {
-  return content.startsWith('#!') ? 0o755 : 0o644
-}
-
-/** Errors of a path that leads to no file (errno(3)). */
-const noSuchFile: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'])
-
-/**
- * Returns the value of `run:` as the content of a script if it is a command, else unchanged. A command has several
- * words and names no file. A single word stays a path, so that it is reported. Null: a local script with arguments.
- */
-export function commandAsScript(run: string, readFile: ReadFile): string | null {
-  const [first = '', ...others] = run.trim().split(/\s+/)
-  if (isFileContent(run) || others.length === 0) return run
-  const errorOf = (path: string): object | null => {
-    try {
-      readFile(path)
-      return null
-    } catch (error: unknown) {
-      return Object(error) as object
-    }
-  }
-  if (!noSuchFile.has(Reflect.get(errorOf(run) ?? {}, 'code'))) return run
-  return first.startsWith('/') || errorOf(first) !== null ? `${run}\n` : null
-}
 
 /** Returns the functions that read files from a table, by their paths. `missing` is the error for other paths. */
 export function readerOf(

@@ -3,7 +3,7 @@ import { reasonOf } from '#core/base/errors.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import * as z from 'zod'
 import { decodeText } from '#core/base/text-file.ts'
-import { commandAsScript, isFileContent, type ReadFile } from './files.ts'
+import { commandAsScript, isFileContent, type ReadFile } from './local-files.ts'
 import { type Path, Source } from './source.ts'
 
 /** Maximum number of files that a topology includes, directly and through others. */

@@ -28,9 +28,9 @@ import {
   type ViolinWords,
   violinWords
 } from '#core/spec/words.ts'
+import { isFileContent } from './local-files.ts'
 import { asBoolean, asNumber, booleanScalar, integerBetween } from './scalars.ts'
 import { checkKeys, type FileCheck, fileChecks } from './checks/schema.ts'
-import { isFileContent } from './files.ts'
 import { include } from './include.ts'
 import { variables } from './variables.ts'
 import { text, wordSchemas } from './words.ts'

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import type { LocalFile } from '#topology/files.ts'
+import type { LocalFile } from '#topology/local-files.ts'
 import { parseTopology } from '#topology/parse.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

@@ -17,7 +17,7 @@ import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { maxFileCount, maxFilesBytes } from '#core/spec/stored-files.ts'
 import { makeFolder, renameDurably, replaceEntry, replaceFile } from '#process/durable.ts'
 import { codeOf, ignoring, TreeFolder } from '#process/trees/tree.ts'
-import type { LocalFile } from '#topology/files.ts'
+import type { LocalFile } from '#topology/local-files.ts'
 
 /** Maximum size of a file to read, bytes. */
 export const maxReadBytes: number = 1024 * 1024

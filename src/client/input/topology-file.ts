@@ -11,18 +11,13 @@ import type { Service } from '#api/contract.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { filesMemory, limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
 import type { ImageRow } from '#api/results.ts'
-import {
-  type DeclaredFile,
-  type FileAccess,
-  type LocalFile,
-  type ReadFile,
-  readerOf
-} from '#topology/files.ts'
+import { type DeclaredFile, type FileAccess, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { withFormerFiles } from '#importer/former/files.ts'
 import { imagesOf } from '#importer/container.ts'
 import { appliedFilesFolder } from '#core/files/lab-paths.ts'
 import { violinNameOf, type WriteOptions, writeTopology } from '#importer/output/write.ts'
+import type { LocalFile, ReadFile } from '#topology/local-files.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'

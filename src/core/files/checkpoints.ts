@@ -11,9 +11,14 @@ import { isName, maxNameLength } from '../base/name.ts'
 import type { RunsRecord } from '../records/record.ts'
 import type { ViolinView } from '../records/view.ts'
 import { isMachine } from '../spec/drivers.ts'
-import { withoutLinkSettings } from '../spec/equality.ts'
 import { specLimits } from '../spec/limits.ts'
-import { type Checkpoint, nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
+import {
+  type Checkpoint,
+  nextVersion,
+  type Spec,
+  type SpecEntity,
+  withoutLinkSettings
+} from '../spec/spec.ts'
 import { expectedRunner, generationOf } from '../run/claims.ts'
 import { expectedKeeper } from './kept-files.ts'
 import { restartValues } from '../run/machine-change.ts'

@@ -2,9 +2,9 @@
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import { listFirst } from '../base/list-first.ts'
-import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
+import { isDeepEqual } from '../spec/equality.ts'
 import { formatLinkSettings, joinLinkSettings, type LinkSettings } from '../spec/link.ts'
-import type { Spec, SpecEntity } from '../spec/spec.ts'
+import { type Spec, type SpecEntity, withoutLinkSettings } from '../spec/spec.ts'
 
 const maxListed = 3
 

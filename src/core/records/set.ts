@@ -9,7 +9,7 @@ import { type Chain, inviteOf } from '../admission/chain.ts'
 import { withSignatureCache } from '../admission/signature-cache.ts'
 import type { Crypto, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
 import type { RecordKind } from './format/bodies.ts'
-import { RecordHistory } from './delta.ts'
+import { RecordHistory } from './history.ts'
 import { Quota } from './quota.ts'
 import {
   type HandoverRecord,

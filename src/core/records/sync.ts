@@ -12,16 +12,7 @@
  * Format 3 adds large records and deltas. A first request has format 2, which all releases read, and offers format 3 in a
  * field that older ones ignore. So a host that was rolled back gets no large record, whatever its host record still says.
  */
-import {
-  type Delta,
-  deltaToWire,
-  expandedBytes,
-  mayHaveDelta,
-  minDeltaBytes,
-  readDelta,
-  rebuildRecord,
-  type RecordHistory
-} from './delta.ts'
+import { deltaToWire, expandedBytes, readDelta, rebuildRecord } from './delta.ts'
 import { hex, unhex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { WallTime } from '../base/ids.ts'
@@ -36,6 +27,7 @@ import {
   readList,
   readText
 } from '../base/cbor.ts'
+import { type Delta, mayHaveDelta, minDeltaBytes, type RecordHistory } from './history.ts'
 import {
   type Scope,
   type SignedRecord,

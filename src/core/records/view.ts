@@ -13,9 +13,8 @@ import type { Tombstone, FoundingBlock, HostBody } from './format/bodies.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { HostRecord, RoleHandoverRecord, RunsRecord, SignedRecord, ViolinRecord } from './record.ts'
 import { type RecordSet, treeKeyOf } from './set.ts'
-import { grantedHosts } from './sharing/access.ts'
 import { countOf } from './sharing/merge.ts'
-import { type SharedState, resolveShared, signerOf } from './sharing/shared-state.ts'
+import { grantedHosts, resolveShared, type SharedState, signerOf } from './sharing/shared-state.ts'
 import { type Tree, find, recordsOf } from './tree.ts'
 
 /** A host with a valid record (it may have left, or be unreachable). */

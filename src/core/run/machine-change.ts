@@ -3,8 +3,8 @@
  * of `apply` and the slice both decide here, so that the plan is what happens.
  */
 import { livePaths } from '../routing/config-paths.ts'
-import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
-import type { SpecEntity, SpecNic } from '../spec/spec.ts'
+import { isDeepEqual } from '../spec/equality.ts'
+import { type SpecEntity, type SpecNic, withoutLinkSettings } from '../spec/spec.ts'
 import { labFunctionsPath } from '../spec/stored-files.ts'
 import { wordList } from '../spec/word-types.ts'
 import { type EntityWords, entityWords } from '../spec/words.ts'

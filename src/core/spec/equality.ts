@@ -1,5 +1,4 @@
 /** Compares the desired state with the running one. */
-import type { SpecNic } from './spec.ts'
 
 /** Compares plain data by value. The order of keys does not matter, and an undefined field equals an absent one. */
 export function isDeepEqual(a: unknown, b: unknown): boolean {
@@ -17,9 +16,4 @@ type Fields = Readonly<Record<string, unknown>>
 
 function isList(value: object): value is readonly unknown[] {
   return Array.isArray(value) || value instanceof Uint8Array
-}
-
-/** Returns vNICs without their link settings, which only concern the forwarder. */
-export function withoutLinkSettings(nics: readonly SpecNic[]): readonly SpecNic[] {
-  return nics.map(({ name, lan, ips }) => ({ name, lan, ips }))
 }

@@ -37,3 +37,6 @@ export const maxSnapshotMs: number = 7 * 24 * 3600 * 1_000
 
 /** Linux: IFNAMSIZ less the final zero. */
 export const maxNicName = 15
+
+/** Most warnings in an entity's status. */
+export const maxWarnings = 16

@@ -301,3 +301,8 @@ export const formerMaxNics = 16
 export const maxCableEnds = 2
 /** Smallest MTU with which Linux runs IPv6 on an interface (RFC 8200). */
 export const minIpv6Mtu = 1_280
+
+/** Returns vNICs without their link settings, which only concern the forwarder. */
+export function withoutLinkSettings(nics: readonly SpecNic[]): readonly SpecNic[] {
+  return nics.map(({ name, lan, ips }) => ({ name, lan, ips }))
+}

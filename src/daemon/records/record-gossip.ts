@@ -2,11 +2,12 @@
  * Gossips records. Each VIOLIN has its own topic, to which only the hosts that keep its records subscribe. A
  * VIOLIN with long records has a second one for their deltas.
  */
-import { type GossipMessage, gossipMessageOf, mayHaveDelta } from '#core/records/delta.ts'
+import { type GossipMessage, gossipMessageOf } from '#core/records/delta.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
+import { mayHaveDelta } from '#core/records/history.ts'
 import { scopeOf, type SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'

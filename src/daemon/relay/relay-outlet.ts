@@ -4,7 +4,7 @@
  */
 import { lengthBytes } from '#frame/trunk/datagram-stream.ts'
 import { datagramType } from '#frame/trunk/datagram.ts'
-import type { RelaySocket } from './relay-socket.ts'
+import type { Chunk, RelaySocket } from './relay-socket.ts'
 
 /** Size of a chunk, which is one message to the main thread. */
 const chunkBytes = 64 * 1024
@@ -21,14 +21,6 @@ const maxWaitingBytes = 4 * 1024 * 1024
 const maxWaitingMs = 500
 /** Maximum number of control datagrams that wait. */
 const maxUrgent = 256
-
-/** Datagrams with their lengths. */
-export interface Chunk {
-  readonly bytes: Uint8Array<ArrayBuffer>
-  used: number
-  /** When its first datagram was queued. */
-  sinceMs: number
-}
 
 export class RelayOutlet {
   /** Plain connections to the daemon. The newest one sends. */

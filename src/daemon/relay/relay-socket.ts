@@ -3,7 +3,6 @@ import { DatagramSplitter } from '#frame/trunk/datagram-stream.ts'
 import { type Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { allocate, close, errno, lastErrno, type NativeMemory, readInto, writeFrom } from '#syscalls/libc.ts'
 import { limitUnsent } from '#syscalls/sockets/tcp.ts'
-import type { Chunk } from './relay-outlet.ts'
 
 /** Maximum number of bytes per read call, and of reads before other connections get their turn. */
 const readBytes = 256 * 1024
@@ -100,4 +99,12 @@ export class RelaySocket {
 function isTemporary(): boolean {
   const error = lastErrno()
   return error === errno.EAGAIN || error === errno.EINTR
+}
+
+/** Datagrams with their lengths. */
+export interface Chunk {
+  readonly bytes: Uint8Array<ArrayBuffer>
+  used: number
+  /** When its first datagram was queued. */
+  sinceMs: number
 }

@@ -1,6 +1,7 @@
 /**
  * Combines a VIOLIN's record and the statuses of its hosts into the output of `violin show`. All functions are pure.
  */
+import { grantedHosts } from '#core/records/sharing/shared-state.ts'
 import { hostBridge, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import { entitiesOn } from '#core/spec/lan-index.ts'
 import { selfAssigned } from '#core/layout/addresses.ts'
@@ -11,7 +12,6 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import type { SupersededVersion } from '#core/records/lineage.ts'
-import { grantedHosts } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'

@@ -4,7 +4,7 @@ import { maxRecordBytes } from '#core/records/record.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { recordFilesBytes } from '#core/spec/stored-files.ts'
 import type { RoutingMode } from '#core/spec/words.ts'
-import type { LocalFile } from '#topology/files.ts'
+import type { LocalFile } from '#topology/local-files.ts'
 import type { ForeignLab } from '../foreign.ts'
 import { type RecordSize, recordSizeOf } from './size.ts'
 

@@ -9,7 +9,8 @@ import { packSpec } from '#core/records/format/packed-spec.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { hostsPerEntity, type Spec } from '#core/spec/spec.ts'
 import { fitsRecord, withFileSets } from '#core/spec/stored-files.ts'
-import { type LocalFile, readerOf } from '#topology/files.ts'
+import { readerOf } from '#topology/files.ts'
+import type { LocalFile } from '#topology/local-files.ts'
 import { parseTopology } from '#topology/parse.ts'
 
 /** Bytes of a record besides its topology: signature, membership chain, owners, and names of some sixty hosts. */

@@ -9,6 +9,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SessionRequest } from '#core/base/session.ts'
+import { maxWarnings } from '#core/spec/limits.ts'
 import { type ImageProgram, parseProgram, programPath, withSettings } from '#images/container/program.ts'
 import { findDisk, type StoredDisk } from '#images/disk/find.ts'
 import { assertDriverBoots } from '#core/layout/placement/image-needs.ts'
@@ -206,6 +207,5 @@ export function imageProgram(setup: Pick<MachineSetup, 'entity' | 'images'>): Im
   }
 }
 
-/** Limits of the warnings in an entity's status: their number, and the characters of each. */
-export const maxWarnings = 16
+/** Most characters of a warning in an entity's status. */
 export const maxWarningLength = 500

@@ -4,7 +4,7 @@ import { type LinkChange, linkDirections, parseLinkParameter } from '#core/spec/
 import { type ConditionChange, type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import type { LinkTrace } from '#core/spec/link/trace.ts'
 import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
-import type { ReadFile } from '../files.ts'
+import type { ReadFile } from '../local-files.ts'
 import type { FileConditions, FileLink } from '../schema.ts'
 import type { Path, Source } from '../source.ts'
 

@@ -11,7 +11,7 @@ import { limitsPrograms } from '#core/spec/memory.ts'
 import { writeWords } from '#core/spec/word-types.ts'
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
 import { writeChecks } from '../checks/write.ts'
-import { isFileContent, type LocalFile, modeOfContent } from '../files.ts'
+import { isFileContent, type LocalFile, modeOfContent } from '../local-files.ts'
 import { formatYaml } from './format.ts'
 import type {
   FileConditions,

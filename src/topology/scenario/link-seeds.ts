@@ -1,10 +1,13 @@
 /** Gives the seed of an experiment to its links that make random decisions. */
+import type { ExperimentStep } from '#core/spec/experiment.ts'
 import type { LinkChange } from '#core/spec/link.ts'
 import { isRandom } from '#core/spec/link/conditions.ts'
-import type { Scenario } from './scenario.ts'
+import type { Topology } from '#core/spec/spec.ts'
 
 /** Returns the experiment with a seed in each such link of its topology and of its steps. A link keeps its own seed. */
-export function withLinkSeeds(scenario: Scenario, seed: number): Scenario {
+export function withLinkSeeds<
+  S extends { readonly topology: Topology; readonly steps: readonly ExperimentStep[] }
+>(scenario: S, seed: number): S {
   const { topology } = scenario
   const seeded = <Link extends LinkChange>(link: Link, own = seed): Link =>
     [link, link.send ?? {}, link.receive ?? {}].some(isRandom) ? { seed: own, ...link } : link

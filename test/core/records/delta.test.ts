@@ -8,9 +8,10 @@ import type { HostId } from '#core/base/ids.ts'
 import { withEntities, withoutEntity } from '#core/layout/doors.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { withLink } from '#core/layout/edits.ts'
-import { gossipMessageOf, type GossipMessage, maxDeltaSteps, recordInGossip } from '#core/records/delta.ts'
+import { gossipMessageOf, type GossipMessage, recordInGossip } from '#core/records/delta.ts'
 import { applyPatch, createPatch, readPatch } from '#core/records/format/patch.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
+import { maxDeltaSteps } from '#core/records/history.ts'
 import { chooseSyncPartner, directRecipients, holderNeighbours, wantsRecord } from '#core/records/holders.ts'
 import {
   isLargeRecord,

@@ -7,8 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { busyboxPath } from '#process/guest-system.ts'
-import { runInside } from '#slice/machines/netns/inside.ts'
-import type { Jail } from '#slice/machines/netns/jail.ts'
+import { type Jail, runInside } from '#slice/machines/netns/inside.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-inside-'))
 after(() => rmSync(folder, { recursive: true }))

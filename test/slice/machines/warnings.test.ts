@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { maxWarnings, warningsFrom } from '#slice/machines/contract.ts'
+import { maxWarnings } from '#core/spec/limits.ts'
+import { warningsFrom } from '#slice/machines/contract.ts'
 
 test('warnings beyond the limit are counted', () => {
   assert.equal(warningsFrom('failed\n'.repeat(maxWarnings)).at(-1), 'failed')

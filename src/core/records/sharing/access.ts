@@ -9,18 +9,11 @@ import type { ViolinRecord } from '../record.ts'
 import type { MeshView, ViolinView } from '../view.ts'
 import { grantsOf } from './grants.ts'
 import { includesAll, withChange } from './merge.ts'
-import { type SharedState, historyOf, roleOfRecord, signerOf } from './shared-state.ts'
+import { grantedHosts, historyOf, roleOfRecord, type SharedState, signerOf } from './shared-state.ts'
 
 /** Returns the role that a grant gives to a host; null: none. The creator has no grant. */
 export function grantedRole({ sharing }: Pick<ViolinView, 'sharing'>, host: HostId): ShareRole | null {
   return sharing?.roles.grants.get(host)?.role ?? null
-}
-
-/** Returns the hosts that have a role by a grant, owners first. */
-export function grantedHosts(sharing: SharedState | null, role?: ShareRole): readonly HostId[] {
-  return [...(sharing?.roles.grants.values() ?? [])]
-    .filter((grant) => grant.role !== null && (role === undefined || grant.role === role))
-    .map(({ to }) => to)
 }
 
 /** Returns the field `sharing` of a record that repeats the current state. */

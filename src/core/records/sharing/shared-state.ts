@@ -7,7 +7,7 @@ import type { History, ShareRole, Sharing } from '../format/sharing-body.ts'
 import type { RoleHandoverRecord, ViolinRecord } from '../record.ts'
 import { type Roles, resolveRoles } from './grants.ts'
 import { staysInForce } from './role-handover.ts'
-import { type Version, countOf, includesAll, mergeLinks, mergeVersions } from './merge.ts'
+import { countOf, includesAll, mergeLinks, mergeVersions, type Version } from './merge.ts'
 
 export interface SharedState {
   readonly creator: Sharing['creator']
@@ -120,4 +120,11 @@ export function historyOf(record: ViolinRecord): History {
 
 export function signerOf({ chain }: ViolinRecord): HostId {
   return chain?.host as HostId
+}
+
+/** Returns the hosts that have a role by a grant, owners first. */
+export function grantedHosts(sharing: SharedState | null, role?: ShareRole): readonly HostId[] {
+  return [...(sharing?.roles.grants.values() ?? [])]
+    .filter((grant) => grant.role !== null && (role === undefined || grant.role === role))
+    .map(({ to }) => to)
 }

@@ -17,7 +17,6 @@ import { decodeShortcutMessage } from '#core/shortcuts/message.ts'
 import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import { LanFilter } from './lan-filter.ts'
 import { createShortcuts } from './shortcuts.ts'
-import type { SiteLink } from './replication.ts'
 import type { Trunk } from '../trunks/trunk.ts'
 import { aliveIntervalMs, type Trunks } from '../trunks/trunks.ts'
 
@@ -488,4 +487,12 @@ export class Lans {
   #trunkTag(peer: HostKey, tag: number): TrunkTag {
     return { trunk: this.#trunks.toPeer(peer).index, tag }
   }
+}
+
+/** A host of a distant site, and the vSwitch's tag for it. */
+export interface SiteLink {
+  readonly trunk: Trunk
+  readonly tag: number
+  /** Whether it may send frames on to all others of the site. */
+  readonly isReplicator: boolean
 }

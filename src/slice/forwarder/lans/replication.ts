@@ -7,7 +7,7 @@ import { silenceTimeoutMs } from '#core/election/settings.ts'
 import { dropReason } from '#frame/drops.ts'
 import { isGroup, macHigh, maxFrameBytes } from '#frame/ethernet.ts'
 import { hasOffload, offloadHeaderBytes } from '#frame/offload.ts'
-import type { Lan } from './lans.ts'
+import type { Lan, SiteLink } from './lans.ts'
 import {
   type ReplicatedFrame,
   readReplicatedFrame,
@@ -17,14 +17,6 @@ import {
 } from '../base/replicated-frame.ts'
 import type { Trunk } from '../trunks/trunk.ts'
 import type { Trunks } from '../trunks/trunks.ts'
-
-/** A host of a distant site, and the vSwitch's tag for it. */
-export interface SiteLink {
-  readonly trunk: Trunk
-  readonly tag: number
-  /** Whether it may send frames on to all others of the site. */
-  readonly isReplicator: boolean
-}
 
 export class Replication {
   readonly #self: HostKey

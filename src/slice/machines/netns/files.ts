@@ -16,8 +16,7 @@ import { basename, dirname, join } from 'node:path'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { SyscallError } from '#syscalls/libc.ts'
 import { openFileIn, openFolderIn } from '#syscalls/files/open-folder.ts'
-import { runInside, stepTimeoutMs } from './inside.ts'
-import type { Jail } from './jail.ts'
+import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
 
 /** Replaces a file on any file system of the jail. Throws ViolinError `boot-failed`. */
 export async function writeFile(jail: Jail, file: EntityFile): Promise<void> {

@@ -8,7 +8,6 @@ import { ViolinError } from '#core/base/errors.ts'
 import { spawnInGroups } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { openPipe, pipeBytes } from '#syscalls/files/pipe.ts'
-import type { Jail } from './jail.ts'
 import { launchInside } from './launcher.ts'
 
 /** Time for one step of a machine's configuration. */
@@ -163,4 +162,26 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
 
 function lastLines(text: string): string {
   return text.slice(-errorOutputLength).trim().split('\n').slice(-3).join(' | ')
+}
+
+export interface Jail {
+  /** Process id of the jail's first process, as seen in this process's PID namespace. */
+  readonly pid: number
+  /** Open descriptors of the jail's network namespace and /dev/pts. They are closed when the jail ends. */
+  readonly network: number
+  readonly terminals: number
+  /** Folder with busybox's commands, inside the jail. */
+  readonly tools: string
+  /** The program that enters the jail. */
+  readonly nsenter: string
+  /** Control groups of the programs in the jail. */
+  readonly groups: readonly string[]
+  /** The first file of its image that did not get its owner; empty: all did. */
+  readonly unowned: string
+  /** Resolves when all its processes have ended. */
+  readonly ended: Promise<void>
+  /** Kills all its processes. */
+  kill(): void
+  /** Whether {@link kill} was called. */
+  isKilled(): boolean
 }

@@ -22,6 +22,7 @@ import { openPipe } from '#syscalls/files/pipe.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { accountsScript, ownCopies, unownedVariable } from './accounts.ts'
+import type { Jail } from './inside.ts'
 import { keptMount, keptRootScript } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
 import { sharedHostsMount } from './shared-hosts.ts'
@@ -41,28 +42,6 @@ const notCopied: ReadonlySet<string> = new Set(['usr', 'proc', 'sys', 'dev', 'tm
 /** The process of bubblewrap, with its standard output, its standard error and its report. */
 interface Init extends Child {
   readonly outputs: readonly [Socket, Socket, Socket]
-}
-
-export interface Jail {
-  /** Process id of the jail's first process, as seen in this process's PID namespace. */
-  readonly pid: number
-  /** Open descriptors of the jail's network namespace and /dev/pts. They are closed when the jail ends. */
-  readonly network: number
-  readonly terminals: number
-  /** Folder with busybox's commands, inside the jail. */
-  readonly tools: string
-  /** The program that enters the jail. */
-  readonly nsenter: string
-  /** Control groups of the programs in the jail. */
-  readonly groups: readonly string[]
-  /** The first file of its image that did not get its owner; empty: all did. */
-  readonly unowned: string
-  /** Resolves when all its processes have ended. */
-  readonly ended: Promise<void>
-  /** Kills all its processes. */
-  kill(): void
-  /** Whether {@link kill} was called. */
-  isKilled(): boolean
 }
 
 export interface JailOptions {

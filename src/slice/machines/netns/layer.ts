@@ -9,8 +9,7 @@ import { spawnInGroups } from '#process/spawn.ts'
 import { foreignCopyPath, installScript } from '../../copies/install-script.ts'
 import type { IncomingCopy, Layer } from '../contract.ts'
 import { PausedProcesses } from '../paused-processes.ts'
-import { runInside, stepTimeoutMs } from './inside.ts'
-import type { Jail } from './jail.ts'
+import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
 
 /** Each start creates these again. */
 const skipped = ['/run', '/dev', '/proc', '/sys', '/.names', '/.memory']

@@ -11,8 +11,7 @@ import { busyboxPath } from '#process/guest-system.ts'
 import { findProgram } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
-import { runInside } from './inside.ts'
-import type { Jail } from './jail.ts'
+import { type Jail, runInside } from './inside.ts'
 import { adaptImages } from './memory-images.ts'
 
 /**

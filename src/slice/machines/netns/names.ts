@@ -3,8 +3,7 @@ import { hasOwnHostsFile, hostsPath } from '#core/routing/config-paths.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import { hostsChange, hostsFile, type Names, reloadNames } from '../hosts-file.ts'
 import { hasContent, linkInside, writeFile } from './files.ts'
-import { runInside, stepTimeoutMs } from './inside.ts'
-import type { Jail } from './jail.ts'
+import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
 import { sharedHostsPath, usesSharedHosts, writeSharedHosts } from './shared-hosts.ts'
 
 export class MachineNames {

@@ -23,8 +23,8 @@ import {
   warningsFrom
 } from '../contract.ts'
 import { writeFile, writeInside } from './files.ts'
-import { keptOutputLength, type ProgramContext, runInside, stepTimeoutMs } from './inside.ts'
-import { type Jail, linksInRoot, makeTools, startJail } from './jail.ts'
+import { type Jail, keptOutputLength, type ProgramContext, runInside, stepTimeoutMs } from './inside.ts'
+import { linksInRoot, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { JailLayer } from './layer.ts'

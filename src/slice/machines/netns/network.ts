@@ -8,7 +8,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { attachMount, openRouteSocket, writeNetworkSetting } from '#syscalls/jails/enter.ts'
 import { addAddress, addRoute, setLinkUp } from '#syscalls/jails/rtnetlink.ts'
 import { type NetworkStep, networkSteps } from '../guest-setup.ts'
-import type { Jail } from './jail.ts'
+import type { Jail } from './inside.ts'
 
 /** Applies the steps of an entity, and attaches the detached mount `sysfs`. Throws ViolinError `boot-failed`. */
 export function configureNetwork(jail: Jail, entity: SpecEntity, sysfs: number | undefined): void {

@@ -16,10 +16,16 @@ import {
   type SessionRequest
 } from '#core/base/session.ts'
 import { openPseudoterminal, resizeTerminal } from '#syscalls/pty.ts'
-import { signalGroup, type PipedProgram, type ProgramContext, spawnInside, spawnWithPipes } from './inside.ts'
+import {
+  type Jail,
+  type PipedProgram,
+  type ProgramContext,
+  signalGroup,
+  spawnInside,
+  spawnWithPipes
+} from './inside.ts'
 import { pipeBytes } from '#syscalls/files/pipe.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
-import type { Jail } from './jail.ts'
 import type { JailLayer } from './layer.ts'
 
 /** Time between SIGHUP and SIGKILL for a program whose caller has disconnected. */

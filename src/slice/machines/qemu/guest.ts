@@ -5,11 +5,11 @@ import type { SessionRequest } from '#core/base/session.ts'
 import type { Layer, MachineSetup } from '../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
-import type { SavedSessions, Sessions } from '../virtual/sessions.ts'
+import type { Sessions } from '../virtual/sessions.ts'
 import type { Commands } from './commands.ts'
 import type { FolderDisk } from './erofs.ts'
 import type { Pauses } from './saving/pauses.ts'
-import type { SavedMachine } from './saving/saved-folder.ts'
+import type { GuestState, SavedMachine } from './saving/saved-folder.ts'
 import type { SessionPorts } from './session-ports.ts'
 
 /** The parts of a machine that can change while it runs. */
@@ -51,15 +51,6 @@ export interface Connections {
   readonly slowness: number
   /** Returns the last lines of the serial port and of QEMU's messages. */
   readonly lastLines: () => string
-}
-
-/** The part of a guest's state that is outside of QEMU. */
-export interface GuestState {
-  readonly sessions: SavedSessions
-  /** The process of each session in a disk image. */
-  readonly processes?: Readonly<Record<string, number>>
-  /** The latest output of its serial port, in Base64. */
-  readonly console?: string
 }
 
 export interface Guest {

@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
@@ -13,7 +13,7 @@ import { newcArchive } from '#images/newc.ts'
 import { systemRemedy } from '#images/system.ts'
 import { moduleEntries } from '#images/tiny-archive.ts'
 import { pcFiles } from '#process/guest-system.ts'
-import { imageFolder, imageProgram, type Layer, type MachineSetup } from '../contract.ts'
+import { imageProgram, type Layer, type MachineSetup } from '../contract.ts'
 import { type HostFolder, hostFolders } from '../stored-files.ts'
 import { Agent } from '../virtual/agent.ts'
 import { entityArchive, stopMsOf } from '../virtual/archive.ts'
@@ -22,8 +22,9 @@ import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { guestLayer } from '../virtual/layer.ts'
 import { feedPort, Sessions } from '../virtual/sessions.ts'
 import { controlPort, imageFd, slots } from './command-line.ts'
-import { type FolderDisk, folderDisk } from './erofs.ts'
-import { type Connections, type Guest, type GuestState, type PreparedGuest, refuse } from './guest.ts'
+import { type Connections, type Guest, type PreparedGuest, refuse } from './guest.ts'
+import { imageAsDisk } from './image-as-disk.ts'
+import type { GuestState } from './saving/saved-folder.ts'
 
 /** Minimum memory for Debian's kernel for PCs, which unpacks itself. */
 const minImageMemoryMiB = 160
@@ -75,13 +76,6 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
     image: await imageAsDisk(setup),
     connect: (connections, lifecycle) => new ImageGuest(setup, connections, lifecycle, haltMs)
   }
-}
-
-/** Returns the disk with the image and the modules of the kernel. Throws ViolinError `image-missing`. */
-export function imageAsDisk(setup: Pick<MachineSetup, 'entity' | 'images'>): Promise<FolderDisk> {
-  const root = imageFolder(setup)
-  const modules = join(setup.images, 'tiny', tinyNames.current, pcFiles.modules)
-  return folderDisk({ ...(root === null ? {} : { image: dirname(root) }), modules })
 }
 
 function check({ entity }: MachineSetup, system: string): void {

@@ -5,7 +5,7 @@ import { isDeepEqual } from '#core/spec/equality.ts'
 import { qemuProgram } from '#process/qemu.ts'
 import { imageDisk, type MachineSetup } from '../../contract.ts'
 import { type Commands, fieldsOf } from '../commands.ts'
-import { imageAsDisk } from '../image-guest.ts'
+import { imageAsDisk } from '../image-as-disk.ts'
 import { runInJail } from '../jail.ts'
 
 export type PlatformSetup = Pick<MachineSetup, 'entity' | 'images' | 'acceleration'>

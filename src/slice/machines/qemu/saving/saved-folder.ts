@@ -15,7 +15,7 @@ import { createZstdCompress, createZstdDecompress, constants as zlib } from 'nod
 import { ViolinError } from '#core/base/errors.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import type { Reports } from '../../virtual/lifecycle.ts'
-import type { GuestState } from '../guest.ts'
+import type { SavedSessions } from '../../virtual/sessions.ts'
 import type { QemuNic } from '../nics.ts'
 import {
   assertSameHardware,
@@ -162,4 +162,13 @@ async function writeHashed(path: string, source: Readable, signal: AbortSignal):
 
 function hashOf(line: string): string {
   return createHash('sha256').update(line).digest('hex')
+}
+
+/** The part of a guest's state that is outside of QEMU. */
+export interface GuestState {
+  readonly sessions: SavedSessions
+  /** The process of each session in a disk image. */
+  readonly processes?: Readonly<Record<string, number>>
+  /** The latest output of its serial port, in Base64. */
+  readonly console?: string
 }
