@@ -10,7 +10,7 @@ import { closestMatch } from '#core/base/suggest.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { noAddress, noGateway, type TopologyLan } from '#core/spec/spec.ts'
 import type { PlacedEntity } from './entities.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 
 /** Throws ViolinError `topology-invalid` for an address outside its vLAN or in use. */
 export function checkAddresses(

@@ -18,7 +18,7 @@ import {
 } from '#core/spec/spec.ts'
 import type { RoutingRule } from '#core/spec/words.ts'
 import { plainAddress } from './networking.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 
 /** Checks the networking settings of all entities and vLANs. Throws ViolinError `topology-invalid`. */
 export function checkNetworking(

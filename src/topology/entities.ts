@@ -28,7 +28,7 @@ import type { LinkReader } from './links/reader.ts'
 import { checkLan, checkName, reserveName } from './names.ts'
 import { imageOf, readEntityWords } from './networking.ts'
 import type { FileEntity, FileNic, FileSettings, TopologyFile } from './schema.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 import { readWords } from './words.ts'
 
 /** Largest memory that a record can store, MiB. */

@@ -2,7 +2,7 @@
 import { maxUnpackedBytes } from '#core/records/format/packed-spec.ts'
 import { asNumber } from './scalars.ts'
 import { maxEntities } from './schema.ts'
-import type { Source } from './source.ts'
+import type { Source } from './yaml/source.ts'
 
 /**
  * Throws ViolinError `topology-invalid`. Skips parts of the wrong shape, so that it can run before the slower schema.

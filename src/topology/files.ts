@@ -25,7 +25,7 @@ import {
   type ReadFile
 } from './local-files.ts'
 import type { FileEntity, FileSettings, TopologyFile } from './schema.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 
 /** A file of an entity, as the topology declares it. */
 export interface DeclaredFile {

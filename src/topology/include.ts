@@ -4,7 +4,7 @@ import { specLimits } from '#core/spec/limits.ts'
 import * as z from 'zod'
 import { decodeText } from '#core/base/text-file.ts'
 import { commandAsScript, isFileContent, type ReadFile } from './local-files.ts'
-import { type Path, Source } from './source.ts'
+import { type Path, Source } from './yaml/source.ts'
 
 /** Maximum number of files that a topology includes, directly and through others. */
 const maxIncluded = 64

@@ -15,7 +15,7 @@ import {
 import type { PlacedEntity } from './entities.ts'
 import { checkLan, checkName, reserveName } from './names.ts'
 import type { FileEntity, FileJetway, FileLan, TopologyFile } from './schema.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 
 /** Returns the file with a jetway for the `ports:` of each machine. Throws ViolinError `topology-invalid`. */
 export function expandPorts(source: Source, file: TopologyFile): TopologyFile {

@@ -4,7 +4,7 @@
 import { isName, maxNameLength } from '#core/base/name.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { TopologyFile } from './schema.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 
 /** Rejects names that are not safe in shell commands, paths and host tables. */
 export function checkName(

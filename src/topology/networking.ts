@@ -21,7 +21,7 @@ import {
 import { wordList } from '#core/spec/word-types.ts'
 import { type EntityWords, entityWords, type LanWords, type RoutingRule } from '#core/spec/words.ts'
 import type { FileEntity, FileLan, FileSettings, TopologyFile } from './schema.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 import { readWords } from './words.ts'
 
 type NetworkingSettings = EntityWords & Pick<TopologyEntity, 'click'>

@@ -2,7 +2,7 @@
 import { startGroups } from '#core/layout/start-order.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { PlacedEntity } from './entities.ts'
-import type { Source } from './source.ts'
+import type { Source } from './yaml/source.ts'
 
 /** The keys, each with its verb for messages. */
 const relations = { after: 'starts after', near: 'runs near', apart: 'runs apart from' } as const

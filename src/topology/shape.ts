@@ -1,9 +1,9 @@
 /** Checks a topology file against its schema, and finds the right place or name for a wrong key. */
 import type { ViolinError } from '#core/base/errors.ts'
 import { closestKeyword } from '#core/base/suggest.ts'
-import { issueError, mainIssue, unknownKeyError, valueAt } from './issues.ts'
+import { issueError, mainIssue, unknownKeyError, valueAt } from './yaml/issues.ts'
 import { keysBySection, plannedKeys, schema, type TopologyFile } from './schema.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 
 const manual = 'docs/reference/topology.md'
 

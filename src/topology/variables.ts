@@ -1,7 +1,7 @@
 /** Replaces `${name}` in the values of a topology file by the variables that its `vars:` declares. */
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
-import type { Source } from './source.ts'
+import type { Source } from './yaml/source.ts'
 
 /** Maximum length of a value: each place that names the variable gets a copy. */
 const maxValueLength = 256

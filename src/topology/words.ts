@@ -13,7 +13,7 @@ import {
   type WordType
 } from '#core/spec/word-types.ts'
 import { booleanScalar, integerBetween } from './scalars.ts'
-import type { Path, Source } from './source.ts'
+import type { Path, Source } from './yaml/source.ts'
 
 export const text: z.ZodString = z.string().max(256)
 

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { stringify } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseTopology } from '#topology/parse.ts'
-import { Source } from '#topology/source.ts'
+import { Source } from '#topology/yaml/source.ts'
 
 /** Topology, or the refusal; whatever else is thrown fails the test. */
 function outcome(text: string): 'taken' | 'refused' {

@@ -3,7 +3,7 @@ import { closestMatch } from '#core/base/suggest.ts'
 import { maxCableEnds, type TopologyLan } from '#core/spec/spec.ts'
 import type { PlacedEntity } from '../entities.ts'
 import type { FileEntity, FileLan, FileNic, TopologyFile } from '../schema.ts'
-import type { Path, Source } from '../source.ts'
+import type { Path, Source } from '../yaml/source.ts'
 
 /** Returns the file with its `links:` written out. Throws ViolinError `topology-invalid`. */
 export function expandLinks(source: Source, file: TopologyFile): TopologyFile {

@@ -6,7 +6,7 @@ import type { LinkTrace } from '#core/spec/link/trace.ts'
 import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import type { ReadFile } from '../local-files.ts'
 import type { FileConditions, FileLink } from '../schema.ts'
-import type { Path, Source } from '../source.ts'
+import type { Path, Source } from '../yaml/source.ts'
 
 /** Reads each trace of a file once. */
 export class LinkReader {

@@ -1,6 +1,6 @@
 /** Edits topology files, and keeps their comments. */
 import { Composer, CST, isMap, isNode, isScalar, parseDocument, Parser } from 'yaml'
-import type { Path } from '../source.ts'
+import type { Path } from '../yaml/source.ts'
 
 /** Settings of a router that `frr:` replaces. */
 const generatedBy = ['routing', 'multicast'] as const

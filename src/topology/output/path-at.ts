@@ -1,6 +1,6 @@
 /** Finds the value at a place of a YAML text. */
 import { isMap, isNode, isScalar, isSeq, parseDocument } from 'yaml'
-import type { Path } from '../source.ts'
+import type { Path } from '../yaml/source.ts'
 
 /** Returns the keys and indexes that lead to the key or value at an offset. */
 export function pathAt(text: string, offset: number): Path {

@@ -1,7 +1,7 @@
 /** Reads `matrix:` and `repeat:` of a scenario, which define the runs of an experiment. */
 import * as z from 'zod'
 import { integerBetween } from '../scalars.ts'
-import { Source } from '../source.ts'
+import { Source } from '../yaml/source.ts'
 
 /** Maximum number of runs of an experiment. */
 const maxRuns = 1_000

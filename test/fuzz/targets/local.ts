@@ -305,7 +305,7 @@ routers:
 
 const topologies: Target = {
   name: 'topology file',
-  enters: ['topology/parse.ts parseTopology', 'topology/bounded-yaml.ts parseBounded'],
+  enters: ['topology/parse.ts parseTopology', 'topology/yaml/bounded-yaml.ts parseBounded'],
   form: 'text',
   samples: [
     yaml,

@@ -1,7 +1,7 @@
 /** The content of a containerlab file. A node inherits settings from its group, its kind and `defaults`. */
 import * as z from 'zod'
 import { maxEntities } from '#topology/schema.ts'
-import { type Path, Source } from '#topology/source.ts'
+import { type Path, Source } from '#topology/yaml/source.ts'
 import type { Notes, Place } from '../../foreign.ts'
 
 const text = z.union([z.string(), z.number()]).transform(String)
