@@ -9,7 +9,7 @@ import { encodeSessionFrame, sessionFrames, sessionFrameType } from '#core/base/
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { toolsFolder } from '#images/layout.ts'
 import type { TreeSender } from '#process/copy/rounds.ts'
-import { foreignCopyPath } from '../../copies/install-script.ts'
+import { foreignCopyPath } from '../install-script.ts'
 import type { IncomingCopy, Layer } from '../contract.ts'
 import { pauseScript, resumeScript } from './pause.ts'
 import type { Sessions } from './sessions.ts'

@@ -1,6 +1,6 @@
 /** The commands that adapt a received copy to the present topology. They run in the machine, with busybox. */
 import { quote } from '#core/base/shell.ts'
-import type { IncomingCopy } from '../machines/contract.ts'
+import type { IncomingCopy } from './contract.ts'
 
 /** A copy with another base is unpacked here, because its deletions would damage this root. */
 export const foreignCopyPath = '/.violin-copy'
