@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { childrenOf } from './children.ts'
+import { childrenOf } from '#process/children.ts'
 
 const pollMs = 2
 /** A process that has not stopped by then waits in the kernel, as after vfork(2). It stops before its next instruction. */

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { processorsOf, setProcessors } from '#syscalls/affinity.ts'
-import { childrenOf } from '../machines/children.ts'
+import { childrenOf } from '#process/children.ts'
 
 /** Interval of the checks whether a machine gets its processor. */
 const checkIntervalMs = 250

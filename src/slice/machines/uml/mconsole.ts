@@ -8,7 +8,7 @@
 import { closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { openDatagramSocket, sendDatagram } from '#syscalls/sockets/descriptors.ts'
 import { close } from '#syscalls/libc.ts'
-import { childrenOf } from '../children.ts'
+import { childrenOf } from '#process/children.ts'
 
 /** struct mconsole_request: magic, version, length, text (arch/um/drivers/mconsole.h). */
 const magic = 0xcafebabe
