@@ -14,7 +14,7 @@ export interface ForwarderOptions {
   readonly onReport: (report: Report) => void
   /** Called if the worker fails. Its ports and sessions are lost. */
   readonly onFailed: (error: Error) => void
-  /** Replaces worker.ts, for tests. */
+  /** Replaces forwarder-worker.ts, for tests. */
   readonly program?: URL
 }
 
@@ -47,7 +47,7 @@ export function startForwarder(options: ForwarderOptions): Forwarder {
 
 function ownProgram(): URL {
   return new URL(
-    import.meta.url.endsWith('.ts') ? '../forwarder/worker.ts' : './forwarder-worker.js',
+    import.meta.url.endsWith('.ts') ? '../forwarder-worker.ts' : './forwarder-worker.js',
     import.meta.url
   )
 }

@@ -15,7 +15,7 @@ export interface ForwarderThreadsOptions {
   readonly sockets: readonly ThreadSockets[]
   readonly onReport: (thread: number, report: Report) => void
   readonly onFailed: (thread: number, error: Error) => void
-  /** Replaces worker.ts, for tests. */
+  /** Replaces forwarder-worker.ts, for tests. */
   readonly program?: URL
 }
 

@@ -3,9 +3,9 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import { setTimeSlice } from '#syscalls/time-slice.ts'
-import type { Command, ForwarderStart } from './base/contract.ts'
-import { openMachinePort } from '../vhost/open-port.ts'
-import { ForwarderLoop } from './loop.ts'
+import type { Command, ForwarderStart } from './forwarder/base/contract.ts'
+import { openMachinePort } from './vhost/open-port.ts'
+import { ForwarderLoop } from './forwarder/loop.ts'
 
 /**
  * The forwarder runs for a short time, but often. With the default time slice of over a millisecond, busy programs would
