@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostKey, LanKey } from '#core/base/ids.ts'
-import { cableCheckMs, cableNoticeMs, Cables } from '#slice/forwarder/lans/cables.ts'
+import { cableCheckMs, cableNoticeMs, Cables } from '#slice/forwarder/ports/cables.ts'
 import type { PortEntry } from '#slice/forwarder/ports/ports.ts'
 
 const lan = 1 as LanKey

@@ -5,7 +5,7 @@
 import type { HostKey, LanKey } from '#core/base/ids.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import type { Command } from '../base/contract.ts'
-import { isDown, type PortEntry, updateCarrier } from '../ports/ports.ts'
+import { isDown, type PortEntry, updateCarrier } from './ports.ts'
 
 /** Interval at which the ends are checked: a TAP has no notification for an interface that goes down. */
 export const cableCheckMs = 50
