@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after, test } from 'node:test'
 import { holdTimeoutMs } from '#core/files/kept-files.ts'
-import { OverlaySender } from '#slice/machines/release-0.3/overlay-sender.ts'
+import { OverlaySender } from '#slice/machines/qemu/release-0.3/overlay-sender.ts'
 import { Pauses } from '#slice/machines/qemu/saving/pauses.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-overlay-'))

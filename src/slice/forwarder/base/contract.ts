@@ -104,7 +104,7 @@ export type Command =
       readonly hasShortcuts?: boolean
       /** Whether every port receives every frame. */
       readonly isHub?: boolean
-      /** Whether a port that is down removes the carrier of the other one (lans/cables.ts). */
+      /** Whether a port that is down removes the carrier of the other one (ports/cables.ts). */
       readonly isCable?: boolean
       /** Whether its hosts stop their beats while it is idle (core/election/rest.ts). */
       readonly mayRest?: boolean

@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { holdTimeoutMs } from '#core/files/kept-files.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
-import { assertFits } from '../qemu/overlay-layer.ts'
-import { packOverlay } from '../qemu/overlay.ts'
-import type { Pauses } from '../qemu/saving/pauses.ts'
+import { assertFits } from '../overlay-layer.ts'
+import { packOverlay } from '../overlay.ts'
+import type { Pauses } from '../saving/pauses.ts'
 
 /** Largest overlay of which `snapshot:` takes a copy. The machine pauses while it is copied. */
 const maxCopiedOverlayMiB = 512
