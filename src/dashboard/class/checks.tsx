@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { CheckRun } from '#api/pages/class-page.ts'
 import type { CheckResult } from '#core/spec/check.ts'
-import { Icon } from '../components/icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import { describeRun, Mark, Score } from './parts.tsx'
 
 interface ChecksProps {

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { CheckRun } from '#api/pages/class-page.ts'
 import type { CheckResult } from '#core/spec/check.ts'
-import { Icon } from '../components/icons.tsx'
+import { Icon } from '../base/icons.tsx'
 
 export function Notice({ title, text }: { readonly title: string; readonly text: string }): VNode {
   return (

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { ProgressRow, Visit } from '#api/pages/class-page.ts'
 import { ThemeButton } from '../components/header.tsx'
-import { Icon } from '../components/icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import { describeRun, Mark, Notice, Score } from './parts.tsx'
 import { askClass, useClassAnswer } from './requests.ts'
 

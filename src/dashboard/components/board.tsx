@@ -10,9 +10,9 @@ import { arcsOf, type Shortcut, shortcutKey } from '#picture/shortcuts.ts'
 import { healthOf } from '#picture/summary.ts'
 import type { Trail } from '../state/history.ts'
 import { silentHosts } from '#picture/silence.ts'
-import { Icon, stateIcon } from './icons.tsx'
+import { Icon, stateIcon } from '../base/icons.tsx'
 import { formatRate, type Rates } from '#picture/rates.ts'
-import { pure } from './pure.ts'
+import { pure } from '../base/pure.ts'
 import { relatedTo, type Select, type Selection } from '../state/selection.ts'
 
 export interface PictureProps {

@@ -5,7 +5,7 @@ import { Panes } from '../dock/panes.tsx'
 import { Tabs } from '../dock/tabs.tsx'
 import type { EarlierEvent } from '../state/earlier.ts'
 import type { Moment } from '../state/history.ts'
-import { Icon } from './icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import { formatTime, Timeline } from './timeline.tsx'
 
 interface FooterProps {

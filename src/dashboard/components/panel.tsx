@@ -6,7 +6,7 @@ import { LanPanel } from '../panel/lan.tsx'
 import { endsOf, LinkPanel } from '../panel/link.tsx'
 import { Overview } from '../panel/overview.tsx'
 import type { PanelProps } from '../panel/parts.tsx'
-import { Icon } from './icons.tsx'
+import { Icon } from '../base/icons.tsx'
 
 export function Panel(props: PanelProps): VNode {
   const { show, selection, select } = props

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import type { EarlierEvent } from '../state/earlier.ts'
 import type { Moment } from '../state/history.ts'
-import { Icon } from './icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import { describeMoment } from '../state/story.ts'
 
 interface TimelineProps {

@@ -1,7 +1,7 @@
 /** The row of tabs. Arrows, Home and End choose one, Enter goes into its console, and Delete closes it. */
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { Icon } from '../components/icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import { type Dock, keyOf, type Tab } from './dock.ts'
 
 interface TabsProps {

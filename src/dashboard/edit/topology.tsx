@@ -2,7 +2,7 @@
 import type { RefObject, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Plan, PlanStep } from '#api/results.ts'
-import { Icon } from '../components/icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import type { TextField } from '../editor.ts'
 import { saveFile } from '../state/save-file.ts'
 import type { Draft } from './draft.ts'

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { isCut } from '#picture/conditions.ts'
 import { type DrawnLink, type Label, statesOf } from '#picture/map/drawing.ts'
 import { formatRate, type Rates } from '#picture/rates.ts'
-import { pure } from '../components/pure.ts'
+import { pure } from '../base/pure.ts'
 import type { Select, Selection } from '../state/selection.ts'
 import { type PartsProps, placeAt } from './nodes.tsx'
 

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { ShowEntity } from '#api/results.ts'
 import { healthOf } from '#picture/summary.ts'
-import { Icon, stateIcon } from '../components/icons.tsx'
+import { Icon, stateIcon } from '../base/icons.tsx'
 import { NicSummary } from './link.tsx'
 import { Go, MoveTo, type PanelProps } from './parts.tsx'
 

@@ -1,6 +1,6 @@
 /** The panel of a host. */
 import type { VNode } from 'preact'
-import { Icon, stateIcon } from '../components/icons.tsx'
+import { Icon, stateIcon } from '../base/icons.tsx'
 import { Command, Go, type PanelProps } from './parts.tsx'
 
 export function HostPanel({ show, hosts, name, select }: PanelProps & { readonly name: string }): VNode {

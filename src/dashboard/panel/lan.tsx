@@ -1,7 +1,7 @@
 /** The panel of a vLAN. */
 import type { VNode } from 'preact'
 import type { ShowLan } from '#api/results.ts'
-import { FrameWays } from '../components/frame-ways.tsx'
+import { FrameWays } from '../base/frame-ways.tsx'
 import { CaptureButton, Curve, Go, MoveTo, type PanelProps } from './parts.tsx'
 
 export function LanPanel(props: PanelProps & { readonly lan: ShowLan }): VNode {

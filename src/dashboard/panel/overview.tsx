@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import { describeLink, isCut } from '#picture/conditions.ts'
 import { healthOf } from '#picture/summary.ts'
-import { Icon, stateIcon } from '../components/icons.tsx'
+import { Icon, stateIcon } from '../base/icons.tsx'
 import { Go, type PanelProps } from './parts.tsx'
 
 export function Overview({ show, select }: PanelProps): VNode {

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { HostRow, Show } from '#api/results.ts'
 import { formatRate, type Rates } from '#picture/rates.ts'
 import type { Shortcut } from '#picture/shortcuts.ts'
-import { Icon } from '../components/icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import type { Actions } from '../state/actions.ts'
 import type { Select, Selection } from '../state/selection.ts'
 

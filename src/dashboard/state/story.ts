@@ -1,7 +1,7 @@
 /** Describes briefly what led to a state, for the list of events. */
 import type { ChangeEvent } from '#api/results.ts'
 import type { Moment } from './history.ts'
-import type { IconName } from '../components/icons.tsx'
+import type { IconName } from '../base/icons.tsx'
 
 export interface Story {
   readonly icon: IconName

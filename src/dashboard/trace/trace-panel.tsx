@@ -4,7 +4,7 @@ import { useMemo } from 'preact/hooks'
 import type { Show } from '#api/results.ts'
 import { describeResult, describeWay, hostsOf, rowsOf } from '#core/trace/describe.ts'
 import type { Trace, TraceDrop, TraceHop } from '#core/trace/result.ts'
-import { Icon } from '../components/icons.tsx'
+import { Icon } from '../base/icons.tsx'
 import type { Tracing } from './state.ts'
 
 export function TracePanel({ show, tracing }: { readonly show: Show; readonly tracing: Tracing }): VNode {
