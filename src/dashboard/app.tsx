@@ -2,9 +2,9 @@
 import { render, type VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { askEditor, openWindow } from './state/api.ts'
-import { Dashboard } from './dashboard.tsx'
+import { Dashboard } from './pages/violin/page.tsx'
 import { PageHeader } from './components/header.tsx'
-import { Pages } from './pages.tsx'
+import { Pages } from './pages/pages.tsx'
 import { StartPage } from './edit/start.tsx'
 import { useLive } from './state/live.ts'
 

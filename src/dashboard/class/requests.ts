@@ -1,7 +1,7 @@
 /** Requests of the page to `violin class serve`. */
 import { useState } from 'preact/hooks'
 import type { ClassAnswers } from '#api/pages/class-page.ts'
-import { type Polled, usePolled } from '../mesh/polled.ts'
+import { type Polled, usePolled } from '../state/polled.ts'
 import { answerOf, NoAccessError, NoAnswerError } from '../state/api.ts'
 
 export async function askClass<R extends keyof ClassAnswers>(

@@ -1,13 +1,13 @@
 /** The page of the mesh: its members, invites and private networks. */
 import type { VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { PageHeader } from '../components/header.tsx'
-import { ask } from '../state/api.ts'
+import { PageHeader } from '../../components/header.tsx'
+import { ask } from '../../state/api.ts'
 import { Invites } from './invites.tsx'
 import { Members } from './members.tsx'
 import { Networks } from './networks.tsx'
 import { counted, Problem } from './parts.tsx'
-import { usePolled } from './polled.ts'
+import { usePolled } from '../../state/polled.ts'
 
 export function MeshPage(): VNode {
   const { value: hosts, problem, refresh } = usePolled(() => ask('hosts', {}))

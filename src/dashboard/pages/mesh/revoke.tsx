@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { HostRow, Revoked } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
-import { ask } from '../state/api.ts'
+import { ask } from '../../state/api.ts'
 import { Problem } from './parts.tsx'
 
 interface RevokeProps {

@@ -8,12 +8,12 @@ import { type Board, type Card, type Density, shortAddress } from '#picture/layo
 import { conditionsOf, isCut } from '#picture/conditions.ts'
 import { arcsOf, type Shortcut, shortcutKey } from '#picture/shortcuts.ts'
 import { healthOf } from '#picture/summary.ts'
-import type { Trail } from '../state/history.ts'
+import type { Trail } from '../../state/history.ts'
 import { silentHosts } from '#picture/silence.ts'
-import { Icon, stateIcon } from '../base/icons.tsx'
+import { Icon, stateIcon } from '../../base/icons.tsx'
 import { formatRate, type Rates } from '#picture/rates.ts'
-import { pure } from '../base/pure.ts'
-import { relatedTo, type Select, type Selection } from '../state/selection.ts'
+import { pure } from '../../base/pure.ts'
+import { relatedTo, type Select, type Selection } from '../../state/selection.ts'
 
 export interface PictureProps {
   readonly show: Show

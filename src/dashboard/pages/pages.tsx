@@ -2,8 +2,8 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { MeshPage } from './mesh/page.tsx'
-import { ChosenPage, type Page } from './state/page.ts'
-import { applyTheme } from './state/theme.ts'
+import { ChosenPage, type Page } from '../state/page.ts'
+import { applyTheme } from '../state/theme.ts'
 
 export function Pages({ violins }: { readonly violins: VNode }): VNode {
   const [page, setPage] = useState<Page>(sessionStorage.getItem('page') === 'mesh' ? 'mesh' : 'violins')

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { HostRow } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
 import { describePath } from '#picture/path.ts'
-import { Icon, type IconName } from '../base/icons.tsx'
+import { Icon, type IconName } from '../../base/icons.tsx'
 import { formatRtt, Head, useFirstRows } from './parts.tsx'
 import { RevokeDialog } from './revoke.tsx'
 

@@ -1,12 +1,12 @@
 /** The panel beside the picture: details and actions of the selected entity, link, vLAN or host. */
 import type { VNode } from 'preact'
-import { EntityPanel } from '../panel/entity.tsx'
-import { HostPanel } from '../panel/host.tsx'
-import { LanPanel } from '../panel/lan.tsx'
-import { endsOf, LinkPanel } from '../panel/link.tsx'
-import { Overview } from '../panel/overview.tsx'
-import type { PanelProps } from '../panel/parts.tsx'
-import { Icon } from '../base/icons.tsx'
+import { EntityPanel } from '../../panel/entity.tsx'
+import { HostPanel } from '../../panel/host.tsx'
+import { LanPanel } from '../../panel/lan.tsx'
+import { endsOf, LinkPanel } from '../../panel/link.tsx'
+import { Overview } from '../../panel/overview.tsx'
+import type { PanelProps } from '../../panel/parts.tsx'
+import { Icon } from '../../base/icons.tsx'
 
 export function Panel(props: PanelProps): VNode {
   const { show, selection, select } = props

@@ -1,10 +1,10 @@
 /** The events in order, with the time between them. Choosing one shows the network as it was. */
 import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
-import type { EarlierEvent } from '../state/earlier.ts'
-import type { Moment } from '../state/history.ts'
-import { Icon } from '../base/icons.tsx'
-import { describeMoment } from '../state/story.ts'
+import type { EarlierEvent } from '../../state/earlier.ts'
+import type { Moment } from '../../state/history.ts'
+import { Icon } from '../../base/icons.tsx'
+import { describeMoment } from '../../state/story.ts'
 
 interface TimelineProps {
   readonly earlier: readonly EarlierEvent[]

@@ -4,9 +4,9 @@ import { useState } from 'preact/hooks'
 import type { NetworkMember, NetworkRow } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
 import { describePath } from '#picture/path.ts'
-import { ask } from '../state/api.ts'
+import { ask } from '../../state/api.ts'
 import { counted, formatRtt, Head, Problem, useFirstRows } from './parts.tsx'
-import { usePolled } from './polled.ts'
+import { usePolled } from '../../state/polled.ts'
 
 /** Both requests cause messages to other members. */
 const everyMs = 15_000

@@ -1,6 +1,6 @@
 /** Keeps the answer to a request current. */
 import { useRef, useState } from 'preact/hooks'
-import { useRepeated } from '../state/live.ts'
+import { useRepeated } from './live.ts'
 
 export interface Polled<T> {
   /** The last answer; null: none has arrived. */

@@ -1,11 +1,11 @@
 /** The footer: the events, or a console or capture. */
 import type { VNode } from 'preact'
-import type { Dock } from '../dock/dock.ts'
-import { Panes } from '../dock/panes.tsx'
-import { Tabs } from '../dock/tabs.tsx'
-import type { EarlierEvent } from '../state/earlier.ts'
-import type { Moment } from '../state/history.ts'
-import { Icon } from '../base/icons.tsx'
+import type { Dock } from '../../dock/dock.ts'
+import { Panes } from '../../dock/panes.tsx'
+import { Tabs } from '../../dock/tabs.tsx'
+import type { EarlierEvent } from '../../state/earlier.ts'
+import type { Moment } from '../../state/history.ts'
+import { Icon } from '../../base/icons.tsx'
 import { formatTime, Timeline } from './timeline.tsx'
 
 interface FooterProps {

@@ -1,6 +1,6 @@
 /** The list of all keys. */
 import type { VNode } from 'preact'
-import { keyHelp } from '../state/keys.ts'
+import { keyHelp } from '../../state/keys.ts'
 
 export function Help({ close }: { readonly close: () => void }): VNode {
   return (
