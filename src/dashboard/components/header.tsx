@@ -79,15 +79,14 @@ export function PageHeader({ children }: { readonly children?: ComponentChildren
 }
 
 function PageChoice(): VNode {
-  const { page, setPage } = useContext(ChosenPage)
+  const { pages, page, setPage } = useContext(ChosenPage)
   return (
     <nav class="pages" aria-label="Pages">
-      <button aria-current={page === 'violins' && 'page'} onClick={() => setPage('violins')}>
-        VIOLINs
-      </button>
-      <button aria-current={page === 'mesh' && 'page'} onClick={() => setPage('mesh')}>
-        Mesh
-      </button>
+      {pages.map(({ id, title }) => (
+        <button key={id} aria-current={page === id && 'page'} onClick={() => setPage(id)}>
+          {title}
+        </button>
+      ))}
     </nav>
   )
 }

@@ -1,12 +1,17 @@
-/** Shows the VIOLINs or the mesh. The VIOLINs stay below the mesh, so their consoles, captures and edits continue. */
+/** Shows the chosen page. The VIOLINs stay below any other, so their consoles, captures and edits continue. */
 import type { VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { MeshPage } from './mesh/page.tsx'
-import { ChosenPage, type Page } from '../state/page.ts'
+import { ChosenPage } from '../state/page.ts'
 import { applyTheme } from '../state/theme.ts'
 
+const otherPages = [{ id: 'mesh', title: 'Mesh', Content: MeshPage }]
+const pages = [{ id: 'violins', title: 'VIOLINs' }, ...otherPages]
+
 export function Pages({ violins }: { readonly violins: VNode }): VNode {
-  const [page, setPage] = useState<Page>(sessionStorage.getItem('page') === 'mesh' ? 'mesh' : 'violins')
+  const [page, setPage] = useState(
+    pages.find(({ id }) => id === sessionStorage.getItem('page'))?.id ?? 'violins'
+  )
   const before = useRef(page)
   useLayoutEffect(applyTheme, [])
   useLayoutEffect(() => {
@@ -17,11 +22,11 @@ export function Pages({ violins }: { readonly violins: VNode }): VNode {
     before.current = page
   }, [page])
   return (
-    <ChosenPage.Provider value={useMemo(() => ({ page, setPage }), [page])}>
+    <ChosenPage.Provider value={useMemo(() => ({ pages, page, setPage }), [page])}>
       <div class="page" inert={page !== 'violins'}>
         {violins}
       </div>
-      {page === 'mesh' && <MeshPage />}
+      {otherPages.map(({ id, Content }) => id === page && <Content key={id} />)}
     </ChosenPage.Provider>
   )
 }

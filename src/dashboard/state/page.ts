@@ -1,14 +1,14 @@
 /** The chosen page. */
 import { type Context, createContext } from 'preact'
 
-export type Page = 'violins' | 'mesh'
-
 interface PageChoice {
-  readonly page: Page
-  readonly setPage: (page: Page) => void
+  readonly pages: readonly { readonly id: string; readonly title: string }[]
+  readonly page: string
+  readonly setPage: (page: string) => void
 }
 
 export const ChosenPage: Context<PageChoice> = createContext<PageChoice>({
+  pages: [],
   page: 'violins',
   setPage: () => undefined
 })
