@@ -2,19 +2,22 @@
  * Creates the control plane of one host: records, decisions and views. The daemon uses it with real slices, and tests
  * use it with simulated slices.
  */
+import { networkFingerprint } from '#core/admission/token.ts'
+import { hex } from '#core/base/derive.ts'
 import type { Log } from '#core/base/log.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import type { ImageStore } from '#images/store.ts'
 import { createMesh } from '#mesh/mesh.ts'
-import type { Mesh } from '#mesh/contract.ts'
+import type { Mesh, NetworkMismatch } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import { isAcknowledged, limitUnsentOf } from '#syscalls/sockets/tcp.ts'
+import { crypto } from './local/crypto.ts'
 import { directTo, prepareListener } from './local/mesh-sockets.ts'
 import { proxyTo } from './local/mesh-proxy.ts'
 import type { Doors } from './doors/doors.ts'
 import { Images } from './images/images.ts'
 import type { EventLog } from './events/event-log.ts'
-import { describeNetworkMismatch } from './local/identity.ts'
+import { type Identity, networkKeyName } from './local/identity.ts'
 import type { Settings } from './local/settings.ts'
 import { createMembership, type Membership } from './membership/create.ts'
 import { type Host, localMembership } from './peers/host.ts'
@@ -122,4 +125,18 @@ export function createHostMesh(
     forwarded: options.forwarded ?? (() => []),
     log: log.debug
   })
+}
+
+/** Describes how this host's network key differs from the key of the members that it dials. */
+function describeNetworkMismatch({ networkKey }: Identity, mismatch: NetworkMismatch): string {
+  const print = networkKey === null ? '' : ` (${hex(networkFingerprint(networkKey, crypto))})`
+  const file = `identity/${networkKeyName}`
+  switch (mismatch) {
+    case 'open':
+      return `the mesh has no network key, but this host has one${print}; move ${file} away and restart the daemon`
+    case 'closed':
+      return `the mesh has a network key, but this host has none; copy ${file} from another host and restart the daemon`
+    case 'other-key':
+      return `this host has the wrong network key${print}; copy ${file} from another host and restart the daemon`
+  }
 }

@@ -4,18 +4,13 @@ import { readdir, statfs } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { isServing } from '#api/client.ts'
 import { errorData } from '#core/base/errors.ts'
-import {
-  defaultListen,
-  findReadableSecrets,
-  type Identity,
-  loadIdentity,
-  loadRootSeed,
-  rootKeyFile
-} from '../local/identity.ts'
+import { type Identity, loadIdentity, loadRootSeed, rootKeyFile } from '../local/identity.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { doorLeaseMs } from '../doors/lease.ts'
 import { currentGateway, isGuarded } from '../exits/guard.ts'
+import { findReadableSecrets } from '../local/key-permissions.ts'
 import { listenError } from '../local/listen-port.ts'
+import { defaultListen } from '../local/ports.ts'
 import { readSettings } from '../local/settings-task.ts'
 import type { Settings } from '../local/settings.ts'
 import { readJail } from '../slices/start.ts'

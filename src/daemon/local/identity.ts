@@ -3,15 +3,13 @@
  * outside the store, so that the identity survives a damaged store. The folder is written atomically.
  */
 import { existsSync } from 'node:fs'
-import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { chmod, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import * as z from 'zod'
 import { type Chain, isInvalidChain, verifyChain } from '#core/admission/chain.ts'
-import { defaultPort } from '#core/admission/endpoint.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
-import { networkFingerprint, networkKeyBytes } from '#core/admission/token.ts'
+import { networkKeyBytes } from '#core/admission/token.ts'
 import { quote } from '#core/base/shell.ts'
-import type { NetworkMismatch } from '#mesh/contract.ts'
 import { hex, unhex } from '#core/base/derive.ts'
 import { reasonOf, noHostRemedy, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids.ts'
@@ -77,24 +75,14 @@ export interface NewIdentity {
   readonly addresses?: readonly string[]
 }
 
-/** Default UDP ports of trunks. */
-export const defaultPorts = { first: 4790, last: 4889 } as const
-/** Default addresses on which the mesh listens. */
-export const defaultListen: readonly string[] = listenAt(defaultPort)
-
-/** Returns the addresses of a TCP port on all interfaces. */
-export function listenAt(port: number): readonly string[] {
-  return [`/ip4/0.0.0.0/tcp/${port}`, `/ip6/::/tcp/${port}`]
-}
-
 export function noHostError(dir: string): ViolinError {
   return new ViolinError('not-initialised', `${dir} contains no host`, noHostRemedy)
 }
 
 /** All hosts of a closed network have the same key. */
-const networkKeyName = 'network.key'
+export const networkKeyName = 'network.key'
 /** The invite by which this host joined, stored while another of its slots may be needed. */
-const inviteName = 'invite'
+export const inviteName = 'invite'
 /**
  * Addresses of members, one per line, at which this host finds its mesh after a restart. They are also in this folder
  * because backups contain it, and a restored host without addresses could not request a renewal.
@@ -113,48 +101,13 @@ export const furtherOwnerName: RegExp = /^owner-[\w-]+\.key$/
 
 const newHostCommands = '`violin init` or `violin join TOKEN`'
 
-const folderOf = (dir: string): string => join(dir, 'identity')
+export const folderOf = (dir: string): string => join(dir, 'identity')
 
 /**
  * Returns the path of the root key, which exists on the founding host until the operator moves the key to a safe place.
  */
 export function rootKeyFile(dir: string): string {
   return join(folderOf(dir), 'root.key')
-}
-
-/**
- * Returns which key files other users can read, and the remedy; null: none. Copying the files from a medium without
- * file modes makes them readable. The daemon only warns, because a working mesh must not stop for this reason.
- */
-export async function findReadableSecrets(dir: string): Promise<{ what: string; remedy: string } | null> {
-  const folder = folderOf(dir)
-  const names = (await readdir(folder).catch(() => [])).filter(isSecret)
-  const modes = await Promise.all(names.map(async (name) => (await stat(join(folder, name))).mode))
-  const readableNames = names.filter((_, index) => ((modes[index] as number) & 0o077) !== 0).toSorted()
-  if (readableNames.length === 0) return findForeignWriter(dir)
-  return {
-    what: `other users can read ${readableNames.join(', ')} in ${folder}`,
-    remedy: `chmod 600 ${readableNames.map((name) => join(folder, name)).join(' ')}`
-  }
-}
-
-/**
- * Returns a warning if other users can write to the folders of a root daemon, because they could replace its keys and
- * settings.
- */
-async function findForeignWriter(dir: string): Promise<{ what: string; remedy: string } | null> {
-  if (process.getuid?.() !== 0) return null
-  for (const folder of [dir, folderOf(dir)]) {
-    const info = await stat(folder).catch(() => null)
-    if (info === null || (info.uid === 0 && (info.mode & 0o022) === 0)) continue
-    const remedy = `chown root ${folder} && chmod go-w ${folder}`
-    return { what: `other users can write ${folder}, and this daemon runs as root`, remedy }
-  }
-  return null
-}
-
-function isSecret(name: string): boolean {
-  return name.endsWith('.key') || name === inviteName
 }
 
 /** Returns the seed of the root key; null: this host does not have it. */
@@ -454,20 +407,6 @@ export async function deleteIdentity(dir: string): Promise<string> {
   return savedKey
 }
 
-/** Describes how this host's network key differs from the key of the members that it dials. */
-export function describeNetworkMismatch({ networkKey }: Identity, mismatch: NetworkMismatch): string {
-  const print = networkKey === null ? '' : ` (${hex(networkFingerprint(networkKey, crypto))})`
-  const file = `identity/${networkKeyName}`
-  switch (mismatch) {
-    case 'open':
-      return `the mesh has no network key, but this host has one${print}; move ${file} away and restart the daemon`
-    case 'closed':
-      return `the mesh has a network key, but this host has none; copy ${file} from another host and restart the daemon`
-    case 'other-key':
-      return `this host has the wrong network key${print}; copy ${file} from another host and restart the daemon`
-  }
-}
-
 /** Reads a network key from a file with 64 hex digits. Throws ViolinError `usage`. */
 export async function readNetworkKey(path: string): Promise<Uint8Array> {
   const key = unhex((await readFile(path, 'utf8').catch(() => '')).trim())
@@ -483,17 +422,4 @@ export async function readNetworkKey(path: string): Promise<Uint8Array> {
 async function readSeed(path: string): Promise<Uint8Array | null> {
   const seed = unhex((await readFile(path, 'utf8').catch(() => '')).trim())
   return seed?.length === 32 ? seed : null
-}
-
-/** Returns the first TCP port on which a host listens; null: it listens on any free port. */
-export function listenPort({ listen }: Pick<Identity, 'listen'>): number | null {
-  const port = /\/tcp\/([1-9]\d*)/.exec(listen.join(' '))?.[1]
-  return port === undefined ? null : Number(port)
-}
-
-/** Returns the ports of a host's trunks and daemon, as nftables writes them. */
-export function portRanges({ listen, ports: { first, last } }: Pick<Identity, 'listen' | 'ports'>): string[] {
-  const port = listenPort({ listen })
-  const trunks = first === last ? `${first}` : `${first}-${last}`
-  return port === null || (port >= first && port <= last) ? [trunks] : [trunks, `${port}`]
 }

@@ -2,7 +2,7 @@
 import { createServer } from 'node:net'
 import { defaultPort } from '#core/admission/endpoint.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { defaultPorts, listenAt } from './identity.ts'
+import { defaultPorts, listenAt } from './ports.ts'
 
 /** Listens at a multiaddr for a moment. Returns the code of the error; null: it worked. */
 export function listenError(address: string): Promise<string | null> {

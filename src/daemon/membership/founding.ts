@@ -23,14 +23,13 @@ import {
   loadIdentity,
   loadJoinKey,
   saveJoinKey,
-  defaultListen,
-  defaultPorts,
   readNetworkKey,
   rootKeyFile,
   saveIdentity
 } from '../local/identity.ts'
 import { freeListen } from '../local/listen-port.ts'
 import { joinPatienceMs, pendingJoin, savePendingJoins } from '../local/pending-joins-file.ts'
+import { defaultListen, defaultPorts } from '../local/ports.ts'
 import { withPeerId, addressesWithPeerId } from '../peers/known-peers.ts'
 import { redeemInvite, type Request } from './join-client.ts'
 import { renewedChain } from './renewal-client.ts'

@@ -14,7 +14,7 @@ import { describeReachability, type Endpoint, type Finding, type OutsideView } f
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { meshSocketFor } from '../local/mesh-sockets.ts'
-import { defaultPorts } from '../local/identity.ts'
+import { defaultPorts } from '../local/ports.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Peers } from '../peers/peers.ts'
 

@@ -1,7 +1,8 @@
 /** Creates the parts that agree on the keys of trunks and find their paths. */
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { type Identity, listenPort } from '../local/identity.ts'
+import type { Identity } from '../local/identity.ts'
+import { listenPort } from '../local/ports.ts'
 import type { Settings } from '../local/settings.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
