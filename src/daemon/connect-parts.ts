@@ -3,6 +3,7 @@
  * in daemon.ts.
  */
 import { join } from 'node:path'
+import type { DeviceService } from '#api/devices.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
 import { createDeviceService } from './devices/create.ts'
@@ -16,18 +17,21 @@ import type { OpenHost } from './open-host.ts'
 import { PathRates } from './trunks/path-rates.ts'
 import { createTrunks } from './trunks/create.ts'
 import { Confirmation } from './recovery/confirmation.ts'
-import type { ServiceParts } from './service.ts'
 import { ControlGroups } from './slices/control-groups.ts'
 import { Slices, type SlicesOptions } from './slices/slices.ts'
-import type { NetworkUpkeep } from './networks/network-upkeep.ts'
 import { Departure } from './moves/departure.ts'
 import { Sessions } from './violins/sessions.ts'
 
-export interface DaemonParts extends OpenHost, ControlPlane, ServiceParts {
+export interface DaemonParts extends OpenHost, ControlPlane, HostNetworks, ReturnType<typeof createJoining> {
+  readonly mesh: Mesh
   readonly doors: Doors
   readonly slices: Slices
   readonly pathRates: PathRates
-  readonly upkeep: NetworkUpkeep
+  readonly deviceService: DeviceService
+  readonly confirmation: Confirmation
+  readonly reachability: Reachability
+  readonly departure: Departure
+  readonly sessions: Sessions
 }
 
 export interface DepartureCallbacks {

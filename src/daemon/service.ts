@@ -1,56 +1,19 @@
 /** Implements the local API with the daemon's parts. */
 import { defaultDriver } from '#core/spec/drivers.ts'
-import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
-import type { Duplex } from 'node:stream'
-import { ViolinError } from '#core/base/errors.ts'
-import type { HostId } from '#core/base/ids.ts'
-import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
-import type { About, HostRow, Progress, Show } from '#api/results.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { Chain } from '#core/admission/chain.ts'
-import type { Invites } from './membership/invites.ts'
-import { hasBackup } from './status/mesh-warnings.ts'
-import type { Admins } from './membership/admins.ts'
-import type { CloneCheck } from './membership/clone-check.ts'
-import type { Revocations } from './membership/revocations.ts'
-import type { Reconciler } from './runtime/reconciler.ts'
-import type { Settings } from './local/settings.ts'
-import type { Attachments } from './attach/attachments.ts'
-import type { EventLog } from './events/event-log.ts'
-import type { EntityChanges } from './violins/entity-changes.ts'
-import type { Jetways } from './violins/jetways.ts'
-import type { ViolinEvents } from './status/violin-events.ts'
-import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './peers/host.ts'
-import type { DeviceService } from '#api/devices.ts'
+import type { About, Progress } from '#api/results.ts'
+import type { DaemonParts } from './connect-parts.ts'
+import { hosts } from './status/host-rows.ts'
+import { localMembership, softwareVersion } from './peers/host.ts'
 import type { TrashService } from '#api/trash.ts'
-import { accelerationOf } from './peers/drivers.ts'
-import type { Departure } from './moves/departure.ts'
-import type { Images } from './images/images.ts'
-import type { Loads } from './peers/loads.ts'
-import type { Reachability } from './nat/reachability.ts'
-import type { Peers } from './peers/peers.ts'
-import type { NetworkAdmission } from './networks/joins/network-admission.ts'
-import type { NetworkMemberships } from './networks/network-memberships.ts'
 import { explainAccess, showRules } from './networks/network-rules.ts'
 import { listNetworks, showNetwork } from './networks/network-show.ts'
-import type { JoinedNetworks } from './networks/joined-networks.ts'
 import type { Exits } from './networks/exits.ts'
-import type { Networks } from './networks/networks.ts'
-import type { OwnEntries } from './networks/own-entries.ts'
 import { finishJoin } from './networks/joins/finish-join.ts'
-import type { OwnName } from './networks/own-name.ts'
-import type { PendingJoins } from './networks/joins/pending-joins.ts'
-import type { PathRates } from './trunks/path-rates.ts'
-import type { FrameContacts } from './status/frame-contacts.ts'
 import { pingHost } from './status/ping.ts'
-import type { Offers } from './attach/offers.ts'
-import type { Records } from './records/records.ts'
-import type { Confirmation, ConfirmationParts } from './recovery/confirmation.ts'
 import { readStoredState } from './recovery/stored-state.ts'
 import { succeed } from './recovery/succession.ts'
-import type { Pointers } from './status/pointers.ts'
 import {
   setJetwayPermission,
   blockOwner,
@@ -59,76 +22,18 @@ import {
   revokeHost
 } from './share/owner-policy.ts'
 import { withAcceptance } from './share/named-changes.ts'
-import type { Sessions } from './violins/sessions.ts'
-import type { Leftovers } from './share/leftovers.ts'
-import type { Sharing } from './share/sharing.ts'
-import type { Checkpoints } from './moves/checkpoints.ts'
-import type { ViolinEditor } from './violins/editor.ts'
-import type { Moves } from './moves/moves.ts'
-import type { TrashCommands } from './violins/trash-commands.ts'
-import type { StateWaiter } from './status/state-waiter.ts'
-import type { Slices } from './slices/slices.ts'
-import type { Statuses } from './status/statuses.ts'
-import type { Violins } from './status/violins.ts'
-import { findRunningHost } from './status/running-host.ts'
+import { show, wait } from './violins/lookup.ts'
+import { capture, session } from './violins/open-session.ts'
 import { watchViolin } from './status/watch.ts'
 import { captureHosts } from './status/capture-hosts.ts'
 import { Checker } from './checks/checker.ts'
 import { trace } from './trace/trace.ts'
 
-export interface ServiceParts extends ConfirmationParts {
-  readonly dir: string
-  readonly confirmation: Confirmation
-  readonly pointers: Pointers
-  readonly settings: Settings
-  readonly reconciler: Reconciler
-  readonly host: Host
-  readonly mesh: Mesh
-  readonly records: Records
-  readonly peers: Peers
-  readonly loads: Loads
-  readonly reachability: Reachability
-  readonly invites: Invites
-  readonly admins: Admins
-  readonly revocations: Revocations
-  readonly cloneCheck: CloneCheck
-  readonly entries: OwnEntries
-  readonly violins: Violins
-  readonly waiting: StateWaiter
-  readonly changes: ViolinEditor
-  readonly moves: Moves
-  readonly checkpoints: Checkpoints
-  readonly trash: TrashCommands
-  readonly sessions: Sessions
-  readonly jetways: Jetways
-  readonly entityChanges: EntityChanges
-  readonly attachments: Attachments
-  readonly networks: Networks
-  readonly ownName: OwnName
-  readonly pendingJoins: PendingJoins
-  readonly joined: JoinedNetworks
-  readonly exits: Exits
-  readonly admission: NetworkAdmission
-  readonly memberships: NetworkMemberships
-  readonly offers: Offers
-  readonly deviceService: DeviceService
-  readonly sharing: Sharing
-  readonly leftovers: Leftovers
-  readonly departure: Departure
-  readonly eventLog: EventLog
-  readonly violinEvents: ViolinEvents
-  readonly images: Images
-  readonly statuses: Statuses
-  readonly frameContacts: FrameContacts
-  readonly slices: Slices
-  readonly pathRates: PathRates
-}
-
-export function createService(parts: ServiceParts): Service {
+export function createService(parts: DaemonParts): Service {
   return withAcceptance(methodsOf(parts), parts.sharing)
 }
 
-function methodsOf(parts: ServiceParts): Service {
+function methodsOf(parts: DaemonParts): Service {
   const { violins, changes, invites, eventLog } = parts
   return {
     about: () => Promise.resolve(about(parts)),
@@ -198,7 +103,7 @@ function trashMethods({
   trash,
   changes,
   moves
-}: ServiceParts): TrashService & Pick<Service, 'apply' | 'delete' | 'move' | 'power'> {
+}: DaemonParts): TrashService & Pick<Service, 'apply' | 'delete' | 'move' | 'power'> {
   return {
     trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
     emptyTrash: (request) => trash.onAllHosts({ ...request, action: 'delete' }),
@@ -214,7 +119,7 @@ function trashMethods({
   }
 }
 
-function entityMethods({ entityChanges }: ServiceParts): Pick<Service, 'addNic' | 'removeNic' | 'link'> {
+function entityMethods({ entityChanges }: DaemonParts): Pick<Service, 'addNic' | 'removeNic' | 'link'> {
   return {
     addNic: ({ lan, ip, ...request }) =>
       entityChanges.changeNics(request, { lan, ...(ip === undefined ? {} : { ip }) }),
@@ -226,7 +131,7 @@ function entityMethods({ entityChanges }: ServiceParts): Pick<Service, 'addNic' 
 function checkpointMethods({
   checkpoints,
   trash
-}: ServiceParts): Pick<Service, 'checkpoint' | 'checkpoints' | 'deleteCheckpoint' | 'rollback'> {
+}: DaemonParts): Pick<Service, 'checkpoint' | 'checkpoints' | 'deleteCheckpoint' | 'rollback'> {
   return {
     checkpoint: (request) => trash.reporting(request.violin, checkpoints.save(request)),
     checkpoints: ({ violin }) => Promise.resolve(checkpoints.list(violin)),
@@ -236,7 +141,7 @@ function checkpointMethods({
 }
 
 function networkReports(
-  parts: ServiceParts
+  parts: DaemonParts
 ): Pick<Service, 'networks' | 'network' | 'networkRules' | 'explainAccess'> {
   return {
     networks: () => listNetworks(parts),
@@ -246,7 +151,7 @@ function networkReports(
   }
 }
 
-function probeMethods(parts: ServiceParts): Pick<Service, 'trace' | 'check'> {
+function probeMethods(parts: DaemonParts): Pick<Service, 'trace' | 'check'> {
   const checker = new Checker(parts)
   return {
     trace: (request) => trace(parts, request),
@@ -268,7 +173,7 @@ function exitMethods(
 
 /** Returns a topology with the parts that only this host stores. */
 async function localTopology(
-  { violins, changes }: ServiceParts,
+  { violins, changes }: DaemonParts,
   name: string,
   withOwnLab: boolean
 ): Promise<Topology> {
@@ -279,7 +184,7 @@ async function localTopology(
 }
 
 function settingsMethods(
-  parts: ServiceParts
+  parts: DaemonParts
 ): Pick<Service, 'setJetwayPermission' | 'previewSetting' | 'reloadSettings'> {
   return {
     previewSetting: async (change) => ({ stops: machinesStoppedBy(parts, change) }),
@@ -294,7 +199,7 @@ function settingsMethods(
   }
 }
 
-function recoveryMethods(parts: ServiceParts): Pick<Service, 'storedState' | 'succeed' | 'restoredViolins'> {
+function recoveryMethods(parts: DaemonParts): Pick<Service, 'storedState' | 'succeed' | 'restoredViolins'> {
   return {
     storedState: () => Promise.resolve(readStoredState(parts.store, parts.records.set, parts.host.ownerKeys)),
     succeed: ({ file, content }) => succeed(parts, content, file),
@@ -304,7 +209,7 @@ function recoveryMethods(parts: ServiceParts): Pick<Service, 'storedState' | 'su
 
 /** Makes a change, unless it would also apply to another daemon with this host's key. */
 async function* unlessCloned(
-  { cloneCheck }: ServiceParts,
+  { cloneCheck }: DaemonParts,
   change: AsyncIterable<Progress>
 ): AsyncGenerator<Progress, void, void> {
   await cloneCheck.assertUnique()
@@ -312,7 +217,7 @@ async function* unlessCloned(
 }
 
 async function* leaveMesh(
-  { networks, departure }: ServiceParts,
+  { networks, departure }: DaemonParts,
   stop: boolean,
   usesTrash: boolean
 ): AsyncGenerator<Progress, void, void> {
@@ -320,45 +225,7 @@ async function* leaveMesh(
   yield* departure.leave(stop, usesTrash)
 }
 
-/** Shows a VIOLIN. If this host does not know it, finds it through the pointers that its owner publishes. */
-async function show({ violins, pointers }: ServiceParts, name: string): Promise<Show> {
-  try {
-    return await violins.show(name)
-  } catch (error: unknown) {
-    if (!(error instanceof ViolinError) || error.code !== 'unknown-violin') throw error
-    const found = await pointers.find(name)
-    if (found !== null) return found
-    // Without an owner, a name can only refer to a VIOLIN that this host knows.
-    if (!/^[^@]+@.+$|^[\da-f]{64}$/.test(name)) throw error
-    throw new ViolinError(
-      'unknown-violin',
-      `no VIOLIN ${name} found on reachable hosts`,
-      'check that the host of its owner is up (violin hosts), and the name (violin list)'
-    )
-  }
-}
-
-/** Waits for a state. For a VIOLIN that this host does not know, only `gone` is supported. */
-async function wait(
-  { waiting, pointers }: ServiceParts,
-  { name, for: state, timeoutMs }: Parameters<Service['wait']>[0]
-): ReturnType<Service['wait']> {
-  try {
-    return await waiting.wait(name, state, timeoutMs)
-  } catch (error: unknown) {
-    const isUnknown = error instanceof ViolinError && error.code === 'unknown-violin'
-    const deletion = isUnknown && state === 'gone' ? await pointers.deletionState(name) : null
-    if (deletion === 'gone') return { state: deletion }
-    if (deletion === null) throw error
-    throw new ViolinError(
-      'refused',
-      `${name} is being deleted, and only its hosts can wait for the deletion`,
-      'run the command on one of its hosts, or try again'
-    )
-  }
-}
-
-function about({ host, mesh, records }: ServiceParts): About {
+function about({ host, mesh, records }: DaemonParts): About {
   const { identity } = host
   return {
     id: identity.id,
@@ -369,111 +236,4 @@ function about({ host, mesh, records }: ServiceParts): About {
     listen: mesh.addresses(),
     ...(localMembership(host, records) === 'revoked' && { isRevoked: true })
   }
-}
-
-/** Returns the members with their states as this host sees them. The list always includes this host. */
-export async function hosts({
-  host,
-  mesh,
-  records,
-  peers,
-  loads,
-  frameContacts
-}: Pick<ServiceParts, 'host' | 'mesh' | 'records' | 'peers' | 'loads' | 'frameContacts'>): Promise<
-  HostRow[]
-> {
-  const self = host.identity.id
-  const membership = localMembership(host, records)
-  const listed = records.membership
-    .hostRecords()
-    .map(({ body, chain }) => ({ id: body.host, body, chain: chain as Chain }))
-  if (!records.view.members.has(self))
-    listed.push({ id: self, body: hostBody(host, records, unknownState), chain: host.chain })
-  const ids = listed.map(({ id }) => id)
-  const [live, framesOnly] = await Promise.all([
-    loads.ofAll(ids.filter((id) => peers.isConnected(id) && !frameContacts.isLost(id))),
-    frameContacts.amongLost(ids)
-  ])
-  const visibleState = (id: HostId): HostRow['state'] => {
-    if (id === self && membership !== 'member') return membership
-    if (framesOnly.has(id)) return 'frames-only'
-    // If this host is no longer a member, it receives no liveness reports, and so does not know the state of
-    // disconnected hosts.
-    return membership === 'member' || peers.isConnected(id) ? peers.stateOf(id) : 'unknown'
-  }
-  const rows = listed.map(({ id, body, chain }): HostRow => {
-    const isSelf = id === self
-    const relay = mesh.relayOf(id)
-    const load = live.get(id) ?? null
-    return {
-      id,
-      name: body.name,
-      state: visibleState(id),
-      self: isSelf,
-      rttMs: isSelf ? 0 : mesh.rttMs(id),
-      via: relay === null ? null : peers.nameOf(relay),
-      load: load?.load ?? null,
-      memoryMiB: body.capacity.memoryMiB,
-      entities: load?.entities ?? null,
-      version: body.software,
-      architecture: imageSupportOf(body).architecture,
-      acceleration: accelerationOf(body),
-      hasUsers: records.hasCapability(id, 'subordinateIds'),
-      draining: body.draining && !body.left,
-      clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
-      role: chain.role,
-      isAbsent: !isSelf && !records.view.members.has(id),
-      hasBackup: hasBackup({ host }, body),
-      membershipEndsAt: new Date(chain.endsAt).toISOString()
-    }
-  })
-  return rows.toSorted(
-    (a, b) => Number(b.self) - Number(a.self) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
-  )
-}
-
-/** State of this host if it has no record. */
-const unknownState: HostState = { addresses: [], draining: false, left: false }
-
-async function session(parts: ServiceParts, request: SessionRequest): Promise<Duplex> {
-  const { violins, sessions, peers, host } = parts
-  const violin = violins.find(request.violin)
-  const entity = violin.spec?.entities.find(({ name }) => name === request.entity)
-  if (entity === undefined) {
-    const entityNames = violin.spec?.entities.map(({ name }) => name).join(', ') ?? ''
-    throw new ViolinError(
-      'unknown-entity',
-      `${violin.name} has no entity ${request.entity}`,
-      `it has ${entityNames}`
-    )
-  }
-  if (entity.stopped === true && entity.waitsFor === undefined)
-    throw new ViolinError(
-      'not-running-here',
-      `${entity.name} is stopped`,
-      `start it: violin start ${violin.name}/${entity.name}`
-    )
-  const runningHost = await findRunningHost(parts, violin, entity.name)
-  if (runningHost !== host.identity.id)
-    violins.assertRole(
-      violin,
-      'operator',
-      `run it on ${peers.nameOf(runningHost)}, where ${entity.name} runs`
-    )
-  await peers.connect(runningHost)
-  return sessions.open(violin.id, runningHost, request)
-}
-
-/** Captures traffic. Only owners and operators of the VIOLIN may do this, even on hosts of others. */
-async function capture(
-  { violins, sessions, peers, records, host }: ServiceParts,
-  request: CaptureRequest
-): Promise<Duplex> {
-  const violin = violins.find(request.violin)
-  violins.assertRole(violin, 'operator')
-  const captureHost = request.host as HostId
-  if (!records.view.members.has(captureHost))
-    throw new ViolinError('unknown-host', `no member has the id ${request.host}`, 'see `violin hosts`')
-  if (captureHost !== host.identity.id) await peers.connect(captureHost)
-  return sessions.open(violin.id, captureHost, request)
 }

@@ -9,8 +9,8 @@ import { SentFiles } from '#daemon/files/sent-files.ts'
 import { Departure } from '#daemon/moves/departure.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
 import { blockOwner } from '#daemon/share/owner-policy.ts'
-import { hosts } from '#daemon/service.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
+import { hosts } from '#daemon/status/host-rows.ts'
 import { collect, unpinned, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
 function departureOf(host: TestHost): Departure {

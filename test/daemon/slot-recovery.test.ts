@@ -12,8 +12,8 @@ import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '#daemon/local/cryp
 import { defaultPorts } from '#daemon/local/ports.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
 import { saveIdentity } from '#daemon/local/identity.ts'
-import { hosts } from '#daemon/service.ts'
 import { redeemInvite } from '#daemon/membership/join-client.ts'
+import { hosts } from '#daemon/status/host-rows.ts'
 import { meshOf, startHost, type TestHost, until } from './hosts.ts'
 
 const listen = ['/ip4/127.0.0.1/tcp/0']

@@ -1,0 +1,84 @@
+/** The rows of `violin hosts`. */
+import type { HostRow } from '#api/results.ts'
+import type { Chain } from '#core/admission/chain.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { accelerationOf } from '../peers/drivers.ts'
+import { type Host, hostBody, type HostState, localMembership } from '../peers/host.ts'
+import type { Loads } from '../peers/loads.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { FrameContacts } from './frame-contacts.ts'
+import { hasBackup } from './mesh-warnings.ts'
+
+interface HostRowParts {
+  readonly host: Host
+  readonly mesh: Mesh
+  readonly records: Records
+  readonly peers: Peers
+  readonly loads: Loads
+  readonly frameContacts: FrameContacts
+}
+
+/** Returns the members with their states as this host sees them. The list always includes this host. */
+export async function hosts({
+  host,
+  mesh,
+  records,
+  peers,
+  loads,
+  frameContacts
+}: HostRowParts): Promise<HostRow[]> {
+  const self = host.identity.id
+  const membership = localMembership(host, records)
+  const listed = records.membership
+    .hostRecords()
+    .map(({ body, chain }) => ({ id: body.host, body, chain: chain as Chain }))
+  if (!records.view.members.has(self))
+    listed.push({ id: self, body: hostBody(host, records, unknownState), chain: host.chain })
+  const ids = listed.map(({ id }) => id)
+  const [live, framesOnly] = await Promise.all([
+    loads.ofAll(ids.filter((id) => peers.isConnected(id) && !frameContacts.isLost(id))),
+    frameContacts.amongLost(ids)
+  ])
+  const visibleState = (id: HostId): HostRow['state'] => {
+    if (id === self && membership !== 'member') return membership
+    if (framesOnly.has(id)) return 'frames-only'
+    // If this host is no longer a member, it receives no liveness reports, and so does not know the state of
+    // disconnected hosts.
+    return membership === 'member' || peers.isConnected(id) ? peers.stateOf(id) : 'unknown'
+  }
+  const rows = listed.map(({ id, body, chain }): HostRow => {
+    const isSelf = id === self
+    const relay = mesh.relayOf(id)
+    const load = live.get(id) ?? null
+    return {
+      id,
+      name: body.name,
+      state: visibleState(id),
+      self: isSelf,
+      rttMs: isSelf ? 0 : mesh.rttMs(id),
+      via: relay === null ? null : peers.nameOf(relay),
+      load: load?.load ?? null,
+      memoryMiB: body.capacity.memoryMiB,
+      entities: load?.entities ?? null,
+      version: body.software,
+      architecture: imageSupportOf(body).architecture,
+      acceleration: accelerationOf(body),
+      hasUsers: records.hasCapability(id, 'subordinateIds'),
+      draining: body.draining && !body.left,
+      clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
+      role: chain.role,
+      isAbsent: !isSelf && !records.view.members.has(id),
+      hasBackup: hasBackup({ host }, body),
+      membershipEndsAt: new Date(chain.endsAt).toISOString()
+    }
+  })
+  return rows.toSorted(
+    (a, b) => Number(b.self) - Number(a.self) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
+  )
+}
+
+/** State of this host if it has no record. */
+const unknownState: HostState = { addresses: [], draining: false, left: false }

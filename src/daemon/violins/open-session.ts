@@ -1,0 +1,62 @@
+/** Opens the sessions and captures of the local API on the right host. */
+import type { Duplex } from 'node:stream'
+import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { findRunningHost } from '../status/running-host.ts'
+import type { Violins } from '../status/violins.ts'
+import type { Sessions } from './sessions.ts'
+
+type SessionParts = Parameters<typeof findRunningHost>[0] & {
+  readonly host: Host
+  readonly records: Records
+  readonly peers: Peers
+  readonly violins: Violins
+  readonly sessions: Sessions
+}
+
+export async function session(parts: SessionParts, request: SessionRequest): Promise<Duplex> {
+  const { violins, sessions, peers, host } = parts
+  const violin = violins.find(request.violin)
+  const entity = violin.spec?.entities.find(({ name }) => name === request.entity)
+  if (entity === undefined) {
+    const entityNames = violin.spec?.entities.map(({ name }) => name).join(', ') ?? ''
+    throw new ViolinError(
+      'unknown-entity',
+      `${violin.name} has no entity ${request.entity}`,
+      `it has ${entityNames}`
+    )
+  }
+  if (entity.stopped === true && entity.waitsFor === undefined)
+    throw new ViolinError(
+      'not-running-here',
+      `${entity.name} is stopped`,
+      `start it: violin start ${violin.name}/${entity.name}`
+    )
+  const runningHost = await findRunningHost(parts, violin, entity.name)
+  if (runningHost !== host.identity.id)
+    violins.assertRole(
+      violin,
+      'operator',
+      `run it on ${peers.nameOf(runningHost)}, where ${entity.name} runs`
+    )
+  await peers.connect(runningHost)
+  return sessions.open(violin.id, runningHost, request)
+}
+
+/** Captures traffic. Only owners and operators of the VIOLIN may do this, even on hosts of others. */
+export async function capture(
+  { violins, sessions, peers, records, host }: SessionParts,
+  request: CaptureRequest
+): Promise<Duplex> {
+  const violin = violins.find(request.violin)
+  violins.assertRole(violin, 'operator')
+  const captureHost = request.host as HostId
+  if (!records.view.members.has(captureHost))
+    throw new ViolinError('unknown-host', `no member has the id ${request.host}`, 'see `violin hosts`')
+  if (captureHost !== host.identity.id) await peers.connect(captureHost)
+  return sessions.open(violin.id, captureHost, request)
+}
