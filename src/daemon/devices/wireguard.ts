@@ -12,7 +12,8 @@ import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { deleteInterface } from '../doors/attached.ts'
 import type { Door } from '../doors/door.ts'
-import { deleteOnExit, ip, namespacePath, runIn } from '../doors/tools.ts'
+import { deleteOnExit } from '../doors/owned-table.ts'
+import { ip, namespacePath, runIn } from '../doors/tools.ts'
 
 /** Time limit for wireguard-go to accept its settings, and again to bind its port. */
 const startMs = 20_000

@@ -21,7 +21,8 @@ import { type AdoptedDoor, type Door, type DoorPlan, txQueueLength } from './doo
 import { DhcpClient } from './dhcp-client.ts'
 import { Lease } from './lease.ts'
 import { isUpWith, watchAddresses } from './own-addresses.ts'
-import { ip, ipJson, OwnedTable, setSysctl } from './tools.ts'
+import { OwnedTable } from './owned-table.ts'
+import { ip, ipJson, setSysctl } from './tools.ts'
 
 type AttachedPlan = Pick<
   DoorPlan,

@@ -10,7 +10,9 @@ import { close } from '#syscalls/libc.ts'
 import { configureInterface, openTap, sendFrame } from '#syscalls/tap.ts'
 import { combineReasons, type Door, type DoorPlan, txQueueLength } from './door.ts'
 import { FirewallMonitor } from './firewall-monitor.ts'
-import { ip, ipJson, OwnedTable, setSysctl, monitorNetwork } from './tools.ts'
+import { monitorNetwork } from './monitor.ts'
+import { OwnedTable } from './owned-table.ts'
+import { ip, ipJson, setSysctl } from './tools.ts'
 
 const links = z.array(
   z.object({

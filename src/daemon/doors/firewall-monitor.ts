@@ -8,7 +8,8 @@ import {
   packetCounterRules,
   describeBlocker
 } from '#core/doors/firewall-conflicts.ts'
-import { nftCounters, type OwnedTable, traceNft } from './tools.ts'
+import type { OwnedTable } from './owned-table.ts'
+import { nftCounters, traceNft } from './tools.ts'
 
 /** Interval of checks: other programs change rules while a jetway is open. */
 const checkEveryMs = 10_000

@@ -10,7 +10,8 @@ import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
 import { isolateInterface } from './attached.ts'
 import { type Door, type DoorPlan, txQueueLength } from './door.ts'
-import { ip, ipJson, OwnedTable } from './tools.ts'
+import { OwnedTable } from './owned-table.ts'
+import { ip, ipJson } from './tools.ts'
 
 /** Opens the jetway. Throws ViolinError `refused` if the name is not valid or in use; SyscallError. */
 export async function openHostInterface(plan: DoorPlan, name: string): Promise<Door> {

@@ -16,7 +16,7 @@ import { findProcess, isAlive, type ProcessId, waitForExit } from '#process/proc
 import { programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
 import { parseJsonBytes } from '../local/wire.ts'
-import type { OwnedTable } from './tools.ts'
+import type { OwnedTable } from './owned-table.ts'
 
 /** Time for which the interface of a private network stays without a daemon. */
 export const doorLeaseMs = 60_000

@@ -28,8 +28,10 @@ import { sendEmpty } from '#syscalls/sockets/udp.ts'
 import { ownRoutes, deleteInterface } from './attached.ts'
 import { combineReasons, type Door, type DoorPlan, openLanTap } from './door.ts'
 import { FirewallMonitor } from './firewall-monitor.ts'
+import { monitorNetwork } from './monitor.ts'
 import { lostAddressReason, ownAddresses } from './own-addresses.ts'
-import { ip, ipJson, namespacePath, nft, OwnedTable, setSysctl, monitorNetwork } from './tools.ts'
+import { OwnedTable } from './owned-table.ts'
+import { ip, ipJson, namespacePath, nft, setSysctl } from './tools.ts'
 
 const defaultRoutes = z.array(z.object({ dev: z.string() }))
 

@@ -4,7 +4,8 @@
  */
 import * as z from 'zod'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
-import { ipJson, monitorNetwork } from './tools.ts'
+import { monitorNetwork } from './monitor.ts'
+import { ipJson } from './tools.ts'
 
 const addressRows = z.array(
   z.object({

@@ -12,8 +12,9 @@ import { parsePublishedPort, type PublishedPort } from '#core/spec/published-por
 import { close } from '#syscalls/libc.ts'
 import { newNetworkNamespace } from '#syscalls/netns.ts'
 import { type Door, type DoorPlan, openLanTap } from './door.ts'
+import { deleteOnExit } from './owned-table.ts'
 import { type Inside, type Listener, openPort } from './port-forwarder.ts'
-import { deleteOnExit, ip } from './tools.ts'
+import { ip } from './tools.ts'
 
 /** Opens the jetway. Throws ViolinError `port-taken`; SyscallError. */
 export async function openPorts(plan: DoorPlan): Promise<Door> {
