@@ -6500,7 +6500,7 @@ components:
         - frames
       properties:
         reason:
-          description: One of the reasons in docs/guides/troubleshooting.md.
+          description: One of the reasons in docs/reference/drops.md.
           type: string
         frames:
           type: number
@@ -7669,7 +7669,7 @@ components:
           description: Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent.
           type: string
     ShowDrops:
-      description: Frames dropped on one host for one of the reasons in docs/guides/troubleshooting.md.
+      description: Frames dropped on one host for one of the reasons in docs/reference/drops.md.
       type: object
       required:
         - host

@@ -464,7 +464,7 @@ export interface ShowPath {
   readonly rate?: number | null
 }
 
-/** Frames dropped on one host for one of the reasons in docs/guides/troubleshooting.md. */
+/** Frames dropped on one host for one of the reasons in docs/reference/drops.md. */
 export interface ShowDrops {
   readonly host: string
   readonly reason: string
@@ -510,7 +510,7 @@ export interface Traffic {
 }
 
 export interface DroppedFrames {
-  /** One of the reasons in docs/guides/troubleshooting.md. */
+  /** One of the reasons in docs/reference/drops.md. */
   readonly reason: string
   readonly frames: number
 }

@@ -31,7 +31,7 @@ export interface HostMetrics {
 type Labels = Readonly<Record<string, string>>
 type Sample = readonly [labels: Labels, value: number]
 
-/** All metrics with their types and descriptions, in the order of the output. docs/guides/metrics.md lists them. */
+/** All metrics with their types and descriptions, in the order of the output. docs/reference/metrics.md lists them. */
 const families = {
   violin_build_info: ['gauge', 'Always 1; the label has the release of the daemon'],
   violin_members: ['gauge', 'Members of the mesh by state, as this host sees them'],

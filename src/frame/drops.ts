@@ -1,6 +1,6 @@
 /**
  * Counters of dropped frames by reason: a table per forwarding worker, and one for each of its ports and vLANs.
- * docs/guides/troubleshooting.md explains the reasons to users: keep both in step.
+ * docs/reference/drops.md explains the reasons to users: keep both in step.
  */
 
 /** Index of each reason in the table, in the order in which a frame can meet them. */

@@ -70,13 +70,13 @@ test('metrics have the format of Prometheus, with escaped labels', () => {
   assert.ok(lines.includes('violin_trunk_round_trip_seconds{violin="a \\"net\\"",peer="purdue"} 0.02'))
 })
 
-test('docs/guides/metrics.md lists every metric, and the Grafana dashboard uses no others', () => {
+test('docs/reference/metrics.md lists every metric, and the Grafana dashboard uses no others', () => {
   const read = (path: string): string => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
   const names = [...formatMetrics(host).matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name, type]) => [
     name,
     type
   ])
-  const documented = [...read('docs/guides/metrics.md').matchAll(/^\| `(\w+)` \| (\w+) \|/gm)]
+  const documented = [...read('docs/reference/metrics.md').matchAll(/^\| `(\w+)` \| (\w+) \|/gm)]
   assert.deepEqual(
     documented.map(([, name, type]) => [name, type]),
     names

@@ -3,6 +3,7 @@
  *
  * - `sh`: commands to run, page by page and in order. A page that founds a mesh (`init`, `up`) starts on a host
  *   without a mesh, any other on `princeton`, which has a mesh with `purdue`. `sh purdue` runs there.
+ *   Guides found no mesh: their `up` uses that of `princeton`.
  * - `console`: an example with commands after `$` and their output. Only the usage of `violin` is checked.
  * - other words: not commands.
  */
@@ -31,7 +32,8 @@ interface Page {
 const root = resolve(import.meta.dirname, '../..')
 const pages = ['README.md', ...globSync('docs/**/*.md', { cwd: root }).toSorted()].map(readPage)
 const played = pages.filter(({ blocks }) => blocks.some(isPlayed))
-const foundsMesh = ({ blocks }: Page): boolean =>
+const foundsMesh = ({ path, blocks }: Page): boolean =>
+  !path.startsWith('docs/guides/') &&
   blocks.some((one) => isPlayed(one) && / init |^violin up /m.test(one.text))
 
 /** What `npm start` does after set-up and build. */

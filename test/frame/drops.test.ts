@@ -18,9 +18,9 @@ function frame(target: number, source: number): Uint8Array {
   return bytes
 }
 
-test('docs/guides/troubleshooting.md explains every reason, in order', () => {
-  const page = readFileSync(new URL('../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
-  const section = page.slice(page.indexOf('## Where did my frame go?'))
+test('docs/reference/drops.md explains every reason, in order', () => {
+  const page = readFileSync(new URL('../../docs/reference/drops.md', import.meta.url), 'utf8')
+  const section = page.slice(page.indexOf('## Counters'))
   const explained = Array.from(section.matchAll(/^\| `([a-z-]+)` \|/gm), ([, reason]) => reason)
   assert.deepEqual(explained, Object.keys(dropReason))
 })

@@ -1,4 +1,4 @@
-/** Makes the pictures of docs/guides/student-links.md. */
+/** Makes the pictures of docs/guides/teaching.md. */
 import { join } from 'node:path'
 import type { Browser } from 'playwright-core'
 import { consoleOf, openRoom, resultsOf } from '../classroom/classroom.ts'

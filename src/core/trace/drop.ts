@@ -216,7 +216,7 @@ function droppedAt(network: Network, { port: mac, reason, lan, host }: Dropped, 
     reason: 'dropped-by-host',
     ...place,
     text,
-    remedy: `see ${reason} in docs/guides/troubleshooting.md`
+    remedy: `see ${reason} in docs/reference/drops.md`
   }
 }
 

@@ -23,7 +23,7 @@ import { linkWords } from '../schema.ts'
 import { type Path, Source } from '../yaml/source.ts'
 import { replaceReferences } from '../variables.ts'
 
-const manual = 'docs/guides/experiments.md'
+const manual = 'docs/reference/experiments.md'
 /** Maximum number of steps. */
 const maxSteps = 1_000
 const defaultTimeoutMs = 300_000
