@@ -12,6 +12,7 @@
 import { access, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { makeFolder, placeFolder, replaceFile, syncPath } from '#process/durable.ts'
 import { assertSection, flatKey, splitKey } from './key.ts'
@@ -171,8 +172,7 @@ class LevelStore implements Store {
   readonly #folder: string
   /** Keys by section. Invariant: between writes, these are exactly the keys in the database. */
   readonly #keys: Map<string, Set<string>>
-  /** The current write; never rejects. */
-  #currentWrite: Promise<void> = Promise.resolve()
+  readonly #writes = new SerialQueue()
   /** Changes to write together after the current write. */
   #nextWrite: WriteGroup | null = null
   /** All values by their flat keys, from a failed write until the database is open again; otherwise null. */
@@ -212,15 +212,14 @@ class LevelStore implements Store {
 
   async write(changes: readonly Change[], options?: { readonly sync?: boolean }): Promise<void> {
     for (const { section, key } of changes) flatKey(section, key)
-    this.#nextWrite ??= { changes: [], sync: false, done: this.#writeNext() }
+    this.#nextWrite ??= { changes: [], sync: false, done: this.#writes.run(() => this.#writeNext()) }
     this.#nextWrite.changes.push(...changes)
     this.#nextWrite.sync ||= options?.sync === true
     await this.#nextWrite.done
   }
 
   async close(): Promise<void> {
-    await this.#nextWrite?.done.catch(() => undefined)
-    await this.#currentWrite
+    await this.#writes.settled()
     await this.#db.close()
   }
 
@@ -229,13 +228,9 @@ class LevelStore implements Store {
    * since the previous batch.
    */
   async #writeNext(): Promise<void> {
-    await this.#currentWrite
     const group = this.#nextWrite
     this.#nextWrite = null
-    if (group === null) return
-    const written = this.#commit(group)
-    this.#currentWrite = written.catch(() => undefined)
-    await written
+    if (group !== null) await this.#commit(group)
   }
 
   async #commit({ changes, sync }: WriteGroup): Promise<void> {

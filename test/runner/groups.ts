@@ -65,7 +65,8 @@ export const groups: Readonly<Record<string, Group>> = {
     ]
   },
   membership: {
-    sources: src(`mesh/ store/ core/admission/ core/base/ daemon/ daemon/membership/ daemon/peers/ daemon/nat/
+    sources:
+      src(`mesh/ store/ core/admission/ core/async/ core/base/ daemon/ daemon/membership/ daemon/peers/ daemon/nat/
       daemon/relay/ daemon/records/ daemon/recovery/ daemon/local/ daemon/events/`),
     tests: [
       ...tests(

@@ -8,6 +8,7 @@ const src = resolve(import.meta.dirname, '../../src')
 /** For each folder of a layer, the others that it may import. Files beside the folders may import all of them. */
 const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   core: {
+    async: [],
     base: [],
     ip: [],
     spec: ['base', 'ip'],

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
@@ -49,7 +50,7 @@ export class DhcpClient {
     })
     this.#client.stdin.on('error', () => undefined)
     this.#client.on('error', () => undefined)
-    let notifying = Promise.resolve()
+    const notifications = new SerialQueue()
     let last: string | null = null
     createInterface({ input: this.#client.stdout }).on('line', (line) => {
       const address = parseLease(line, subnet)
@@ -57,11 +58,11 @@ export class DhcpClient {
       const formerAddress = last
       last = address
       // The callback fails if the interface is gone; the client then exits as well.
-      notifying = notifying.then(() => onAddress(address, formerAddress)).catch(() => undefined)
+      notifications.run(() => onAddress(address, formerAddress)).catch(() => undefined)
     })
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#client.stdout.once('close', resolve)
-    this.ended = promise.then(() => notifying)
+    this.ended = promise.then(() => notifications.settled())
   }
 
   /** Stops the client; resolves when it is gone. */

@@ -4,6 +4,7 @@
  * entity. A door that is no longer permitted closes at once, even if the slice does not cooperate. The door
  * of a private network has a lease (lease.ts), within which the next daemon adopts it.
  */
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { ascii, hex } from '#core/base/derive.ts'
@@ -101,8 +102,8 @@ export class Doors {
   /** Addresses that this host got through open doors. */
   readonly #assigned = new Map<string, readonly string[]>()
   #notifyChange: (violin: ViolinId) => void = () => undefined
-  /** The last operation on each door; never rejects. Operations on one door run one after the other. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  /** Operations on one door run one after the other. */
+  readonly #queue = new SerialQueue<string>()
   /** Attached entities that a command or a network of this host reserved. */
   readonly #reserved = new Map<string, Reservation>()
 
@@ -223,7 +224,7 @@ export class Doors {
 
   /** Closes all doors of a VIOLIN except the given ones, and those whose settings changed. */
   closeExcept(violin: ViolinId, entities: ReadonlySet<string>): void {
-    for (const key of this.#turns.keys()) {
+    for (const key of this.#keys()) {
       const [owner, name] = partsOf(key)
       const door = this.#open.get(key)
       const isKept =
@@ -241,19 +242,20 @@ export class Doors {
 
   /** Resolves when all operations for a VIOLIN are done. */
   async waitIdle(violin: ViolinId): Promise<void> {
-    await Promise.all([...this.#turns].flatMap(([key, turn]) => (key.startsWith(`${violin} `) ? [turn] : [])))
+    const keys = this.#queue.busyKeys().filter((key) => key.startsWith(`${violin} `))
+    await Promise.all(keys.map((key) => this.#queue.settled(key)))
   }
 
   /** Closes all doors, except those with a lease: these stay open for the next daemon. */
   async close(): Promise<void> {
-    for (const key of this.#turns.keys())
+    for (const key of this.#keys())
       void this.#inTurn(key, () => {
         const release = this.#open.get(key)?.release
         if (release === undefined) return this.#shut(...partsOf(key))
         this.#open.delete(key)
         return release()
       })
-    await Promise.all(this.#turns.values())
+    await Promise.all(this.#queue.busyKeys().map((key) => this.#queue.settled(key)))
   }
 
   async #adoptOrEnd(lease: Lease): Promise<void> {
@@ -424,22 +426,17 @@ export class Doors {
   }
 
   #inTurn<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const turn = (this.#turns.get(key) ?? Promise.resolve()).then(work)
-    const settled: Promise<void> = turn.then(
-      () => this.#endTurn(key, settled),
-      (error: unknown) => {
-        this.#parts.eventLog.add('door-failed', null, `${key.split(' ')[1]}: ${errorData(error).message}`)
-        this.#endTurn(key, settled)
-      }
+    const turn = this.#queue.runFor(key, work)
+    turn.catch((error: unknown) =>
+      this.#parts.eventLog.add('door-failed', null, `${key.split(' ')[1]}: ${errorData(error).message}`)
     )
-    this.#turns.set(key, settled)
+    void this.#queue.settled(key).then(() => this.#keys().has(key) || this.#devices.delete(key))
     return turn
   }
 
-  #endTurn(key: string, turn: Promise<void>): void {
-    if (this.#turns.get(key) !== turn || this.#open.has(key)) return
-    this.#turns.delete(key)
-    this.#devices.delete(key)
+  /** Returns the keys of the doors that are open or have an operation. */
+  #keys(): ReadonlySet<string> {
+    return new Set([...this.#open.keys(), ...this.#queue.busyKeys()])
   }
 
   #log(violin: ViolinId, kind: EventKind, text: string): void {

@@ -11,6 +11,7 @@ import { createReadStream, lstatSync, readdirSync } from 'node:fs'
 import { open, readFile, rm, rmdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -93,7 +94,7 @@ export class CheckpointStore {
   readonly #parts: CheckpointStoreParts
   /** The id of the running operation of each VIOLIN. */
   readonly running: Map<ViolinId, string> = new Map()
-  #lastPruning: Promise<void> = Promise.resolve()
+  readonly #prunings = new SerialQueue()
 
   constructor(parts: CheckpointStoreParts) {
     this.#parts = parts
@@ -211,7 +212,7 @@ export class CheckpointStore {
 
   /** Resolves when the running removals have ended. */
   settled(): Promise<void> {
-    return this.#lastPruning
+    return this.#prunings.settled()
   }
 
   /** Moves all parts to the trash. */
@@ -242,8 +243,7 @@ export class CheckpointStore {
           log.warn('checkpoints not deleted', { violin, reason: errorData(error).message })
         )
     }
-    this.#lastPruning = this.#lastPruning.then(pruneAll).catch(() => undefined)
-    return this.#lastPruning
+    return this.#prunings.run(pruneAll).catch(() => undefined)
   }
 
   async #prune(

@@ -5,6 +5,7 @@
 import { lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { keptName } from '#core/files/kept-files.ts'
 import { removeFile, replaceFile } from '#process/durable.ts'
@@ -42,8 +43,7 @@ export class KeptStore {
   readonly #folder: string
   readonly #slices: Slices
   readonly #notes = new Map<string, { readonly id: KeptId; readonly note: KeptNote }>()
-  /** The last change of each machine's files. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #queue = new SerialQueue<string>()
 
   constructor(folder: string, slices: Slices) {
     this.#folder = folder
@@ -83,12 +83,7 @@ export class KeptStore {
 
   /** Runs changes of one machine's files one after the other. The following methods must be called in turn. */
   inTurn<T>(id: KeptId, work: () => Promise<T>): Promise<T> {
-    const key = keyOf(id)
-    const turn = (this.#turns.get(key) ?? Promise.resolve()).then(work, work)
-    this.#turns.set(key, turn)
-    return turn.finally(() => {
-      if (this.#turns.get(key) === turn) this.#turns.delete(key)
-    })
+    return this.#queue.runFor(keyOf(id), work)
   }
 
   async setNote(id: KeptId, note: KeptNote): Promise<void> {

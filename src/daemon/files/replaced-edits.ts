@@ -7,6 +7,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { addAbortSignal } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -37,8 +38,9 @@ export interface ReplacedEditsParts {
 export class ReplacedEdits {
   readonly #parts: ReplacedEditsParts
   readonly #folder: string
-  /** The last handled run of each machine, and the last work, which never rejects. */
-  readonly #states = new WeakMap<Slice, { readonly runs: Map<string, string>; work: Promise<void> }>()
+  /** The last handled run of each machine. */
+  readonly #runs = new WeakMap<Slice, Map<string, string>>()
+  readonly #queue = new SerialQueue<Slice>()
 
   constructor(parts: ReplacedEditsParts) {
     this.#parts = parts
@@ -52,12 +54,11 @@ export class ReplacedEdits {
     const slice = slices.get(violin.id)
     // Files that began with this version have had no other topology.
     if (slice === null || machine.keptSince === undefined || machine.keptSince === violin.version) return
-    const state = this.#states.get(slice) ?? { runs: new Map<string, string>(), work: Promise.resolve() }
-    this.#states.set(slice, state)
-    if (state.runs.get(machine.name) === run) return
-    state.runs.set(machine.name, run)
-    state.work = state.work
-      .then(() => this.#collect(slice, violin, machine))
+    const runs = this.#runs.get(slice) ?? new Map<string, string>()
+    if (runs.get(machine.name) === run) return
+    this.#runs.set(slice, runs.set(machine.name, run))
+    this.#queue
+      .runFor(slice, () => this.#collect(slice, violin, machine))
       .catch((error: unknown) => {
         const { code, message } = errorData(error)
         // Other errors mean that the machine has stopped.
@@ -73,7 +74,7 @@ export class ReplacedEdits {
   /** Resolves when the machines that run have been handled. */
   async settled(violin: ViolinId): Promise<void> {
     const slice = this.#parts.slices.get(violin)
-    if (slice !== null) await this.#states.get(slice)?.work
+    if (slice !== null) await this.#queue.settled(slice)
   }
 
   async #collect(slice: Slice, violin: ViolinView, machine: MachineSpec): Promise<void> {

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, lstatSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -52,7 +53,7 @@ interface Pruned {
 export class SharedFiles {
   readonly #parts: SharedFilesParts
   readonly #pruned = new Map<ViolinId, Pruned | null>()
-  readonly #removals = new Map<ViolinId, Promise<void>>()
+  readonly #removals = new SerialQueue<ViolinId>()
 
   constructor(parts: SharedFilesParts) {
     this.#parts = parts
@@ -95,15 +96,12 @@ export class SharedFiles {
       for (const entity of notes.of(violin).keys())
         if (!mayShare(findByName(state.spec?.entities ?? [], entity))) notes.set(violin, entity, null)
     const renamed = this.#entriesOf(violin)
-    const remove = (): Promise<void> => this.#removeOld(originOf(violin, view), paths, renamed)
-    const removal = (this.#removals.get(violin) ?? Promise.resolve()).then(remove, remove)
-    this.#removals.set(violin, removal)
-    await removal.finally(() => this.#removals.get(violin) === removal && this.#removals.delete(violin))
+    await this.#removals.runFor(violin, () => this.#removeOld(originOf(violin, view), paths, renamed))
   }
 
   /** Resolves when the running removals of a VIOLIN have ended. */
   async settled(violin: ViolinId): Promise<void> {
-    await this.#removals.get(violin)
+    await this.#removals.settled(violin)
   }
 
   /** Moves all copies to the trash. No slice may run. */

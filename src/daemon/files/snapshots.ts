@@ -8,6 +8,7 @@ import { link, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import * as z from 'zod'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -78,8 +79,8 @@ export class Snapshots {
   /** When this host noticed that a machine moves, by path. */
   readonly #movingSince = new Map<string, number>()
   readonly #timer: NodeJS.Timeout
-  /** The last transfer to each path. */
-  readonly #transfers = new Map<string, Promise<unknown>>()
+  /** Transfers to one path run one after the other. */
+  readonly #transfers = new SerialQueue<string>()
   #isChecking = false
 
   constructor(parts: SnapshotsParts) {
@@ -156,7 +157,7 @@ export class Snapshots {
 
   /** Waits for a copy that is being stored. Otherwise the machine would start from the one before it. */
   async #settledCopy(path: string): Promise<Copy | null> {
-    await this.#transfers.get(path)?.catch(() => undefined)
+    await this.#transfers.settled(path)
     return copyAt(path)
   }
 
@@ -198,7 +199,8 @@ export class Snapshots {
 
   #isDue(violin: ViolinId, entity: SpecEntity): boolean {
     const path = this.#pathOf(violin, entity)
-    if (this.#transfers.has(path) || (this.#retryAt.get(path) ?? 0) > performance.now()) return false
+    if (this.#transfers.busyKeys().includes(path) || (this.#retryAt.get(path) ?? 0) > performance.now())
+      return false
     if (this.#waitsForMove(violin, entity)) return false
     const copiedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
     // A time in the future is from before the clock was corrected.
@@ -246,11 +248,7 @@ export class Snapshots {
         room: await this.#parts.files.roomFor(entity),
         beforeReplacing: (received) => this.#setAsideUnlessAncestor(violin, entity, received)
       })
-    const transfer = (this.#transfers.get(path) ?? Promise.resolve()).then(receive, receive)
-    this.#transfers.set(path, transfer)
-    return transfer.finally(() => {
-      if (this.#transfers.get(path) === transfer) this.#transfers.delete(path)
-    })
+    return this.#transfers.runFor(path, receive)
   }
 
   async #setAsideUnlessAncestor(id: ViolinId, entity: SpecEntity, received: string): Promise<void> {

@@ -10,6 +10,7 @@ import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { chown, stat, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { hex256, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
@@ -97,7 +98,7 @@ export class Trash {
   readonly #items = new Map<string, TrashItem>()
   /** Items that are being read or restored. */
   readonly #inUse = new Set<string>()
-  #lastSweep: Promise<unknown>
+  readonly #sweeps = new SerialQueue()
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
 
@@ -113,7 +114,8 @@ export class Trash {
         else parts.log.warn('item of the trash not readable', { path })
       } else interrupted.push(id)
     }
-    this.#lastSweep = Promise.allSettled(interrupted.map((id) => this.#erase(id)))
+    const erased = Promise.allSettled(interrupted.map((id) => this.#erase(id)))
+    void this.#sweeps.run(() => erased)
     this.#sweepSoon()
   }
 
@@ -174,18 +176,17 @@ export class Trash {
 
   /** Deletes the expired items, and then the oldest until a write of this size fits. Never rejects. */
   async makeRoom(bytes: number): Promise<void> {
-    this.#lastSweep = this.#lastSweep
-      .then(() => this.#sweep(bytes))
+    await this.#sweeps
+      .run(() => this.#sweep(bytes))
       .catch((error: unknown) =>
         this.#parts.log.warn('trash not swept', { reason: errorData(error).message })
       )
-    await this.#lastSweep
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#timer)
-    await this.#lastSweep
+    await this.#sweeps.settled()
   }
 
   /** Renames the files of an item. Copies them to another file system, and to a slice with other ids, which translates their owners. */

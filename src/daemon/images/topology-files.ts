@@ -11,6 +11,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import type { FilePart } from '#api/contract.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -65,8 +66,8 @@ export class TopologyFiles {
   /** Damaged file sets are replaced only once, because their owner may have made them so. */
   readonly #replaced = new Set<ImageHash>()
   #uploadedAt = performance.now()
-  /** Sealing and removing run one at a time. Never rejects. */
-  #lastStep: Promise<unknown> = Promise.resolve()
+  /** Sealing and removing run one at a time. */
+  readonly #queue = new SerialQueue()
 
   constructor(parts: TopologyFilesParts) {
     this.#parts = parts
@@ -78,13 +79,13 @@ export class TopologyFiles {
 
   missing(hashes: readonly string[]): Promise<string[]> {
     this.#uploadedAt = performance.now()
-    return this.#inTurn(() => this.#sets.missing(hashes))
+    return this.#queue.run(() => this.#sets.missing(hashes))
   }
 
   /** Stores parts of contents. Throws ViolinError `too-large`, `disk-full`, `refused`. */
   put(parts: readonly FilePart[]): Promise<void> {
     this.#uploadedAt = performance.now()
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       try {
         const added = parts.reduce((sum, { at, bytes }) => sum + (at === 0 ? bytes : 0), 0)
         if (added > 0) await this.#parts.checkDiskLimit(added + (await this.#sets.uploadedBytes()))
@@ -104,7 +105,7 @@ export class TopologyFiles {
       throw new ViolinError('usage', 'the topology has files that no record can contain', 'upload them first')
     if (fileIndex === undefined) return { topology, fileSets: [] }
     this.#uploadedAt = performance.now()
-    const fileSets = await this.#inTurn(async () => {
+    const fileSets = await this.#queue.run(async () => {
       const sets = await this.#sets.seal(fileIndex)
       for (const set of sets) {
         this.#unusedSince.delete(set)
@@ -177,7 +178,7 @@ export class TopologyFiles {
       this.#replaced.add(set)
       const remedy = 'if no other host has them, apply its file again'
       eventLog.add('files-damaged', null, `fetching the damaged files of ${violin.name} again; ${remedy}`)
-      await this.#inTurn(() => store.remove(set)).catch(() => undefined)
+      await this.#queue.run(() => store.remove(set)).catch(() => undefined)
       this.#checks.delete(set)
     }
     onChange()
@@ -250,9 +251,11 @@ export class TopologyFiles {
 
   /** Removes the file sets that their VIOLIN no longer names, and others after {@link unusedFilesMs}. Never rejects. */
   collect(now: number = performance.now()): Promise<void> {
-    return this.#inTurn(() => this.#collect(now)).catch((error: unknown) =>
-      this.#parts.eventLog.add('image-not-dropped', null, errorData(error).message)
-    )
+    return this.#queue
+      .run(() => this.#collect(now))
+      .catch((error: unknown) =>
+        this.#parts.eventLog.add('image-not-dropped', null, errorData(error).message)
+      )
   }
 
   async #collect(now: number): Promise<void> {
@@ -286,12 +289,6 @@ export class TopologyFiles {
       this.#unusedSince.delete(set)
     }
     if (now - this.#uploadedAt > unusedFilesMs) await this.#sets.removeUploads()
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const step = this.#lastStep.then(work)
-    this.#lastStep = step.catch(() => undefined)
-    return step
   }
 }
 

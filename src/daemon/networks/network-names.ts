@@ -2,6 +2,7 @@
 import { readlinkSync, statSync } from 'node:fs'
 import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { type HostsRow, withHostsRows } from '#core/doors/hosts-file.ts'
 import { replaceFile } from '#process/durable.ts'
 
@@ -28,8 +29,7 @@ function ownHostsFile(): string | null {
 export class NetworkNames {
   readonly #pathOf: () => string | null | undefined
   readonly #owner: string
-  /** The last write; never rejects. */
-  #writing: Promise<unknown> = Promise.resolve()
+  readonly #writes = new SerialQueue()
 
   /**
    * `pathOf` returns the hosts file from the settings; null: write none; undefined: the machine's. `owner`: folder of
@@ -42,9 +42,7 @@ export class NetworkNames {
 
   /** Replaces the names that this host wrote; an empty list removes them. Throws errors of open(2), rename(2). */
   write(rows: readonly HostsRow[]): Promise<void> {
-    const turn = this.#writing.then(() => this.#writeNow(rows))
-    this.#writing = turn.catch(() => undefined)
-    return turn
+    return this.#writes.run(() => this.#writeNow(rows))
   }
 
   async #writeNow(rows: readonly HostsRow[]): Promise<void> {

@@ -3,6 +3,7 @@
  * withdraws an entry once an owner has adopted it.
  */
 import { isEphemeral } from '#core/admission/ephemeral.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
 import { assertAddressFor } from '#core/networks/admissions.ts'
@@ -33,8 +34,7 @@ export class OwnEntries {
   readonly #timer: NodeJS.Timeout
   readonly #backoff = new Backoff<ViolinId>(() => this.#check())
   readonly #queued = new Set<ViolinId>()
-  /** The change that started last; never rejects. */
-  #lastChange: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #isClosed = false
 
   constructor(parts: Parts) {
@@ -76,7 +76,7 @@ export class OwnEntries {
 
   /** States an entry with this name, or a similar one if it is taken. `ip`: the address of a new member. Throws ViolinError. */
   state(id: ViolinId, name: string, routes: readonly string[], ip?: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       // Other hosts may have joined since the last exchange.
       await this.#exchange(id)
       const network = this.network(id)?.network
@@ -90,7 +90,7 @@ export class OwnEntries {
 
   /** States that this host has left. Returns whether another holder has received that. */
   leave(id: ViolinId): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       await this.#publish({ violin: id, entry: 'left', confirmation: null })
       return this.#exchange(id)
     })
@@ -156,7 +156,8 @@ export class OwnEntries {
     for (const id of this.#parts.records.view.violins.keys()) {
       if (this.#queued.has(id) || this.#backoff.isWaiting(id) || this.#dueStep(id) === null) continue
       this.#queued.add(id)
-      void this.#inTurn(async () => (this.#isClosed ? true : ((await this.#dueStep(id)?.()) ?? true)))
+      void this.#queue
+        .run(async () => (this.#isClosed ? true : ((await this.#dueStep(id)?.()) ?? true)))
         .catch((error: unknown) => {
           this.#parts.eventLog.add('network-failed', this.network(id), errorData(error).message)
           return false
@@ -211,11 +212,5 @@ export class OwnEntries {
     await this.#exchange(id)
     if (!records.isHolder(id, this.#self)) await records.forget(id)
     return true
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#lastChange.then(work)
-    this.#lastChange = turn.catch(() => undefined)
-    return turn
   }
 }

@@ -5,6 +5,7 @@
  */
 import * as z from 'zod'
 import type { RestoredViolins } from '#api/recovery.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
@@ -68,15 +69,14 @@ type Answers = Map<HostId, boolean>
 export class Confirmation {
   readonly #parts: ConfirmationParts
   readonly #started = Promise.withResolvers<void>()
-  /** The round that started last; never rejects. */
-  #lastRound: Promise<unknown> = this.#started.promise
-  #isRoundDue = false
+  readonly #rounds = new SerialQueue()
   #isClosed = false
   #pauseMs = retryMs.first
   #timer: NodeJS.Timeout | undefined
 
   constructor(parts: ConfirmationParts) {
     this.#parts = parts
+    void this.#rounds.run(() => this.#started.promise)
     syncBackProtocol.serve(parts.mesh, async (_, from, signal) => {
       await parts.records.sync.run(from, [], signal)
       return {}
@@ -106,7 +106,7 @@ export class Confirmation {
   /** Runs a round, and returns the state afterwards. `predecessor`: the host from which this one has just taken over. */
   async settle(predecessor: HostId | null = null): Promise<RestoredViolins> {
     const { records, violins, peers } = this.#parts
-    await this.#inTurn(() => this.#round(predecessor))
+    await this.#rounds.run(() => this.#round(predecessor).finally(() => this.#retryLater()))
     const owned = [...records.view.violins.values()].filter((one) => one.spec !== null && violins.isMine(one))
     const waiting = loadUnconfirmed(this.#parts.store).flatMap((entry) => {
       const { violin } = this.#withRecordsOf(entry)
@@ -117,12 +117,6 @@ export class Confirmation {
     return { violins: owned.map(({ name }) => name).toSorted(), waiting }
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const turn = this.#lastRound.then(work)
-    this.#lastRound = turn.catch(() => undefined).then(() => this.#retryLater())
-    return turn
-  }
-
   #retryLater(): void {
     if (this.#isClosed) return
     clearTimeout(this.#timer)
@@ -131,14 +125,13 @@ export class Confirmation {
   }
 
   #schedule(): void {
-    if (this.#isClosed || this.#isRoundDue || !this.#hasWork()) return
-    this.#isRoundDue = true
-    this.#inTurn(() => {
-      this.#isRoundDue = false
-      return this.#round(null)
-    }).catch((error: unknown) =>
-      this.#parts.log.warn('restored records not confirmed', { reason: errorData(error).message })
-    )
+    if (this.#isClosed || !this.#hasWork()) return
+    void this.#rounds.coalesce(async () => {
+      await this.#round(null).catch((error: unknown) =>
+        this.#parts.log.warn('restored records not confirmed', { reason: errorData(error).message })
+      )
+      this.#retryLater()
+    })
   }
 
   #hasWork(): boolean {

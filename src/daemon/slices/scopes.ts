@@ -4,6 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import type { Unit, UnitPlan } from '#core/run/control-groups.ts'
 import { groupsRoot, removeSliceUnit } from '#process/confinement/control-groups.ts'
 import { programPath } from '#process/programs.ts'
@@ -56,8 +57,7 @@ export function canCreateScopes(): boolean {
 export class Scopes {
   /** Properties of each unit as this daemon last set them. */
   readonly #properties = new Map<string, string>()
-  /** Resolves when systemd has all properties. */
-  #updated: Promise<unknown> = Promise.resolve()
+  readonly #updates = new SerialQueue()
 
   /** Applies the limits to the existing units; returns the prefix of a command that starts in the scope. */
   open({ slice, scope, folder }: UnitPlan, user: number, name: string): readonly string[] {
@@ -83,7 +83,7 @@ export class Scopes {
 
   /** Stops a slice unit and forgets its limits. */
   async removeSlice(name: string): Promise<void> {
-    await this.#updated
+    await this.#updates.settled()
     this.#properties.clear()
     await removeSliceUnit(name)
   }
@@ -93,8 +93,8 @@ export class Scopes {
     if (this.#properties.get(name) === text) return
     this.#properties.set(name, text)
     const args = ['set-property', '--runtime', name, ...properties]
-    this.#updated = this.#updated
-      .then(() => run(programPath('systemctl'), args, { timeoutMs }))
+    this.#updates
+      .run(() => run(programPath('systemctl'), args, { timeoutMs }))
       .catch(() =>
         // The next check of the settings repeats this.
         this.#properties.delete(name)

@@ -13,6 +13,7 @@
  */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
@@ -58,8 +59,8 @@ export type SlicesEvent =
 export class Slices {
   readonly #options: SlicesOptions
   readonly #slices = new Map<ViolinId, Slice>()
-  /** The last operation for each VIOLIN. Operations on one VIOLIN run one after the other. */
-  readonly #turns = new Map<ViolinId, Promise<unknown>>()
+  /** Operations on one VIOLIN run one after the other. */
+  readonly #queue = new SerialQueue<ViolinId>()
 
   constructor(options: SlicesOptions) {
     this.#options = options
@@ -100,7 +101,7 @@ export class Slices {
    * systemd shows. Throws ViolinError `boot-failed`.
    */
   ensure(violin: ViolinId, threads = 1, name?: string): Promise<Slice> {
-    return this.#inTurn(violin, async () => {
+    return this.#queue.runFor(violin, async () => {
       const existing = this.#slices.get(violin)
       if (existing !== undefined) return existing
       const slice = await Slice.start({ ...this.#sliceOptions(violin), name }, threads, this.#users())
@@ -111,7 +112,7 @@ export class Slices {
 
   /** Stops a VIOLIN's slice with all its machines, by force after a time limit, and removes its folder. */
   remove(violin: ViolinId): Promise<void> {
-    return this.#inTurn(violin, async () => {
+    return this.#queue.runFor(violin, async () => {
       const slice = this.#slices.get(violin)
       if (slice === undefined) await Slice.removeLeftovers(this.#sliceOptions(violin))
       else await slice.remove()
@@ -128,9 +129,8 @@ export class Slices {
   /** Removes that folder if it is empty, and no slice uses it. */
   closeKeptFolder(violin: ViolinId): Promise<void> {
     const { kept } = this.#options
-    return this.#inTurn(violin, () => {
+    return this.#queue.runFor(violin, () => {
       if (kept !== undefined && !this.#slices.has(violin)) closeKeptFolder(kept, violin)
-      return Promise.resolve()
     })
   }
 
@@ -155,7 +155,7 @@ export class Slices {
         return null
       }
       const violin = record.violin as ViolinId
-      const slice = await this.#inTurn(violin, () => Slice.adopt(this.#sliceOptions(violin)))
+      const slice = await this.#queue.runFor(violin, () => Slice.adopt(this.#sliceOptions(violin)))
       if (slice !== null) this.#add(slice)
       else await this.closeKeptFolder(violin)
       return slice
@@ -199,20 +199,5 @@ export class Slices {
       groups: groups ?? null,
       door: (wanted) => door?.(violin, wanted) ?? null
     }
-  }
-
-  #inTurn<T>(violin: ViolinId, work: () => Promise<T>): Promise<T> {
-    const previous = this.#turns.get(violin) ?? Promise.resolve()
-    // A failed operation is reported to its own caller, not to the next.
-    const turn = previous.then(work, work)
-    const settled: Promise<void> = turn.then(
-      () => this.#endTurn(violin, settled),
-      () => this.#endTurn(violin, settled)
-    )
-    this.#turns.set(violin, settled)
-    return turn
-  }
-  #endTurn(violin: ViolinId, turn: Promise<unknown>): void {
-    if (this.#turns.get(violin) === turn) this.#turns.delete(violin)
   }
 }

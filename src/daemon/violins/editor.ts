@@ -1,4 +1,5 @@
 /** Creates, changes and deletes the VIOLINs of this host's owner. Signs their versions one after the other. */
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { directRecipients } from '#core/records/holders.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -63,8 +64,7 @@ export class ViolinEditor {
   readonly #checks: LocalTexts
   readonly #draftParts: DraftParts
   #onApplied: (violin: ViolinView) => Promise<void> = () => Promise.resolve()
-  /** The change that started last; never rejects. */
-  #lastChange: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(parts: ViolinEditorParts) {
     this.#parts = parts
@@ -338,9 +338,7 @@ export class ViolinEditor {
 
   /** Runs changes one at a time, because the later of two changes to the same version would discard the earlier one. */
   inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#lastChange.then(work)
-    this.#lastChange = turn.catch(() => undefined)
-    return turn
+    return this.#queue.run(work)
   }
 
   /**

@@ -1,6 +1,7 @@
 /** The text that the user edits or draws, and what applying it would change. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { EditRequest, Outline, PlannedText, SourceText, Stroke } from '#api/pages/dashboard.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { applyTopology, askEditor } from '../state/api.ts'
 import { keptText, keepText } from './kept-text.ts'
 
@@ -42,7 +43,7 @@ export function useDraft(options: DraftOptions): Draft {
   const { violin, report, applied } = options
   const { source, isEdited, latest, change, saved } = useSource(options)
   const [isApplying, setApplying] = useState(false)
-  const strokes = useRef<Promise<unknown>>(Promise.resolve())
+  const strokes = useRef(new SerialQueue())
   const isTyped = useRef(false)
   const isPlanned = options.isOpen && (isEdited || source?.file !== undefined)
   const { planned, outline } = usePlan(options, isPlanned ? source : null, isTyped.current ? planAfterMs : 0)
@@ -84,7 +85,7 @@ export function useDraft(options: DraftOptions): Draft {
       change({ ...latest(), text })
     },
     // Each stroke begins with the text of the previous one.
-    draw: (stroke) => (strokes.current = strokes.current.then(() => draw(stroke)).catch(fail)),
+    draw: (stroke) => strokes.current.run(() => draw(stroke)).catch(fail),
     apply: () => {
       setApplying(true)
       void apply()

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { realpath, rename } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { withRightsOfMachines } from '../folder-jail.ts'
 import { run } from '../spawn.ts'
 import { type Measurement, measureTree, removeTree } from './tasks.ts'
@@ -41,17 +42,16 @@ function lacksRights(error: unknown): boolean {
   return ['EACCES', 'EPERM'].includes(codeOf(error))
 }
 
-/** The child that started last; never rejects. Each takes the memory of a Node process, so they run one at a time. */
-let lastChild: Promise<unknown> = Promise.resolve()
+/** Each child takes the memory of a Node process, so they run one at a time. */
+const children = new SerialQueue()
 
 function runAsMachines(task: 'measure' | 'remove', folder: string, ...names: string[]): Promise<string> {
   const main = new URL(import.meta.url.endsWith('.ts') ? './main.ts' : './guest-tree.js', import.meta.url)
   const node = [process.execPath, '--max-semi-space-size=1', '--v8-pool-size=1', fileURLToPath(main)]
-  const child = lastChild.then(async () => {
+  const child = children.run(async () => {
     const real = await realpath(folder)
     return run(...withRightsOfMachines(real, [...node, task, real, ...names]))
   })
-  lastChild = child.catch(() => undefined)
   return child.catch((error: unknown) => {
     const { stderr = '' } = error as { readonly stderr?: string }
     throw new Error(stderr.trim().split('\n').at(-1) || `the process for this ended early`, { cause: error })

@@ -5,6 +5,7 @@
  */
 import { closeSync, constants, type Dir, fstatSync, mkdirSync, opendirSync, openSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 
 /** A descriptor that needs no permission to read. */
 const O_PATH = 0o10000000
@@ -170,12 +171,11 @@ function closeLevel(level: Level): void {
   level.folder = null
 }
 
-let lastTurn: Promise<void> = Promise.resolve()
+const turns = new SerialQueue()
 
 /** Waits for a turn of the event loop that no other caller gets. Work for hundreds of machines would otherwise block it. */
 export function nextTurn(): Promise<void> {
-  lastTurn = lastTurn.then(() => setImmediate())
-  return lastTurn
+  return turns.run(() => setImmediate())
 }
 
 /** Returns the result of `work`; null: it failed with one of these codes. */

@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import type { FileAccess } from '#topology/files.ts'
@@ -25,7 +26,7 @@ export class EditedFile {
   readonly path: string
   readonly #used = new Set<string>()
   #name: string | null = null
-  #saving: Promise<unknown> = Promise.resolve()
+  readonly #saves = new SerialQueue()
 
   /** The file need not exist. Throws ViolinError `usage` if it is no text, or a lab of another tool. */
   constructor(path: string) {
@@ -76,9 +77,7 @@ export class EditedFile {
       return createHash('sha256').update(data).digest('hex')
     }
     // One at a time, so that two windows cannot both pass the check.
-    const saved = this.#saving.then(write, write)
-    this.#saving = saved
-    return saved
+    return this.#saves.run(write)
   }
 
   #check(local: string): void {

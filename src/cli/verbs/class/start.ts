@@ -3,6 +3,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { imageSources } from '#client/lifecycle/source.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -207,11 +208,9 @@ function withRoster(
 /** Returns a function that stores the id of a new copy. Writes happen one after the other. */
 function violinWriter(dir: string, stored: Class): (student: Student, violin: string) => Promise<void> {
   let { students } = stored
-  let writing: Promise<unknown> = Promise.resolve()
+  const writes = new SerialQueue()
   return ({ id }, violin) => {
     students = students.map((one) => (one.id === id ? { ...one, violin } : one))
-    const turn = writing.then(() => writeClass(dir, { ...stored, students }))
-    writing = turn.catch(() => undefined)
-    return turn
+    return writes.run(() => writeClass(dir, { ...stored, students }))
   }
 }

@@ -1,6 +1,7 @@
 /** Finishes the joins of private networks that commands began, also after the command or the daemon has ended. */
 import { setTimeout } from 'node:timers/promises'
 import { isEphemeral } from '#core/admission/ephemeral.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, isTransient, ViolinError } from '#core/base/errors.ts'
 import { entryOf } from '#core/layout/networks.ts'
 import type { JoinNetworkRequest } from '#api/contract.ts'
@@ -45,8 +46,7 @@ export class PendingJoins {
   readonly #started = Promise.withResolvers<void>()
   /** Networks that this ephemeral host has asked for again. Without records it asks once: one may have been deleted. */
   readonly #searched = new Set<string>()
-  /** The write that started last; never rejects. */
-  #saving: Promise<void> = Promise.resolve()
+  readonly #writes = new SerialQueue()
   #unlisten: () => void = () => undefined
   #isClosed = false
 
@@ -203,8 +203,6 @@ export class PendingJoins {
   async #set(key: string, join: PendingJoin | null): Promise<void> {
     if (join !== null) this.#joins.set(key, join)
     else if (!this.#joins.delete(key)) return
-    const saved = this.#saving.then(() => savePendingJoins(this.#parts.dir, [...this.#joins.values()]))
-    this.#saving = saved.catch(() => undefined)
-    await saved
+    await this.#writes.run(() => savePendingJoins(this.#parts.dir, [...this.#joins.values()]))
   }
 }

@@ -1,4 +1,5 @@
 /** Keeps /etc/hosts of a `netns` machine up to date. */
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { hasOwnHostsFile, hostsPath } from '#core/routing/config-paths.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import { hostsChange, hostsFile, type Names, reloadNames } from '../hosts-file.ts'
@@ -13,8 +14,7 @@ export class MachineNames {
   readonly #sliceFolder: string
   /** The names in the file. */
   #names: Names
-  /** Never rejects. */
-  #lastUpdate: Promise<unknown> = Promise.resolve()
+  readonly #updates = new SerialQueue()
 
   constructor(entity: MachineSpec, sliceFolder: string, names: Names) {
     this.#entity = entity
@@ -31,13 +31,11 @@ export class MachineNames {
 
   /** Updates run one at a time, because each one applies the difference from the one before. */
   update(jail: Jail, names: Names): Promise<void> {
-    const update = this.#lastUpdate.then(async () => {
+    return this.#updates.run(async () => {
       if (names === this.#names || hasOwnHostsFile(this.#entity)) return
       await this.#change(jail, names)
       this.#names = names
     })
-    this.#lastUpdate = update.catch(() => undefined)
-    return update
   }
 
   /** Only an edited file needs the script: a program in each of a thousand machines would take seconds. */

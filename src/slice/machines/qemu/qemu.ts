@@ -5,6 +5,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { closeSync } from 'node:fs'
 import type { Duplex, Readable } from 'node:stream'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
@@ -76,8 +77,8 @@ interface Pause {
   readonly cancel: AbortController
   /** Resolves when the pause ends. */
   readonly end: PromiseWithResolvers<void>
-  /** The latest step, for which the end waits. Never rejects. */
-  step: Promise<unknown>
+  /** The end waits for these. */
+  readonly steps: SerialQueue
 }
 
 class QemuMachine implements Machine {
@@ -89,7 +90,7 @@ class QemuMachine implements Machine {
   #state: LiveState
   #pause: Pause | null = null
   /** The guest handles one change at a time. */
-  #lastRequest: Promise<void> = Promise.resolve()
+  readonly #requests = new SerialQueue()
 
   constructor(setup: MachineSetup) {
     this.#setup = setup
@@ -110,8 +111,8 @@ class QemuMachine implements Machine {
     if (layer === undefined) return undefined
     return {
       send: (roomMiB) => layer.send(roomMiB),
-      freeze: () => this.#enqueue(() => layer.freeze()),
-      thaw: () => this.#enqueue(async () => layer.thaw())
+      freeze: () => this.#requests.run(() => layer.freeze()),
+      thaw: () => this.#requests.run(async () => layer.thaw())
     }
   }
 
@@ -126,7 +127,7 @@ class QemuMachine implements Machine {
   }
 
   updateNames(names: SliceSpec['names']): Promise<void> {
-    return this.#enqueue(async () => {
+    return this.#requests.run(async () => {
       if (!this.#lifecycle.isRunning || names === this.#state.names) return
       const state = { ...this.#state, names }
       const script = hostsChange(state.entity, this.#state.names, names)
@@ -136,14 +137,14 @@ class QemuMachine implements Machine {
   }
 
   change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void> {
-    return this.#enqueue(() => this.#change({ ...this.#state, entity, macs }))
+    return this.#requests.run(() => this.#change({ ...this.#state, entity, macs }))
   }
 
   async pause(): Promise<void> {
     const running = this.#assertRunning()
     if (this.#pause !== null) throw new Error('the machine is already paused')
     // A change must not be saved half applied.
-    const paused = this.#lastRequest.then(() => {
+    const paused = this.#requests.run(() => {
       running.guest.sessions.setPaused(true)
       return running.pauses.begin()
     })
@@ -161,9 +162,7 @@ class QemuMachine implements Machine {
         'QEMU cannot save a machine with `shared:`',
         'use `files:`, or another driver'
       )
-    const saving = pause.step.then(() => this.#write(folder, pause.cancel.signal))
-    pause.step = saving.catch(() => null)
-    await saving
+    await pause.steps.run(() => this.#write(folder, pause.cancel.signal))
   }
 
   async resume(): Promise<void> {
@@ -173,11 +172,11 @@ class QemuMachine implements Machine {
     pause.cancel.abort(new ViolinError('refused', 'the save was cancelled', 'try again'))
     const { guest, pauses } = running
     try {
-      await pause.step
+      await pause.steps.settled()
       guest.sessions.setPaused(false)
       await pauses.end()
       // A disk image may have no agent.
-      this.#enqueue(() => guest.run(clockScript(Date.now()))).catch(() => null)
+      this.#requests.run(() => guest.run(clockScript(Date.now()))).catch(() => null)
     } catch (error: unknown) {
       this.#lifecycle.fail(`it did not continue after a pause: ${errorData(error).message}`)
       throw error
@@ -342,8 +341,9 @@ class QemuMachine implements Machine {
   /** Makes sessions and changes wait until the machine continues. */
   #holdRequests(step: Promise<void>): void {
     const end = Promise.withResolvers<void>()
-    this.#pause = { cancel: new AbortController(), end, step: step.catch(() => null) }
-    this.#lastRequest = end.promise
+    this.#pause = { cancel: new AbortController(), end, steps: new SerialQueue() }
+    void this.#pause.steps.run(() => step)
+    void this.#requests.run(() => end.promise)
   }
 
   #releaseRequests(): void {
@@ -371,12 +371,6 @@ class QemuMachine implements Machine {
     const settings = changeScript(before, entity) + negotiationScript({ ...entity, nics: added })
     await guest.change(arrivals + naming + settings + cableScript(entity), state)
     this.#state = state
-  }
-
-  #enqueue(work: () => Promise<void>): Promise<void> {
-    const request = this.#lastRequest.then(work)
-    this.#lastRequest = request.catch(() => undefined)
-    return request
   }
 }
 

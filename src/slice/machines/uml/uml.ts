@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { machineKernel } from '#images/find-kernel.ts'
@@ -76,7 +77,7 @@ class UmlMachine implements Machine {
   #sockets = ''
   #paused: PausedProcesses | null = null
   /** The agent handles one upload at a time. */
-  #lastRequest: Promise<void> = Promise.resolve()
+  readonly #requests = new SerialQueue()
   /** Longer with an image whose program must end first. */
   #haltTimeoutMs = haltTimeoutMs
 
@@ -100,11 +101,11 @@ class UmlMachine implements Machine {
   }
 
   updateNames(names: SliceSpec['names']): Promise<void> {
-    return this.#enqueue(() => this.#changeHosts(names))
+    return this.#requests.run(() => this.#changeHosts(names))
   }
 
   change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void> {
-    return this.#enqueue(() => this.#change(entity, macs))
+    return this.#requests.run(() => this.#change(entity, macs))
   }
 
   async pause(): Promise<void> {
@@ -255,15 +256,9 @@ class UmlMachine implements Machine {
   }
 
   #runScript(script: string): Promise<void> {
-    return this.#enqueue(async () => {
+    return this.#requests.run(async () => {
       if (this.#agent === null || !this.#lifecycle.isRunning) throw this.#lifecycle.notRunning()
       await this.#agent.change(script)
     })
-  }
-
-  #enqueue(work: () => Promise<void>): Promise<void> {
-    const request = this.#lastRequest.then(work)
-    this.#lastRequest = request.catch(() => undefined)
-    return request
   }
 }
