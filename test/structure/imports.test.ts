@@ -34,7 +34,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     local: [],
     events: ['local'],
     records: ['local', 'events'],
-    dns: [],
+    dns: ['local'],
     doors: ['local', 'events', 'records'],
     exits: ['local', 'events', 'dns', 'doors'],
     peers: ['slices', 'local', 'events', 'records'],

@@ -21,6 +21,7 @@ import type { DevicePorts, Door, DoorPlan } from '../doors/door.ts'
 import type { EventKind } from '../events/event-kinds.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { crypto } from '../local/crypto.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { Settings } from '../local/settings.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -65,19 +66,15 @@ export class Portals implements DevicePorts {
   readonly permissions: PortalPermissions
   readonly #parts: PortalsParts
   readonly #running = new Map<ViolinId, Running>()
-  /** The last failure of each portal, so that it is logged once. */
-  readonly #failures = new Map<ViolinId, string>()
   readonly #forwarder: Forwarder
   /** Emptied whenever a record changes. */
   readonly #zones = new Map<ViolinId, Zone>()
   readonly #unlisten: () => void
-  /** Runs only while this host has a portal. */
-  #timer: NodeJS.Timeout | null = null
   #upkeepAt = 0
-  /** The last operation; never rejects. */
-  #turn: Promise<unknown> = Promise.resolve()
-  #isUpdateDue = false
-  #isClosed = false
+  readonly #loop = new ReconcileLoop<ViolinId>(
+    () => this.#updateAll(),
+    (failure, violin) => this.#log(violin, 'door-failed', failure)
+  )
 
   constructor(parts: PortalsParts) {
     this.#parts = parts
@@ -100,7 +97,7 @@ export class Portals implements DevicePorts {
 
   openPort(violin: ViolinId, plan: DoorPlan): Promise<Door> {
     const { name } = plan.entity
-    return this.#inTurn(async () => {
+    return this.#loop.queue.run(async () => {
       const { portal, arrived, receivedBytes } = await this.#require(violin)
       const tap = await portal.openPort(plan)
       arrived.delete(name)
@@ -112,14 +109,14 @@ export class Portals implements DevicePorts {
         text: `this host is the portal of ${addressesOf(plan.entity).join(', ')}`,
         // The slice notices the loss of the TAP, and requests the door again.
         broken: new Promise(() => undefined),
-        close: () => this.#inTurn(() => portal.closePort(name))
+        close: () => this.#loop.queue.run(() => portal.closePort(name))
       }
     })
   }
 
   /** Opens a portal, or changes its settings. Keeps the former ones if that fails. Throws ViolinError. */
   permit(violin: ViolinId, wanted: Partial<Pick<PortalPermission, 'port' | 'announce'>>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#loop.queue.run(async () => {
       const former = this.permissions.get(violin)
       const port = wanted.port ?? former?.port ?? (await this.permissions.freePort())
       if (port !== former?.port) await assertFree(port)
@@ -138,7 +135,7 @@ export class Portals implements DevicePorts {
 
   /** Closes a portal if it is open, and forgets it. Throws errors of the store. */
   withdraw(violin: ViolinId): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#loop.queue.run(async () => {
       if (this.permissions.get(violin) === undefined) return
       await this.permissions.set(violin, undefined)
       this.#parts.reconciler.reconcile()
@@ -148,7 +145,7 @@ export class Portals implements DevicePorts {
 
   /** Applies the current record, and returns the state of each admitted key. Throws ViolinError if the portal does not work. */
   peersOf(violin: ViolinId): Promise<ReadonlyMap<string, PeerState>> {
-    return this.#inTurn(async () => (await this.#require(violin)).portal.wireguard.peers())
+    return this.#loop.queue.run(async () => (await this.#require(violin)).portal.wireguard.peers())
   }
 
   /** Returns whether the kernel runs the WireGuard of an open portal. */
@@ -157,10 +154,9 @@ export class Portals implements DevicePorts {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true
+    void this.#loop.close()
     this.#unlisten()
-    if (this.#timer !== null) clearTimeout(this.#timer)
-    await this.#inTurn(async () => {
+    await this.#loop.queue.run(async () => {
       for (const [violin, { portal }] of this.#running) {
         // Without the endpoints, devices only reconnect later.
         await this.#storeEndpoints(violin, portal).catch(() => undefined)
@@ -183,17 +179,20 @@ export class Portals implements DevicePorts {
   }
 
   #updateSoon(): void {
-    if (this.#isClosed || this.#isUpdateDue || this.permissions.violins().length === 0) return
-    this.#isUpdateDue = true
-    void this.#inTurn(async () => {
-      this.#isUpdateDue = false
-      const isUpkeep = performance.now() >= this.#upkeepAt
-      if (isUpkeep) this.#upkeepAt = performance.now() + upkeepMs
-      for (const violin of this.permissions.violins())
-        await this.#update(violin, isUpkeep).catch((error: unknown) => this.#failed(violin, error))
-      if (this.#timer !== null) clearTimeout(this.#timer)
-      if (!this.#isClosed) this.#timer = setTimeout(() => this.#updateSoon(), arrivalCheckMs)
-    })
+    if (this.permissions.violins().length > 0) void this.#loop.update()
+  }
+
+  async #updateAll(): Promise<void> {
+    // The interval counts from the end of an update, and runs only while this host has a portal.
+    this.#loop.repeat(null)
+    const isUpkeep = performance.now() >= this.#upkeepAt
+    if (isUpkeep) this.#upkeepAt = performance.now() + upkeepMs
+    for (const violin of this.permissions.violins())
+      await this.#update(violin, isUpkeep).catch((error: unknown) => {
+        const { message, remedy } = errorData(error)
+        this.#loop.setFailure(violin, `the portal does not work: ${message}; ${remedy}`)
+      })
+    if (this.permissions.violins().length > 0) this.#loop.repeat(arrivalCheckMs)
   }
 
   async #update(violin: ViolinId, isUpkeep: boolean): Promise<void> {
@@ -206,12 +205,12 @@ export class Portals implements DevicePorts {
       if (isOver && !records.clockIsWrong) await this.permissions.set(violin, undefined)
       return
     }
-    if (this.#failures.has(violin) && !this.#running.has(violin) && !isUpkeep) return
+    if (this.#loop.failureOf(violin) !== null && !this.#running.has(violin) && !isUpkeep) return
     const running = await this.#require(violin)
     if (running.spec !== spec) await running.portal.setNames(namesOf(spec))
     running.spec = spec
     await this.#findArrivals(running, spec)
-    this.#failures.delete(violin)
+    this.#loop.setFailure(violin, null)
     if (!isUpkeep) return
     for (const { name } of this.#devicesIn(spec))
       if (reconciler.failureOf(violin, name) !== null) reconciler.retry(violin, name)
@@ -221,7 +220,7 @@ export class Portals implements DevicePorts {
   /** Returns a portal that matches its permission and the record. Throws ViolinError, SyscallError. */
   async #require(violin: ViolinId): Promise<Running> {
     const permission = this.permissions.get(violin)
-    if (permission === undefined || !this.isPermitted(violin) || this.#isClosed)
+    if (permission === undefined || !this.isPermitted(violin) || this.#loop.isClosed)
       throw new ViolinError('refused', 'the portal is closed', 'open it: violin network portal open NAME')
     if (this.#running.get(violin)?.port !== permission.port) await this.#stop(violin)
     const running = this.#running.get(violin) ?? (await this.#start(violin, permission.port))
@@ -252,7 +251,7 @@ export class Portals implements DevicePorts {
     const running = { portal, port, receivedBytes: new Map<string, number>(), arrived: new Set<string>() }
     this.#running.set(violin, running)
     void portal.wireguard.broken.then((why) =>
-      this.#inTurn(async () => {
+      this.#loop.queue.run(async () => {
         if (this.#running.get(violin) !== running) return
         this.#log(violin, 'door-broke', `the portal failed: ${why}`)
         await this.#stop(violin)
@@ -313,19 +312,6 @@ export class Portals implements DevicePorts {
     const zone = this.#zones.get(violin) ?? zoneOf(spec, reachableNames(spec, hasIpv6Off))
     this.#zones.set(violin, zone)
     return { zone, forward: this.#forwarder.forClient(client, via) }
-  }
-
-  #failed(violin: ViolinId, error: unknown): void {
-    const { message, remedy } = errorData(error)
-    if (this.#failures.get(violin) !== message)
-      this.#log(violin, 'door-failed', `the portal does not work: ${message}; ${remedy}`)
-    this.#failures.set(violin, message)
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#turn.then(work)
-    this.#turn = turn.catch(() => undefined)
-    return turn
   }
 
   #log(violin: ViolinId, kind: EventKind, text: string): void {

@@ -5,6 +5,7 @@ import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 import { exitResolver } from '#core/networks/exits.ts'
 import { errno, SyscallError } from '#syscalls/libc.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { Sources } from './answers.ts'
 import { Forwarder, hostUpstreams } from './forwarder.ts'
 import { isResolvedHere, type LinkDns, resolvedStamp, revertLinkDns, setLinkDns } from './resolved.ts'
@@ -39,16 +40,16 @@ interface Served {
   /** The settings and the state of systemd-resolved after the last change. */
   applied: string
   isInResolved: boolean
-  failure: string | null
 }
 
 export class NameService {
   readonly #parts: Parts
   readonly #served = new Map<string, Served>()
-  /** The last update; never rejects. */
-  #updating: Promise<void> = Promise.resolve()
   #links: readonly NamedLink[] = []
-  #isClosed = false
+  readonly #loop = new ReconcileLoop<Served>(
+    () => this.#updateNow(),
+    (failure) => this.#parts.onFailure(failure)
+  )
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -57,39 +58,38 @@ export class NameService {
   /** Serves these interfaces and no others. Without them, repairs what has failed or changed. Never rejects. */
   update(links: readonly NamedLink[] = this.#links): Promise<void> {
     this.#links = links
-    this.#updating = this.#updating.then(() => this.#updateNow())
-    return this.#updating
+    return this.#loop.update()
   }
 
   /** Returns why an interface has no names by DNS; null: it has them, or is not served. */
   failureOf(device: string): string | null {
-    return [...this.#served.values()].find(({ link }) => link.device === device)?.failure ?? null
+    const served = [...this.#served.values()].find(({ link }) => link.device === device)
+    return served === undefined ? null : this.#loop.failureOf(served)
   }
 
   /** Stops the servers. The settings of systemd-resolved stay for the next daemon. */
   async close(): Promise<void> {
-    this.#isClosed = true
-    await this.#updating
+    await this.#loop.close()
     for (const { server } of this.#served.values()) server?.close()
   }
 
   async #updateNow(): Promise<void> {
-    if (this.#isClosed) return
     const wanted = new Map<string, Pick<Served, 'link' | 'index'>>(
       this.#links.flatMap((link) => {
         const index = interfaceIndex(link.device)
         return index === 0 ? [] : [[`${index} ${link.address}`, { link, index }] as const]
       })
     )
-    for (const [key, { server, index, isInResolved }] of this.#served) {
+    for (const [key, served] of this.#served) {
       if (wanted.has(key)) continue
       this.#served.delete(key)
-      server?.close()
+      this.#loop.setFailure(served, null)
+      served.server?.close()
       // This fails if the interface is gone already, and its settings with it.
-      if (isInResolved) await revertLinkDns(index).catch(() => undefined)
+      if (served.isInResolved) await revertLinkDns(served.index).catch(() => undefined)
     }
     for (const [key, { link, index }] of wanted) {
-      const fresh = { link, index, server: null, applied: '', isInResolved: false, failure: null }
+      const fresh = { link, index, server: null, applied: '', isInResolved: false }
       const served = Object.assign(this.#served.get(key) ?? fresh, { link })
       this.#served.set(key, served)
       await this.#serve(served)
@@ -105,9 +105,7 @@ export class NameService {
     if (served.server === null) await listen(served).catch(note)
     // Also without the server: queries for an exit must fail instead of taking another way.
     await this.#configureResolved(served).catch(note)
-    const [failure = null] = failures
-    if (failure !== null && failure !== served.failure) this.#parts.onFailure(failure)
-    served.failure = failure
+    this.#loop.setFailure(served, failures[0] ?? null)
   }
 
   async #configureResolved(served: Served): Promise<void> {

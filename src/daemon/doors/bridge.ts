@@ -10,7 +10,7 @@ import { close } from '#syscalls/libc.ts'
 import { configureInterface, openTap, sendFrame } from '#syscalls/tap.ts'
 import { combineReasons, type Door, type DoorPlan, txQueueLength } from './door.ts'
 import { FirewallMonitor } from './firewall-monitor.ts'
-import { monitorNetwork } from './monitor.ts'
+import { monitoredDoor } from './monitored-door.ts'
 import { OwnedTable } from './owned-table.ts'
 import { ip, ipJson, setSysctl } from './tools.ts'
 
@@ -35,7 +35,7 @@ export async function openBridge(plan: DoorPlan): Promise<Door> {
     configureInterface(device, { mac: hostSideMac(mac), mtu, txQueueLength })
     setSysctl(`ipv6/conf/${device}/disable_ipv6`, '1')
     await ip([`link set ${device} master ${bridge}`, `link set ${device} up`])
-    return await monitoredDoor(plan, bridge, tap, table)
+    return await bridgeDoor(plan, bridge, tap, table)
   } catch (error: unknown) {
     if (tap !== null) close(tap)
     await table.close()
@@ -44,7 +44,7 @@ export async function openBridge(plan: DoorPlan): Promise<Door> {
 }
 
 /** Returns the open door. It reports whether a missing bridge or the host's packet filters block frames. */
-async function monitoredDoor(plan: DoorPlan, bridge: string, tap: number, table: OwnedTable): Promise<Door> {
+async function bridgeDoor(plan: DoorPlan, bridge: string, tap: number, table: OwnedTable): Promise<Door> {
   const reportFrom = combineReasons(plan.onBlocked, ['bridge', 'filter'])
   // Probe only until this function returns, because the slice owns the TAP afterwards.
   let isOurs = true
@@ -58,82 +58,23 @@ async function monitoredDoor(plan: DoorPlan, bridge: string, tap: number, table:
     onBlocked: reportFrom('filter')
   })
   isOurs = false
-  return new BridgeDoor({ ...plan, onBlocked: reportFrom('bridge') }, { bridge, tap, table, passage })
-}
-
-interface BridgeParts {
-  readonly bridge: string
-  readonly tap: number
-  readonly table: OwnedTable
-  readonly passage: FirewallMonitor
-}
-
-class BridgeDoor implements Door {
-  readonly tap: number
-  readonly device: string
-  readonly text: string
-  readonly broken: Promise<string>
-  readonly #bridge: string
-  readonly #onBlocked: DoorPlan['onBlocked']
-  readonly #table: OwnedTable
-  readonly #firewall: FirewallMonitor
-  readonly #linkMonitor: { close(): void }
-  #break: (why: string) => void = () => undefined
-  #isClosed = false
-  /** Whether a check is already scheduled. One check covers several simultaneous changes. */
-  #isCheckDue = false
-  #checking: Promise<void> = Promise.resolve()
-
-  constructor({ device, onBlocked }: DoorPlan, { bridge, tap, table, passage }: BridgeParts) {
-    this.tap = tap
-    this.device = device
-    this.text = `port of ${bridge}`
-    this.#bridge = bridge
-    this.#onBlocked = onBlocked
-    this.#table = table
-    this.#firewall = passage
-    this.broken = new Promise((resolve) => {
-      this.#break = (why) => this.#isClosed || resolve(why)
-    })
-    void table.asDoor().broken.then((why) => this.#break(why))
-    this.#linkMonitor = monitorNetwork(
-      'links',
-      () => this.#linksChanged(),
-      () => this.#break('cannot watch the network devices of this host')
+  const closeDoor = (): Promise<void> => passage.close().then(() => table.close())
+  const door = { tap, device, text: `port of ${bridge}`, broken: table.asDoor().broken, close: closeDoor }
+  return monitoredDoor(door, 'links', async (isClosed) => {
+    const problem = await joinBridge(device, bridge, isClosed).then(
+      () => '',
+      (error: unknown) => errorData(error).message
     )
-    // Check once now, because links may have changed before the monitor started.
-    this.#linksChanged()
-  }
+    if (!isClosed()) reportFrom('bridge')(problem)
+  })
+}
 
-  async close(): Promise<void> {
-    this.#isClosed = true
-    this.#linkMonitor.close()
-    await this.#firewall.close()
-    await this.#table.close()
-    await this.#checking
-  }
-
-  #linksChanged(): void {
-    if (this.#isCheckDue) return
-    this.#isCheckDue = true
-    this.#checking = this.#checking.then(async () => {
-      this.#isCheckDue = false
-      const problem = await this.#joinBridge().catch((error: unknown) => errorData(error).message)
-      if (!this.#isClosed) this.#onBlocked(problem)
-    })
-  }
-
-  /**
-   * Joins the bridge unless the port is already part of it. Returns an empty reason; throws ViolinError if joining
-   * fails.
-   */
-  async #joinBridge(): Promise<string> {
-    const [own] = links.parse(await ipJson('link', 'show', 'dev', this.device))
-    if (this.#isClosed || own?.master === this.#bridge) return ''
-    await assertBridge(this.#bridge)
-    await ip([`link set ${this.device} master ${this.#bridge}`])
-    return ''
-  }
+/** Joins the bridge unless the port is already part of it. Throws ViolinError. */
+async function joinBridge(device: string, bridge: string, isClosed: () => boolean): Promise<void> {
+  const [own] = links.parse(await ipJson('link', 'show', 'dev', device))
+  if (isClosed() || own?.master === bridge) return
+  await assertBridge(bridge)
+  await ip([`link set ${device} master ${bridge}`])
 }
 
 async function assertBridge(bridge: string): Promise<void> {

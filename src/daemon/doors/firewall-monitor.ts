@@ -8,6 +8,7 @@ import {
   packetCounterRules,
   describeBlocker
 } from '#core/doors/firewall-conflicts.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { OwnedTable } from './owned-table.ts'
 import { nftCounters, traceNft } from './tools.ts'
 
@@ -39,8 +40,7 @@ export class FirewallMonitor {
   #counters: ReadonlyMap<string, number> = new Map()
   /** By direction: whether all packets were dropped when the last packets were seen. */
   readonly #blocked = new Map<string, boolean>()
-  #timer: NodeJS.Timeout | null = null
-  #checking: Promise<void> = Promise.resolve()
+  readonly #loop = new ReconcileLoop(() => this.#check())
   readonly #closing = new AbortController()
 
   private constructor(parts: FirewallMonitorParts) {
@@ -53,16 +53,13 @@ export class FirewallMonitor {
     await table.load(packetCounterRules(table.name, device, bridge === null ? 'nat' : 'bridge'))
     const passage = new FirewallMonitor(parts)
     await passage.#check()
-    passage.#timer = setInterval(() => {
-      passage.#checking = passage.#checking.then(() => passage.#check())
-    }, checkEveryMs)
+    passage.#loop.repeat(checkEveryMs)
     return passage
   }
 
   async close(): Promise<void> {
-    if (this.#timer !== null) clearInterval(this.#timer)
     this.#closing.abort()
-    await this.#checking
+    await this.#loop.close()
   }
 
   async #check(): Promise<void> {

@@ -28,7 +28,7 @@ import { sendEmpty } from '#syscalls/sockets/udp.ts'
 import { ownRoutes, deleteInterface } from './attached.ts'
 import { combineReasons, type Door, type DoorPlan, openLanTap } from './door.ts'
 import { FirewallMonitor } from './firewall-monitor.ts'
-import { monitorNetwork } from './monitor.ts'
+import { monitoredDoor } from './monitored-door.ts'
 import { lostAddressReason, ownAddresses } from './own-addresses.ts'
 import { OwnedTable } from './owned-table.ts'
 import { ip, ipJson, namespacePath, nft, setSysctl } from './tools.ts'
@@ -79,7 +79,7 @@ export async function openNat(plan: NatPlan, randomNumber: number): Promise<Door
     })
     const checkAddress = async (): Promise<void> =>
       reportFrom('address')(await lostAddressReason(device, [transit.host]))
-    return new NatDoor({ tap, device, table, namespace, transit, updateOwnNetworks, checkAddress, passage })
+    return natDoor({ tap, device, table, namespace, transit, updateOwnNetworks, checkAddress, passage })
   } catch (error: unknown) {
     if (tap !== null) close(tap)
     closeSync(namespace)
@@ -169,59 +169,25 @@ interface NatParts {
   readonly passage: FirewallMonitor
 }
 
-class NatDoor implements Door {
-  readonly tap: number
-  readonly device: string
-  readonly text: string
-  readonly broken: Promise<string>
-  readonly #parts: NatParts
-  readonly #routeMonitor: { close(): void }
-  #break: (why: string) => void = () => undefined
-  #isClosed = false
-  #updating: Promise<void> = Promise.resolve()
-  #isUpdateDue = false
-
-  constructor(parts: NatParts) {
-    this.#parts = parts
-    this.tap = parts.tap
-    this.device = parts.device
-    this.text = `NAT to the network of this host, source ${parts.transit.inner}`
-    this.broken = new Promise((resolve) => {
-      this.#break = (why) => this.#isClosed || resolve(why)
-    })
-    this.#routeMonitor = monitorNetwork(
-      'routes',
-      () => this.#routesChanged(),
-      () => this.#break('cannot watch the routes of this host')
-    )
-    void parts.table.ended.then(() => this.#break('the process that holds its firewall rules exited'))
-    // Update once now, because routes may have changed before the monitor started.
-    this.#routesChanged()
+function natDoor(parts: NatParts): Door {
+  const { tap, device, table, namespace, transit, passage } = parts
+  const door: Door = {
+    tap,
+    device,
+    text: `NAT to the network of this host, source ${transit.inner}`,
+    broken: table.ended.then(() => 'the process that holds its firewall rules exited'),
+    async close() {
+      await passage.close()
+      await table.close()
+      // Delete the TAP explicitly: the slice may still have it open, which keeps the namespace alive.
+      await deleteInterface(namespaceInterfaces.lan, namespace)
+      closeSync(namespace)
+    }
   }
-
-  async close(): Promise<void> {
-    this.#isClosed = true
-    this.#routeMonitor.close()
-    const { table, namespace, passage } = this.#parts
-    await passage.close()
-    await table.close()
-    // Delete the TAP explicitly: the slice may still have it open, which keeps the namespace alive.
-    await deleteInterface(namespaceInterfaces.lan, namespace)
-    closeSync(namespace)
-    await this.#updating
-  }
-
-  /** Updates the list of this host's networks. Simultaneous changes cause one update, which reads the latest routes. */
-  #routesChanged(): void {
-    if (this.#isUpdateDue) return
-    this.#isUpdateDue = true
-    this.#updating = this.#updating.then(async () => {
-      this.#isUpdateDue = false
-      if (this.#isClosed) return
-      await this.#parts.updateOwnNetworks().catch(() => this.#break('cannot block the networks of this host'))
-      if (!this.#isClosed) await this.#parts.checkAddress()
-    })
-  }
+  return monitoredDoor(door, 'routes', async (isClosed, fail) => {
+    await parts.updateOwnNetworks().catch(() => fail('cannot block the networks of this host'))
+    if (!isClosed()) await parts.checkAddress()
+  })
 }
 
 export async function assertForwarding(): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import * as z from 'zod'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { monitorNetwork } from './monitor.ts'
 import { ipJson } from './tools.ts'
 
@@ -48,19 +49,12 @@ export function watchAddresses(
   onBlocked: (why: string) => void,
   routeProblem?: () => Promise<string>
 ): { check(): Promise<void>; close(): Promise<void> } {
-  let checking = Promise.resolve()
-  let isDue = false
-  let isClosed = false
-  const check = (): void => {
-    if (isDue || isClosed) return
-    isDue = true
-    checking = checking.then(async () => {
-      isDue = false
-      const why =
-        (await lostAddressReason(device, addresses())) || ((await routeProblem?.().catch(() => '')) ?? '')
-      if (!isClosed) onBlocked(why)
-    })
-  }
+  const loop: ReconcileLoop = new ReconcileLoop(async () => {
+    const why =
+      (await lostAddressReason(device, addresses())) || ((await routeProblem?.().catch(() => '')) ?? '')
+    if (!loop.isClosed) onBlocked(why)
+  })
+  const check = (): void => void loop.update()
   // The door also works without the monitor.
   const monitor = monitorNetwork(
     routeProblem === undefined ? 'addresses' : 'interfaces',
@@ -69,14 +63,10 @@ export function watchAddresses(
   )
   check()
   return {
-    check() {
-      check()
-      return checking
-    },
+    check: () => loop.update(),
     close() {
-      isClosed = true
       monitor.close()
-      return checking
+      return loop.close()
     }
   }
 }

@@ -1,5 +1,4 @@
 /** Keeps the routes, rules and tests of exits on this host as its records, its settings and its user's choice say. */
-import { errorData } from '#core/base/errors.ts'
 import { mayUseExit, resolverClients } from '#core/access/exit-users.ts'
 import { devicesOf } from '#core/networks/devices.ts'
 import { reachableNames } from '#core/networks/network-ipv6.ts'
@@ -19,6 +18,7 @@ import { Forwarding, isForwarding } from '../exits/forwarding.ts'
 import { type ExitChoice, isGuarded, readChoice, removeGuard, storeChoice } from '../exits/guard.ts'
 import { type Attachment, ExitMonitor, setProbeRoutes } from '../exits/probes.ts'
 import { portRanges } from '../local/ports.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { Settings } from '../local/settings.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { type JoinedNetworks, updateAgainMs } from './joined-networks.ts'
@@ -55,13 +55,11 @@ export class ExitUpkeep {
   readonly #probed = new Set<ViolinId>()
   /** The networks whose interface is known to have no rules of an earlier daemon. */
   readonly #checked = new Set<ViolinId>()
-  /** Why a step of the last update failed, by its subject. */
-  readonly #failures = new Map<ViolinId | 'use', string>()
   readonly #stops: readonly (() => void)[]
-  /** The step that started last; never rejects. */
-  #lastTurn: Promise<unknown> = Promise.resolve()
-  #dueUpdate: Promise<void> | null = null
-  #isClosed = false
+  readonly #loop = new ReconcileLoop<ViolinId | 'use'>(
+    () => this.#updateNow(),
+    (failure) => this.#parts.eventLog.add('network-failed', null, failure)
+  )
 
   constructor(parts: ExitParts) {
     this.#parts = parts
@@ -69,15 +67,14 @@ export class ExitUpkeep {
     this.#client = new ExitClient(dir, this.#monitor, eventLog)
     const update = (): void => void this.update()
     // Other programs remove rules and routes, and the settings can change in their file.
-    const timer = setInterval(update, updateAgainMs)
-    this.#stops = [records.onChange(update), reconciler.violins.watch(update), () => clearInterval(timer)]
+    this.#loop.repeat(updateAgainMs)
+    this.#stops = [records.onChange(update), reconciler.violins.watch(update)]
   }
 
   /** Leaves all rules and routes in force, for the next daemon. */
   async close(): Promise<void> {
-    this.#isClosed = true
     for (const stop of this.#stops) stop()
-    await this.#lastTurn
+    await this.#loop.close()
     this.#monitor.watch([])
     for (const forwarding of this.#forwarding.values()) forwarding.release()
   }
@@ -118,8 +115,8 @@ export class ExitUpkeep {
   /** Returns the use of an exit by this host, as it is now; null: it uses none. */
   async use(): Promise<ExitUse | null> {
     await this.update()
-    const [{ use }, failure] = [this.#client, this.#failures.get('use')]
-    if (failure === undefined) return use
+    const [{ use }, failure] = [this.#client, this.#loop.failureOf('use')]
+    if (failure === null) return use
     return { network: readChoice(this.#parts.dir)?.name ?? '', through: null, blocked: failure }
   }
 
@@ -141,7 +138,7 @@ export class ExitUpkeep {
 
   /** Returns why the last update of a network failed; null: it succeeded. */
   failureOf(id: ViolinId): string | null {
-    return this.#failures.get(id) ?? null
+    return this.#loop.failureOf(id)
   }
 
   /** Returns whether an exit that a device of this portal can use has failed its last test. */
@@ -170,7 +167,7 @@ export class ExitUpkeep {
   /** Uses an exit from now on. Throws ViolinError and errors of the file system; a first choice is then undone. */
   choose(choice: ExitChoice): Promise<void> {
     const { dir } = this.#parts
-    return this.#inTurn(async () => {
+    return this.#loop.queue.run(async () => {
       const isFirst = !isGuarded(dir)
       await storeChoice(dir, choice)
       this.#parts.joined.update()
@@ -185,7 +182,7 @@ export class ExitUpkeep {
 
   /** Lets this host reach the Internet directly again, and returns a line for the user. Throws ViolinError. */
   stop(): Promise<string> {
-    return this.#inTurn(() => this.#stopNow())
+    return this.#loop.queue.run(() => this.#stopNow())
   }
 
   /** Stops using the exits of a network that this host leaves. Throws ViolinError. */
@@ -195,17 +192,14 @@ export class ExitUpkeep {
 
   /** Resolves when the current state is applied. Never rejects. */
   update(): Promise<void> {
-    return (this.#dueUpdate ??= this.#inTurn(async () => {
-      this.#dueUpdate = null
-      if (!this.#isClosed) await this.#updateNow()
-    }))
+    return this.#loop.update()
   }
 
   async #stopNow(): Promise<string> {
     const text = await removeGuard(this.#parts.dir)
     if (this.#client.use !== null) this.#parts.eventLog.add('exit-changed', null, text)
     this.#client.use = null
-    this.#failures.delete('use')
+    this.#loop.setFailure('use', null)
     this.#parts.joined.update()
     return text
   }
@@ -213,7 +207,7 @@ export class ExitUpkeep {
   async #updateNow(): Promise<void> {
     const { dir, memberships, records, host } = this.#parts
     const networks = memberships.all().flatMap(([id]) => this.network(id) ?? [])
-    for (const network of networks) await this.#attempt(network.id, () => this.#updateNetwork(network))
+    for (const network of networks) await this.#loop.attempt(network.id, () => this.#updateNetwork(network))
     const devices = networks.map(({ attachment }) =>
       typeof attachment === 'string' ? '' : attachment.device
     )
@@ -228,14 +222,15 @@ export class ExitUpkeep {
     this.#monitor.watch(
       networks.flatMap((network) => this.#targetsIn(network, network === chosen ? choice : null))
     )
-    await this.#attempt('use', async () => {
+    await this.#loop.attempt('use', async () => {
       // Only this host's own user may end the block. After a removal by others, its traffic would leak unnoticed.
       const violin = choice === null ? undefined : records.view.violins.get(choice.violin)
       const isDeletedHere = violin?.spec === null && violin.record.chain?.host === host.identity.id
       if (isGuarded(dir) && !isDeletedHere)
         await this.#client.apply(choice, records.set.isRevoked(host.chain) ? null : chosen)
       // `violin network exit off` may have removed the files without this daemon, while it restored a rule.
-      else if (isGuarded(dir) || this.#client.use !== null || this.#failures.has('use')) await this.#stopNow()
+      else if (isGuarded(dir) || this.#client.use !== null || this.#loop.failureOf('use') !== null)
+        await this.#stopNow()
     })
   }
 
@@ -287,22 +282,5 @@ export class ExitUpkeep {
     this.#checked.add(id)
     if (isExit !== wasExit)
       eventLog.add('exit-changed', { id, name }, `this host is ${isExit ? 'an' : 'no longer an'} exit`)
-  }
-
-  async #attempt(subject: ViolinId | 'use', step: () => Promise<void>): Promise<void> {
-    try {
-      await step()
-      this.#failures.delete(subject)
-    } catch (error: unknown) {
-      const { message } = errorData(error)
-      if (message !== this.#failures.get(subject)) this.#parts.eventLog.add('network-failed', null, message)
-      this.#failures.set(subject, message)
-    }
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#lastTurn.then(work)
-    this.#lastTurn = turn.catch(() => undefined)
-    return turn
   }
 }

@@ -1,5 +1,4 @@
 /** Keeps this host attached to its private networks, and applies the names and routes from their records. */
-import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
 import { exitProbe } from '#core/networks/exits.ts'
@@ -26,6 +25,7 @@ import { ip } from '../doors/tools.ts'
 import { readChoice } from '../exits/guard.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { portRanges } from '../local/ports.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
 import type { OwnEntries } from './own-entries.ts'
@@ -55,11 +55,11 @@ export class JoinedNetworks {
   readonly #parts: Parts
   readonly #unlisten: readonly (() => void)[]
   readonly #timer: NodeJS.Timeout
-  /** The last update from the records; never rejects. */
-  #updating: Promise<void> = Promise.resolve()
-  #isUpdateDue = false
-  /** Why the last update failed; null: it succeeded. */
-  failure: string | null = null
+  /** Stays open, so that an update that was requested before `close` still removes names. */
+  readonly #loop: ReconcileLoop<'all'> = new ReconcileLoop(
+    () => this.#loop.attempt('all', () => this.#applyRecords()),
+    (failure) => this.#parts.eventLog.add('network-failed', null, failure)
+  )
   readonly #repair: NetworkRepair
   /** The last name of each address, by network. */
   readonly #namesByAddress = new Map<ViolinId, Map<string, string>>()
@@ -84,6 +84,11 @@ export class JoinedNetworks {
     }, updateAgainMs)
     // The last daemon of this host may have ended before it could remove the names of a network.
     void this.updateNow()
+  }
+
+  /** Why the last update failed; null: it succeeded. */
+  get failure(): string | null {
+    return this.#loop.failureOf('all')
   }
 
   close(): void {
@@ -127,32 +132,23 @@ export class JoinedNetworks {
   /** Applies the current records: the members' names, the routes, and whether this host is still a member. */
   update(): void {
     this.#repair.check()
-    if (this.#isUpdateDue || this.#parts.memberships.all().length === 0) return
-    this.#isUpdateDue = true
-    void this.updateNow()
+    if (this.#parts.memberships.all().length > 0) void this.updateNow()
   }
 
   /** As {@link update}; resolves when that is done. Never rejects. */
   updateNow(): Promise<void> {
-    this.#updating = this.#updating.then(async () => {
-      this.#isUpdateDue = false
-      try {
-        await this.#storeJoined()
-        await this.#followRenames()
-        await this.#dropRemoved()
-        const serving = this.#parts.nameService.update(this.#namedLinks())
-        await this.#parts.names.write(this.#hostsRows())
-        await this.#updateRoutes()
-        await this.#forgetNeighbours()
-        await serving
-        this.failure = null
-      } catch (error: unknown) {
-        const { message } = errorData(error)
-        if (message !== this.failure) this.#parts.eventLog.add('network-failed', null, message)
-        this.failure = message
-      }
-    })
-    return this.#updating
+    return this.#loop.update()
+  }
+
+  async #applyRecords(): Promise<void> {
+    await this.#storeJoined()
+    await this.#followRenames()
+    await this.#dropRemoved()
+    const serving = this.#parts.nameService.update(this.#namedLinks())
+    await this.#parts.names.write(this.#hostsRows())
+    await this.#updateRoutes()
+    await this.#forgetNeighbours()
+    await serving
   }
 
   /** Stores what a membership still lacks, so that no later version can replace it. */

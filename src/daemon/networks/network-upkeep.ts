@@ -5,6 +5,7 @@ import { withoutAttachedHosts } from '#core/layout/networks.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { Backoff } from '../local/backoff.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
@@ -24,10 +25,10 @@ export class NetworkUpkeep {
   readonly #parts: Parts
   readonly #unlisten: () => void
   readonly #backoff = new Backoff<ViolinId>(() => this.check())
-  readonly #busy = new Set<ViolinId>()
-  #isClosed = false
-  /** The last failure of each network, so that it is reported once. */
-  readonly #failures = new Map<ViolinId, string>()
+  readonly #loop = new ReconcileLoop<ViolinId>(
+    () => this.#signDue(),
+    (failure) => this.#parts.eventLog.add('network-failed', null, failure)
+  )
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -38,27 +39,32 @@ export class NetworkUpkeep {
   }
 
   close(): void {
-    this.#isClosed = true
+    void this.#loop.close()
     this.#unlisten()
     this.#backoff.close()
   }
 
   /** Signs the versions that are due. */
   check(): void {
+    void this.#loop.update()
+  }
+
+  async #signDue(): Promise<void> {
     const { records, violins } = this.#parts
-    if (this.#isClosed) return
+    const signing: Promise<void>[] = []
     for (const violin of records.view.violins.values()) {
       const { id, spec } = violin
-      if (spec === null || !violins.isMine(violin) || this.#busy.has(id)) continue
+      if (spec === null || !violins.isMine(violin)) continue
       // The effective spec also has the entries that members stated themselves.
       if (this.#corrected(id, spec) === violin.signedSpec || this.#backoff.isWaiting(id)) continue
       // Another host with the owner's key may have signed a later version while this one was off.
       const isCurrent =
         violin.ownerHosts.length === 1 ||
         [...violin.holders].some((host) => records.sync.lastStartedAt(host, id) !== null)
-      if (isCurrent) void this.#sign(id)
+      if (isCurrent) signing.push(this.#sign(id))
       else this.#backoff.failed(id)
     }
+    await Promise.all(signing)
   }
 
   /** Returns a spec that says who may join, without the names and addresses of former members. */
@@ -68,19 +74,14 @@ export class NetworkUpkeep {
   }
 
   async #sign(id: ViolinId): Promise<void> {
-    const { changes, eventLog } = this.#parts
-    this.#busy.add(id)
+    const { changes } = this.#parts
     try {
       const violin = await changes.change(id, (spec) => this.#corrected(id, spec))
       this.#backoff.succeeded(id)
       void changes.distributeInBackground(violin)
     } catch (error: unknown) {
-      const { message } = errorData(error)
-      if (this.#failures.get(id) !== message) eventLog.add('network-failed', null, message)
-      this.#failures.set(id, message)
+      this.#loop.setFailure(id, errorData(error).message)
       this.#backoff.failed(id)
-    } finally {
-      this.#busy.delete(id)
     }
     // Another host may have been revoked meanwhile.
     this.check()
