@@ -1,5 +1,11 @@
 /** Stores values durably, for one process at a time. Identity keys are in files beside the store. */
 
+export interface Change {
+  readonly section: string
+  readonly key: string
+  readonly value: Uint8Array | null
+}
+
 export interface Store {
   /** Returns the value of a key, or null. */
   get(section: string, key: string): Uint8Array | null
@@ -9,9 +15,6 @@ export interface Store {
    * Writes and deletes (null) atomically. Once the promise resolves, the changes survive kill -9; with `sync`, they
    * also survive power loss.
    */
-  write(
-    changes: readonly { readonly section: string; readonly key: string; readonly value: Uint8Array | null }[],
-    options?: { readonly sync?: boolean }
-  ): Promise<void>
+  write(changes: readonly Change[], options?: { readonly sync?: boolean }): Promise<void>
   close(): Promise<void>
 }

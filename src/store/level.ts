@@ -16,11 +16,10 @@ import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { makeFolder, placeFolder, replaceFile, syncPath } from '#process/durable.ts'
 import { assertSection, flatKey, splitKey } from './key.ts'
-import type { Store } from './contract.ts'
+import type { Change, Store } from './contract.ts'
 import { findDamage, salvage } from './salvage.ts'
 
 type Database = Level<string, Uint8Array>
-type Change = Parameters<Store['write']>[0][number]
 
 interface WriteGroup {
   readonly changes: Change[]

@@ -3,11 +3,10 @@ import { createSocket } from 'node:dgram'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
+import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+import { Table } from '#store/table.ts'
 
-/** Section of the store; its keys are the ids of VIOLINs. */
-const section = 'portals'
 /** The UDP ports from which a portal takes the first free one. The first is the usual port of WireGuard. */
 export const portalPorts = { first: 51_820, last: 51_919 } as const
 
@@ -25,15 +24,12 @@ const stored = z.object({
 })
 
 export class PortalPermissions {
-  readonly #store: Store
-  readonly #rows = new Map<ViolinId, PortalPermission>()
+  readonly #table: Table<ViolinId, PortalPermission>
+  readonly #rows: Map<ViolinId, PortalPermission>
 
   constructor(store: Store) {
-    this.#store = store
-    for (const { key, value } of store.entries(section)) {
-      const row = stored.safeParse(parseJsonBytes(value))
-      if (row.success) this.#rows.set(key as ViolinId, row.data)
-    }
+    this.#table = new Table(store, 'portals', asJson<PortalPermission>(stored))
+    this.#rows = new Map(this.#table.all())
   }
 
   get(violin: ViolinId): PortalPermission | undefined {
@@ -46,8 +42,7 @@ export class PortalPermissions {
 
   /** Stores a permission; undefined: deletes it. Throws errors of the store. */
   async set(violin: ViolinId, row: PortalPermission | undefined): Promise<void> {
-    const value = row === undefined ? null : encodeJson(row)
-    await this.#store.write([{ section, key: violin, value }], { sync: true })
+    await this.#table.set(violin, row)
     if (row === undefined) this.#rows.delete(violin)
     else this.#rows.set(violin, row)
   }

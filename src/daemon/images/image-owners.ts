@@ -13,11 +13,11 @@ import {
 } from '#core/run/image-access.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { ImageStore } from '#images/store.ts'
+import { asBytes } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
+import { Table } from '#store/table.ts'
 import type { Records } from '../records/records.ts'
 
-/** Section of the store with the owners of images; its keys are `IMAGE OWNER`. */
-const section = 'image-owners'
 /** Delay before the owner's hosts are asked again, if none of them showed the image. */
 const retryMs = 10_000
 
@@ -37,6 +37,7 @@ export interface ImageOwnersParts {
 
 export class ImageOwners {
   readonly #parts: ImageOwnersParts
+  readonly #table: Table<string, Uint8Array>
   readonly #owners = new Map<ImageHash, Set<PublicKey>>()
   /** Checks by `IMAGE OWNER`. Null: the check is running; a timer: the pause after a failed check. */
   readonly #checks = new Map<string, NodeJS.Timeout | null>()
@@ -44,7 +45,8 @@ export class ImageOwners {
 
   constructor(parts: ImageOwnersParts) {
     this.#parts = parts
-    for (const { key } of parts.database.entries(section)) {
+    this.#table = new Table(parts.database, 'image-owners', asBytes)
+    for (const [key] of this.#table.all()) {
       const [image, owner] = key.split(' ') as [ImageHash, PublicKey]
       this.#ownersOf(image).add(owner)
     }
@@ -108,11 +110,9 @@ export class ImageOwners {
 
   /** Forgets the owners of a removed image. */
   async forget(image: ImageHash): Promise<void> {
-    const changes = Array.from(this.#ownersOf(image), (owner) => ({
-      section,
-      key: `${image} ${owner}`,
-      value: null
-    }))
+    const changes = Array.from(this.#ownersOf(image), (owner) =>
+      this.#table.change(`${image} ${owner}`, undefined)
+    )
     this.#owners.delete(image)
     await this.#parts.database.write(changes, { sync: false })
   }
@@ -161,8 +161,7 @@ export class ImageOwners {
 
   async #add(image: ImageHash, owner: PublicKey): Promise<void> {
     this.#ownersOf(image).add(owner)
-    const change = { section, key: `${image} ${owner}`, value: new Uint8Array(0) }
-    await this.#parts.database.write([change], { sync: true })
+    await this.#table.set(`${image} ${owner}`, new Uint8Array(0))
   }
 
   #ownersOf(image: ImageHash): Set<PublicKey> {

@@ -3,9 +3,9 @@ import type * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { parseJson } from '#core/base/json.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
+import { encodeJson, parseJsonBytes } from '#store/codecs.ts'
 
 /** Longest request, bytes. */
 export const maxJsonBytes: number = 256 * 1024
@@ -22,21 +22,7 @@ export interface JsonProtocol<Question, Answer> {
 /** All that are declared, so that the fuzzer misses none. */
 export const jsonProtocols: Map<Protocol, JsonProtocol<unknown, unknown>> = new Map()
 
-const encoder = new TextEncoder()
-const decoder = new TextDecoder('utf-8', { fatal: true })
-
-export function encodeJson(value: unknown): Uint8Array {
-  return encoder.encode(JSON.stringify(value))
-}
-
-/** Parses stored or received JSON; null: it is invalid. */
-export function parseJsonBytes(bytes: Uint8Array): unknown {
-  try {
-    return parseJson(decoder.decode(bytes))
-  } catch {
-    return null
-  }
-}
+export { encodeJson, parseJsonBytes }
 
 /**
  * Parses and checks a message, without the fields that only a newer release knows; throws ViolinError `refused` with the

@@ -13,13 +13,14 @@ import { dueExpiryWarning } from '#core/records/renewal.ts'
 import type { InviteRequest } from '#api/contract.ts'
 import type { InviteRow } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import * as z from 'zod'
+import { Table } from '#store/table.ts'
 import { notAdminError } from './admins.ts'
 import type { Revocations } from './revocations.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { Host } from '../peers/host.ts'
 import { chainOf, type JoinServer } from './join-server.ts'
@@ -28,14 +29,15 @@ import { chainOf, type JoinServer } from './join-server.ts'
 const maxPrintedName = 64
 /** Time before the expiry of an invite at which unused slots are reported. */
 const inviteNoticeMs: number = 3600 * 1000
-/** Section of the store with the invites created here, by their keys. */
-const invitesSection = 'invites'
 const storedInvite = z.strictObject({
   slots: z.number(),
   redeemBy: z.number(),
   /** The public part of the token, as CBOR in base64. Releases before 0.3.0 did not store it. */
   link: z.string().optional()
 })
+/** Entries that only a newer release can read stay in the store. */
+const invitesIn = (store: Store): Table<string, z.infer<typeof storedInvite>> =>
+  new Table(store, 'invites', asJson(storedInvite))
 
 interface StoredInvite {
   readonly key: string
@@ -94,8 +96,7 @@ export class Invites {
     eventLog.add('invited', null, `created an invite for ${hosts}`)
     const { subject, slots, redeemBy } = token.invite
     const link = Buffer.from(encodeCbor(tokenLinkToWire(token.invite))).toString('base64')
-    const value = encodeJson({ slots, redeemBy, link })
-    await store.write([{ section: invitesSection, key: subject, value }], { sync: true })
+    await invitesIn(store).set(subject, { slots, redeemBy, link })
     return { token: text, expiresAt: new Date(redeemBy).toISOString() }
   }
 
@@ -167,7 +168,7 @@ export class Invites {
       const isUsedUp = unused <= 0 && (link === null || absenceOfInvite(link) === null)
       if (isUsedUp || isCancelled || notice === 0) {
         if (unused > 0 && !isCancelled) eventLog.add('invite-ended', null, `${text}, and it has expired`)
-        await store.write([{ section: invitesSection, key, value: null }])
+        await invitesIn(store).set(key, undefined, { sync: false })
       } else if (notice !== null && notice <= inviteNoticeMs && !this.#announced.has(key)) {
         this.#announced.add(key)
         eventLog.add('invite-ends', null, `${text}; it expires on ${new Date(redeemBy).toISOString()}`)
@@ -181,14 +182,12 @@ export class Invites {
     const revoked = new Set<string>(
       set.entries('mesh').flatMap((one) => (one.kind === 'revocation' ? [one.body.key] : []))
     )
-    return [...store.entries(invitesSection)].flatMap(({ key, value }) => {
-      const stored = storedInvite.safeParse(parseJsonBytes(value))
-      // Skips entries that only a newer release can read, so that they stay in the store.
-      if (!stored.success) return []
-      const { slots, redeemBy, link } = stored.data
-      const unused = slots - joinServer.usedSlots(key as PublicKey).size
-      return [{ key, slots, redeemBy, link: linkOf(link), unused, isCancelled: revoked.has(key) }]
-    })
+    return invitesIn(store)
+      .all()
+      .map(([key, { slots, redeemBy, link }]) => {
+        const unused = slots - joinServer.usedSlots(key as PublicKey).size
+        return { key, slots, redeemBy, link: linkOf(link), unused, isCancelled: revoked.has(key) }
+      })
   }
 
   /**

@@ -14,16 +14,13 @@ import {
 } from '#core/records/joins/evidence.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import type { Store } from '#store/contract.ts'
+import { asJson } from '#store/codecs.ts'
+import type { Change, Store } from '#store/contract.ts'
 import * as z from 'zod'
+import { Table } from '#store/table.ts'
 import type { EventLog } from '../events/event-log.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 
-/** Section of the store with the hosts that joined late, by host key, and with the latest connected period. */
-const lateSection = 'late-joins'
-/** Section of the store with the hosts that joined in time and await a renewal, by host key. */
-const timelySection = 'timely-joins'
 const connectedKey = 'connected'
 const storedTime = z.object({ since: z.number(), until: z.number() })
 /** Longest host name that an event prints. */
@@ -38,20 +35,23 @@ interface JoinTimesParts {
 
 export class JoinTimes {
   readonly #parts: JoinTimesParts
+  readonly #late: Table<string, unknown>
+  readonly #timely: Table<string, unknown>
   /** Latest period in which this host was connected, short breaks included; null: none yet. */
   #connected: { readonly since: number; readonly until: number } | null
 
   constructor(parts: JoinTimesParts) {
     this.#parts = parts
-    const stored = this.#parts.store.get(lateSection, connectedKey)
-    this.#connected = stored === null ? null : (storedTime.safeParse(parseJsonBytes(stored)).data ?? null)
+    this.#late = new Table(parts.store, 'late-joins', asJson(z.unknown()))
+    this.#timely = new Table(parts.store, 'timely-joins', asJson(z.unknown()))
+    this.#connected = storedTime.safeParse(this.#late.get(connectedKey)).data ?? null
     this.#parts.records.onChange((changed) => this.#checkRecords(changed))
   }
 
   /** Returns what this host knows about the join of a host by an invite that ended at `redeemBy`. */
   evidence(host: PublicKey, redeemBy: WallTime): JoinEvidence {
-    if (this.#parts.store.get(lateSection, host) !== null) return 'late'
-    if (this.#parts.store.get(timelySection, host) !== null) return 'timely'
+    if (this.#late.has(host)) return 'late'
+    if (this.#timely.has(host)) return 'timely'
     const isKnown = this.#parts.records.set.chainOf(host) !== null
     return evidenceOfNewHost(redeemBy, isKnown ? never : this.#connectedSince(), this.#parts.records.now)
   }
@@ -67,11 +67,11 @@ export class JoinTimes {
    */
   async check(): Promise<void> {
     const { now } = this.#parts.records
-    const ended = [lateSection, timelySection].flatMap((section) =>
-      this.#parts.store
-        .entries(section)
-        .filter(({ key, value }) => key !== connectedKey && Number(parseJsonBytes(value)) < now)
-        .map(({ key }) => ({ section, key, value: null }))
+    const ended = [this.#late, this.#timely].flatMap((table) =>
+      table
+        .all()
+        .filter(([key, endsAt]) => key !== connectedKey && Number(endsAt) < now)
+        .map(([key]) => table.change(key, undefined))
     )
     if (this.#parts.mesh.members().length > 0) {
       const last = this.#connected
@@ -81,11 +81,7 @@ export class JoinTimes {
     await this.#parts.store.write([
       ...ended,
       ...this.#timelyJoins(),
-      {
-        section: lateSection,
-        key: connectedKey,
-        value: this.#connected === null ? null : encodeJson(this.#connected)
-      }
+      this.#late.change(connectedKey, this.#connected ?? undefined)
     ])
   }
 
@@ -99,21 +95,20 @@ export class JoinTimes {
       null,
       `${name} joined with an invite that had ended on ${end}; to remove it: violin revoke ${name}`
     )
-    const value = encodeJson(chain.endsAt)
     // If writing fails, as on a full disk, the event still warns the operator.
-    this.#parts.store.write([{ section: lateSection, key: chain.subject, value }]).catch(() => undefined)
+    this.#late.set(chain.subject, chain.endsAt, { sync: false }).catch(() => undefined)
   }
 
   /** Returns the entries for hosts that joined in time and are not stored yet. */
-  #timelyJoins(): { readonly section: string; readonly key: string; readonly value: Uint8Array }[] {
+  #timelyJoins(): Change[] {
     const { now, view } = this.#parts.records
     return Array.from(view.members.values(), ({ record }) => record.chain as Chain)
       .filter((chain) => {
         const redeemBy = inviteEnd(chain)
         const isTimely = redeemBy !== null && evidenceOfNewHost(redeemBy, never, now) === 'timely'
-        return isTimely && this.#parts.store.get(timelySection, chain.subject) === null
+        return isTimely && !this.#timely.has(chain.subject)
       })
-      .map(({ subject, endsAt }) => ({ section: timelySection, key: subject, value: encodeJson(endsAt) }))
+      .map(({ subject, endsAt }) => this.#timely.change(subject, endsAt))
   }
 
   /** Returns since when this host is connected; {@link never} if it is not. */

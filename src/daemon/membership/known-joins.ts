@@ -8,14 +8,14 @@ import { isEphemeral } from '#core/admission/ephemeral.ts'
 import type { PublicKey, WallTime } from '#core/base/ids.ts'
 import { renewBeforeMs } from '#core/records/renewal.ts'
 import type { RecordSet } from '#core/records/set.ts'
+import { asBytes } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
+import { Table } from '#store/table.ts'
 import { crypto } from '../local/crypto.ts'
-
-/** Section of the store with the chains that hosts received when they joined, by host key. */
-const section = 'known-joins'
 
 export class KnownJoins {
   readonly #store: Store
+  readonly #table: Table<PublicKey, Uint8Array>
   readonly #set: RecordSet
   readonly #self: PublicKey
   readonly #chains = new Map<PublicKey, Chain>()
@@ -24,9 +24,10 @@ export class KnownJoins {
 
   constructor(store: Store, set: RecordSet, self: PublicKey) {
     this.#store = store
+    this.#table = new Table(store, 'known-joins', asBytes)
     this.#set = set
     this.#self = self
-    for (const { value } of store.entries(section)) {
+    for (const [, value] of this.#table.all()) {
       const chain = verifyChain(value, set.root, crypto)
       if (!isInvalidChain(chain)) this.#keep(chain)
     }
@@ -44,7 +45,7 @@ export class KnownJoins {
   async add(chains: readonly Chain[]): Promise<void> {
     const joined = chains.filter((chain) => inviteOf(chain) !== null && !isEphemeral(chain))
     for (const chain of joined) this.#keep(chain)
-    const changes = joined.map(({ subject, bytes }) => ({ section, key: subject, value: bytes }))
+    const changes = joined.map(({ subject, bytes }) => this.#table.change(subject, bytes))
     await this.#store.write(changes, { sync: true })
   }
 
@@ -53,7 +54,7 @@ export class KnownJoins {
     if (chain === undefined) return
     this.#chains.delete(host)
     if (this.#hosts.get(nameOf(chain)) === host) this.#hosts.delete(nameOf(chain))
-    await this.#store.write([{ section, key: host, value: null }])
+    await this.#table.set(host, undefined, { sync: false })
   }
 
   /**

@@ -3,12 +3,10 @@ import * as z from 'zod'
 import type { ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import type { Spec } from '#core/spec/spec.ts'
+import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
+import { Table } from '#store/table.ts'
 import type { Reservation } from '../doors/doors.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
-
-/** Section of the store; its keys are the ids of the networks' VIOLINs. */
-const section = 'networks'
 
 const stored = z.object({
   entity: z.string().refine(isName).nullable(),
@@ -49,15 +47,12 @@ export function reservationOf({ routes, subnets }: NetworkMembership): Reservati
 }
 
 export class NetworkMemberships {
-  readonly #store: Store
-  readonly #rows = new Map<ViolinId, NetworkMembership>()
+  readonly #table: Table<ViolinId, NetworkMembership>
+  readonly #rows: Map<ViolinId, NetworkMembership>
 
   constructor(store: Store) {
-    this.#store = store
-    for (const { key, value } of store.entries(section)) {
-      const row = stored.safeParse(parseJsonBytes(value))
-      if (row.success) this.#rows.set(key as ViolinId, row.data)
-    }
+    this.#table = new Table(store, 'networks', asJson<NetworkMembership>(stored))
+    this.#rows = new Map(this.#table.all())
   }
 
   get(violin: ViolinId): NetworkMembership | undefined {
@@ -77,11 +72,11 @@ export class NetworkMemberships {
 
   async set(violin: ViolinId, row: NetworkMembership): Promise<void> {
     this.#rows.set(violin, row)
-    await this.#store.write([{ section, key: violin, value: encodeJson(row) }], { sync: true })
+    await this.#table.set(violin, row)
   }
 
   async delete(violin: ViolinId): Promise<void> {
     this.#rows.delete(violin)
-    await this.#store.write([{ section, key: violin, value: null }], { sync: true })
+    await this.#table.set(violin, undefined)
   }
 }

@@ -8,19 +8,20 @@ import { isEphemeral } from '#core/admission/ephemeral.ts'
 import { isHostId } from '#core/admission/host-id.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { peerOfAddress } from '#mesh/addresses.ts'
+import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
+import { Table } from '#store/table.ts'
 import type { Host } from './host.ts'
 import type { Records } from '../records/records.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 
-/** Section of the store with the addresses of formerly connected members, by host id. The last good one is first. */
-const peersSection = 'peers'
 /** Maximum number of members whose addresses are stored with the identity. */
 const maxBootstrapPeers = 8
 const maxAddressesPerPeer = 3
 const maxStoredAddresses = 8
 
 const addressList: z.ZodType<string[]> = z.array(z.string().max(256)).max(16)
+const codec = asJson(addressList.catch([]))
+const peersIn = (store: Store): Table<HostId, string[]> => new Table(store, 'peers', codec)
 
 export interface KnownPeer {
   readonly id: HostId
@@ -42,13 +43,10 @@ export function knownPeers(
     for (const address of addresses) all.add(address.includes('/p2p/') ? address : `${address}/p2p/${id}`)
     addressesByPeer.set(id, all)
   }
-  const stored = Array.from(store.entries(peersSection), ({ key, value }) => ({
-    id: key as HostId,
-    addresses: storedAddresses(value)
-  }))
-  for (const { id, addresses } of stored) add(id, addresses.slice(0, 1))
+  const stored = peersIn(store).all()
+  for (const [id, addresses] of stored) add(id, addresses.slice(0, 1))
   for (const { host, body } of members.values()) add(host, body.addresses)
-  for (const { id, addresses } of stored) add(id, addresses)
+  for (const [id, addresses] of stored) add(id, addresses)
   for (const { id, addresses } of groupByPeer(kept)) add(id, addresses)
   addressesByPeer.delete(identity.id)
   for (const revoked of records.membership.revokedAmong(addressesByPeer.keys()))
@@ -73,18 +71,16 @@ export async function storeAddresses(
 ): Promise<void> {
   const all = [...dialled, ...lastGoodAddress(store, peer), ...others].map((one) => withPeerId(peer, one))
   const parsed = addressList.safeParse([...new Set(all)].slice(0, maxStoredAddresses))
-  if (parsed.success && parsed.data.length > 0)
-    await store.write([{ section: peersSection, key: peer, value: encodeJson(parsed.data) }])
+  if (parsed.success && parsed.data.length > 0) await peersIn(store).set(peer, parsed.data, { sync: false })
 }
 
 /** Forgets the addresses of hosts that have left. */
 export function dropAddresses(store: Store, peers: readonly HostId[]): Promise<void> {
-  return store.write(peers.map((key) => ({ section: peersSection, key, value: null })))
+  return store.write(peers.map((key) => peersIn(store).change(key, undefined)))
 }
 
 function lastGoodAddress(store: Store, peer: HostId): readonly string[] {
-  const value = store.get(peersSection, peer)
-  return value === null ? [] : storedAddresses(value).slice(0, 1)
+  return peersIn(store).get(peer)?.slice(0, 1) ?? []
 }
 
 /**
@@ -129,10 +125,4 @@ function groupByPeer(addresses: readonly string[]): readonly KnownPeer[] {
     if (isHostId(id)) addressesByPeer.set(id, [...(addressesByPeer.get(id) ?? []), address])
   }
   return Array.from(addressesByPeer, ([id, peerAddresses]) => ({ id, addresses: peerAddresses }))
-}
-
-/** Reads the stored addresses of a peer; none if the entry is invalid. */
-function storedAddresses(value: Uint8Array): readonly string[] {
-  const parsed = addressList.safeParse(parseJsonBytes(value))
-  return parsed.success ? parsed.data : []
 }

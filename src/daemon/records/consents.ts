@@ -10,11 +10,9 @@ import {
   roleState
 } from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
-
-/** Section of the store; its keys are the ids of VIOLINs. */
-const section = 'consents'
+import { Table } from '#store/table.ts'
 
 const stored: z.ZodType<Consent> = z.object({
   accepted: z.object({ role: z.enum(shareRoles), serial: z.int() }).nullable(),
@@ -22,15 +20,14 @@ const stored: z.ZodType<Consent> = z.object({
 })
 
 export class Consents {
-  readonly #store: Store
+  readonly #table: Table<ViolinId, Consent>
   readonly #self: HostId
-  readonly #rows = new Map<ViolinId, Consent>()
+  readonly #rows: Map<ViolinId, Consent>
 
   constructor(store: Store, self: HostId) {
-    this.#store = store
+    this.#table = new Table(store, 'consents', asJson<Consent>(stored.catch(noConsent)))
     this.#self = self
-    for (const { key, value } of store.entries(section))
-      this.#rows.set(key as ViolinId, stored.safeParse(parseJsonBytes(value)).data ?? noConsent)
+    this.#rows = new Map(this.#table.all())
   }
 
   get(violin: ViolinId): Consent | undefined {
@@ -54,8 +51,6 @@ export class Consents {
   set(violin: ViolinId, consent: Consent | null): Promise<void> {
     if (consent === null) this.#rows.delete(violin)
     else this.#rows.set(violin, consent)
-    return this.#store.write([{ section, key: violin, value: consent && encodeJson(consent) }], {
-      sync: true
-    })
+    return this.#table.set(violin, consent ?? undefined)
   }
 }

@@ -3,10 +3,11 @@ import { hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { RecordName } from '#core/records/record.ts'
 import type { Store } from '#store/contract.ts'
+import type { Section } from '#store/sections.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 
-const section = 'records'
+const section: Section = 'records'
 
 /** A record, or the last signed version of a VIOLIN, to store, or to delete (`value` is null). */
 export interface RecordChange {

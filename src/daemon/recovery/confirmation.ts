@@ -28,11 +28,11 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
-import { restoredMark } from './restore.ts'
 import {
   deleteUnconfirmed,
   fromBase64,
   loadUnconfirmed,
+  marksIn,
   saveUnconfirmed,
   toBase64,
   type Unconfirmed,
@@ -139,7 +139,7 @@ export class Confirmation {
   }
 
   #isJustRestored(): boolean {
-    return this.#parts.store.get(restoredMark.section, restoredMark.key) !== null
+    return marksIn(this.#parts.store).has('restored')
   }
 
   async #round(predecessor: HostId | null): Promise<void> {
@@ -299,6 +299,6 @@ export class Confirmation {
         eventLog.add('not-restored', violin, `not attached: ${errorData(error).message}`)
       }
     }
-    await store.write([{ ...restoredMark, value: null }])
+    await marksIn(store).set('restored', undefined, { sync: false })
   }
 }

@@ -4,7 +4,7 @@ import type { Store } from '#store/contract.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import { restoredMark } from './restore.ts'
+import { marksIn } from './stored-state.ts'
 
 /** The daemon starts without the record after this time. */
 const timeoutMs = 3_000
@@ -19,7 +19,7 @@ interface Parts {
 
 /** Synchronises a host that was just restored with the first member that answers. Never rejects. */
 export async function syncAfterRestore({ host, store, records, peers }: Parts): Promise<void> {
-  if (store.get(restoredMark.section, restoredMark.key) === null) return
+  if (!marksIn(store).has('restored')) return
   const others = [...records.view.members.keys()].filter((member) => member !== host.identity.id)
   const synced = others.slice(0, askedMembers).map(async (member) => {
     await peers.connect(member)

@@ -25,11 +25,16 @@ import { addressesWithPeerId, withPeerId } from '../peers/known-peers.ts'
 import { restoreFileSets } from './file-sets.ts'
 import { decodeEnvelope, decodeRecovery } from './file.ts'
 import { readSavedHost, revokedHost, type SavedHost } from './saved-host.ts'
-import { fromBase64, meshRecordsOf, recordSetOf, saveUnconfirmed, writeEntries } from './stored-state.ts'
+import {
+  fromBase64,
+  marksIn,
+  meshRecordsOf,
+  recordSetOf,
+  saveUnconfirmed,
+  writeEntries
+} from './stored-state.ts'
 
 export const restoredName = 'restored.json'
-/** Entry of the store that exists until a restored host has heard from another member. */
-export const restoredMark = { section: 'daemon', key: 'restored' } as const
 /** Maximum number of members that are asked whether the host was revoked. Each silent address costs two seconds. */
 const maxAsked = 4
 
@@ -125,7 +130,7 @@ export async function finishRestore(dir: string, { id }: Identity, store: Store)
   await (await Settings.load(dir, 0)).addRestored(content.settings)
   await writeEntries(store, content)
   await restoreFileSets(dir, content)
-  await store.write([{ ...restoredMark, value: new Uint8Array() }])
+  await marksIn(store).set('restored', new Uint8Array(), { sync: false })
   await saveUnconfirmed(store, content.violins, id)
   await removeFile(path)
 }

@@ -5,29 +5,19 @@ import type { HostId, PublicKey, ViolinId, WallTime } from '#core/base/ids.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { RecordSet } from '#core/records/set.ts'
 import { viewRecords } from '#core/records/view.ts'
+import { asBytes, asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
+import { sectionsInBackups } from '#store/sections.ts'
+import { Table } from '#store/table.ts'
 import { crypto } from '../local/crypto.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import { type OwnerKeys, ownerKeyFor } from '../peers/owner-keys.ts'
 import { storeKey } from '../records/record-store.ts'
 
-/** Sections that are copied whole. The others describe images, running processes, or records of a newer release. */
-const copiedSections = [
-  'networks',
-  'consents',
-  'portals',
-  'defined-machines',
-  'checks',
-  'peers',
-  'invites',
-  'known-joins',
-  'late-joins',
-  'timely-joins'
-]
-/** Section with the VIOLINs of a recovery file that no other host has confirmed yet, by their ids. */
-const unconfirmedSection = 'unconfirmed'
-
 const unconfirmedEntry = z.object({ records: z.array(z.base64()), savedHost: z.string() })
+const unconfirmedIn = (store: Store): Table<string, { records: readonly string[]; savedHost: string }> =>
+  new Table(store, 'unconfirmed', asJson(unconfirmedEntry))
+
+export const marksIn = (store: Store): Table<'restored', Uint8Array> => new Table(store, 'daemon', asBytes)
 
 export interface Unconfirmed {
   readonly id: ViolinId
@@ -66,7 +56,7 @@ export function readStoredState(store: Store, records: RecordSet, keys: OwnerKey
     ...set.entries('mesh').map((record) => [storeKey(record), record.bytes] as const)
   ])
   const entries = [
-    ...copiedSections.flatMap((section) => store.entries(section).map((entry) => ({ section, ...entry }))),
+    ...sectionsInBackups.flatMap((section) => store.entries(section).map((entry) => ({ section, ...entry }))),
     ...Array.from(meshRecords, ([key, value]) => ({ section: 'records', key, value }))
   ]
   return {
@@ -78,7 +68,7 @@ export function readStoredState(store: Store, records: RecordSet, keys: OwnerKey
 /** Stores the entries of a file. An entry that the store has already is newer, and stays. */
 export async function writeEntries(store: Store, { entries }: StoredState): Promise<void> {
   const changes = entries
-    .filter(({ section }) => section === 'records' || copiedSections.includes(section))
+    .filter(({ section }) => section === 'records' || sectionsInBackups.includes(section))
     .filter(({ section, key }) => store.get(section, key) === null)
     .map(({ section, key, value }) => ({ section, key, value: fromBase64(value) }))
   await store.write(changes, { sync: true })
@@ -90,12 +80,9 @@ export function meshRecordsOf({ entries }: StoredState): Uint8Array[] {
 }
 
 export function loadUnconfirmed(store: Store): Unconfirmed[] {
-  return store.entries(unconfirmedSection).flatMap(({ key, value }) => {
-    const entry = unconfirmedEntry.safeParse(parseJsonBytes(value)).data
-    return entry === undefined
-      ? []
-      : [{ id: key as ViolinId, ...entry, savedHost: entry.savedHost as HostId }]
-  })
+  return unconfirmedIn(store)
+    .all()
+    .map(([id, entry]) => ({ id, ...entry }) as Unconfirmed)
 }
 
 export async function saveUnconfirmed(
@@ -103,15 +90,10 @@ export async function saveUnconfirmed(
   violins: StoredState['violins'],
   savedHost: HostId
 ): Promise<void> {
-  const section = unconfirmedSection
-  const changes = violins.map(({ id, records }) => ({
-    section,
-    key: id,
-    value: encodeJson({ records, savedHost })
-  }))
+  const changes = violins.map(({ id, records }) => unconfirmedIn(store).change(id, { records, savedHost }))
   await store.write(changes, { sync: true })
 }
 
 export async function deleteUnconfirmed(store: Store, violin: ViolinId): Promise<void> {
-  await store.write([{ section: unconfirmedSection, key: violin, value: null }], { sync: true })
+  await unconfirmedIn(store).set(violin, undefined)
 }

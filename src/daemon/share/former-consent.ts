@@ -3,7 +3,9 @@ import type { HostId } from '#core/base/ids.ts'
 import { type Consent, consentTo, grantTo, hasAccepted, noConsent } from '#core/records/sharing/consent.ts'
 import { historyOf, roleOfRecord, signerOf } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { asBytes } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
+import { Table } from '#store/table.ts'
 
 /** Returns the consent that a command of this host has shown by a change; null: this host has signed nothing. */
 export function formerConsent(violin: ViolinView, self: HostId, store: Store): Consent | null {
@@ -11,7 +13,7 @@ export function formerConsent(violin: ViolinView, self: HostId, store: Store): C
   const own = sharing?.records.find((record) => signerOf(record) === self)
   if (sharing === null || own === undefined) return null
   // The daemon of an owner changes a private network without a command, whenever a host joins.
-  const isCommand = spec?.admit === undefined || store.get('networks', id) !== null
+  const isCommand = spec?.admit === undefined || new Table(store, 'networks', asBytes).has(id)
   const hasChanged = historyOf(own).seen.has(self) && roleOfRecord(own, sharing.roles) !== null && isCommand
   return hasChanged || hasAccepted(violin, self) ? consentTo(grantTo(violin, self)) : noConsent
 }

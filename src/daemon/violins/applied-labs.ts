@@ -2,21 +2,22 @@
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Topology } from '#core/spec/spec.ts'
+import { asText } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import { labSourcesOf } from '#core/files/lab-paths.ts'
+import { Table } from '#store/table.ts'
 import type { TopologyFiles } from '../images/topology-files.ts'
-import { LocalTexts } from './local-texts.ts'
 
 export class AppliedLabs {
-  readonly #folders: LocalTexts
+  readonly #folders: Table<ViolinId, string>
   /** As JSON. */
-  readonly #sources: LocalTexts
+  readonly #sources: Table<ViolinId, string>
   readonly #upgraded: Promise<unknown>
 
   /** `violins`: those in the store at the daemon's start. */
   constructor(store: Store, violins: Iterable<ViolinView>, files: Pick<TopologyFiles, 'specOf'>) {
-    this.#folders = new LocalTexts(store, 'lab-folders')
-    this.#sources = new LocalTexts(store, 'lab-sources')
+    this.#folders = new Table(store, 'lab-folders', asText)
+    this.#sources = new Table(store, 'lab-sources', asText)
     // Release 0.3.0 stored no sources. Its labs keep those that they have now; a failed write leaves them none.
     const former = [...violins].filter(
       ({ id }) => this.folderOf(id) !== undefined && this.#sources.get(id) === undefined
@@ -36,13 +37,13 @@ export class AppliedLabs {
     if (labFolder === undefined) return
     // A crash in between must not leave one folder with the sources of another.
     if (labFolder !== this.folderOf(violin)) await this.#setSources(violin, [])
-    await this.#folders.set(violin, labFolder)
+    await this.#folders.update(violin, labFolder)
     await this.#setSources(violin, entities)
   }
 
   async forget(violin: ViolinId): Promise<void> {
-    await this.#folders.set(violin, undefined)
-    await this.#sources.set(violin, undefined)
+    await this.#folders.update(violin, undefined)
+    await this.#sources.update(violin, undefined)
   }
 
   /** Returns the fields that say which folders of this host follow the shared folders of a topology. */
@@ -61,6 +62,6 @@ export class AppliedLabs {
   }
 
   #setSources(violin: ViolinId, entities: Parameters<typeof labSourcesOf>[0]): Promise<void> {
-    return this.#sources.set(violin, JSON.stringify(labSourcesOf(entities)))
+    return this.#sources.update(violin, JSON.stringify(labSourcesOf(entities)))
   }
 }

@@ -6,21 +6,21 @@ import { hex } from '#core/base/derive.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { asText } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
+import { Table } from '#store/table.ts'
 import { crypto } from '../local/crypto.ts'
 
-const section = 'defined-machines'
-
 export class DefinedMachines {
-  readonly #store: Store
+  readonly #digests: Table<ViolinId, string>
 
   constructor(store: Store) {
-    this.#store = store
+    this.#digests = new Table(store, 'defined-machines', asText)
   }
 
   /** Returns the entities that were defined by an earlier release, or on another host with this owner's key. No earlier release wrote file sets. */
   others({ id, spec }: ViolinView): SpecEntity[] {
-    const digests = this.#digests(id)
+    const digests = new Set(this.#digests.get(id)?.split(' '))
     return (spec?.entities ?? []).filter(
       (entity) => entity.fileSets === undefined && !digests.has(digestOf(entity))
     )
@@ -29,16 +29,7 @@ export class DefinedMachines {
   /** Remembers the entities of a new version that this release defined, and forgets all others. */
   async update({ id, spec }: ViolinView, isDefined: (entity: string) => boolean): Promise<void> {
     const digests = (spec?.entities ?? []).filter(({ name }) => isDefined(name)).map(digestOf)
-    const value = digests.length === 0 ? null : Buffer.from(digests.join(' '))
-    await this.#store.write([{ section, key: id, value }], { sync: true })
-  }
-
-  #digests(violin: ViolinId): ReadonlySet<string> {
-    return new Set(
-      Buffer.from(this.#store.get(section, violin) ?? [])
-        .toString()
-        .split(' ')
-    )
+    await this.#digests.set(id, digests.length === 0 ? undefined : digests.join(' '))
   }
 }
 

@@ -22,9 +22,11 @@ import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import { fileSetsOf } from '#core/spec/stored-files.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { asText } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { resolveRoles, withRole } from '#core/records/sharing/grants.ts'
+import { Table } from '#store/table.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
@@ -33,7 +35,6 @@ import { conflictError, refusalError, type StateWaiter } from '../status/state-w
 import { AppliedLabs } from './applied-labs.ts'
 import { DefinedMachines } from './defined-machines.ts'
 import type { Check } from '#core/spec/check.ts'
-import { LocalTexts } from './local-texts.ts'
 import { type Planned, Planner, type PlannerParts } from './planner.ts'
 import { entityState } from '../status/show.ts'
 import { ownerRevocationError } from '../membership/own-revocation.ts'
@@ -61,7 +62,7 @@ export class ViolinEditor {
   /** Labs are often named after their folder, so names clash. */
   readonly labs: AppliedLabs
   /** The checks of each topology, as JSON. */
-  readonly #checks: LocalTexts
+  readonly #checks: Table<ViolinId, string>
   readonly #draftParts: DraftParts
   #onApplied: (violin: ViolinView) => Promise<void> = () => Promise.resolve()
   readonly #queue = new SerialQueue()
@@ -71,7 +72,7 @@ export class ViolinEditor {
     this.#defined = new DefinedMachines(parts.store)
     this.#planner = new Planner(parts, this.#defined)
     this.labs = new AppliedLabs(parts.store, parts.records.view.violins.values(), parts.images.topologyFiles)
-    this.#checks = new LocalTexts(parts.store, 'checks')
+    this.#checks = new Table(parts.store, 'checks', asText)
     this.#draftParts = parts
   }
 
@@ -150,7 +151,7 @@ export class ViolinEditor {
     await this.#onApplied(violin)
     await this.labs.remember(violin.id, topology)
     const plan = this.#formatPlan(topology, planned)
-    await this.#checks.set(violin.id, topology.checks && JSON.stringify(topology.checks))
+    await this.#checks.update(violin.id, topology.checks && JSON.stringify(topology.checks))
     yield { kind: 'plan', plan }
     const unchanged =
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
@@ -387,7 +388,7 @@ export class ViolinEditor {
       const end = await this.#publish(violin, { spec: null, ended })
       await this.#defined.update(end, () => false)
       await this.labs.forget(end.id)
-      await this.#checks.set(end.id, undefined)
+      await this.#checks.update(end.id, undefined)
       return { violin, deletionHolders, end }
     })
     yield { kind: 'step', text: 'the deletion is signed and stored' }

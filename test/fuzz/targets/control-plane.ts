@@ -576,7 +576,7 @@ const json: Target = {
   name: 'JSON between daemons',
   enters: [
     'daemon/local/wire.ts decodeJson',
-    'daemon/local/wire.ts parseJsonBytes',
+    'store/codecs.ts parseJsonBytes',
     'core/base/json.ts parseJson'
   ],
   form: 'json',
