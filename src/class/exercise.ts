@@ -9,6 +9,7 @@ import type { Topology } from '#core/spec/spec.ts'
 import { asWord } from '#core/class/roster.ts'
 import { readChecksFile } from '#client/input/checks-file.ts'
 import { readTopology, type ReadOptions, readVariableNames } from '#client/input/topology-file.ts'
+import { namesFullHost } from '#core/status/reasons.ts'
 import type { Warn } from './copies.ts'
 
 /** Returns a student's values of the variables `names`: `student` is the id, and others are columns of the roster. */
@@ -91,7 +92,7 @@ export async function applyCopy(
     }
   } catch (error: unknown) {
     if (!(error instanceof ViolinError) || error.code !== 'no-placement') throw error
-    if (!/MiB free|is full/.test(error.message)) throw error
+    if (!namesFullHost(error.message)) throw error
     const remedy = 'add a host, or raise `ownerMemoryMiB` and `vms` with `violin settings set` on the hosts'
     throw new ViolinError(error.code, error.message, remedy)
   }

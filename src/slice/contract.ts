@@ -159,22 +159,11 @@ export interface TrunkPath {
   readonly relay?: HostId
 }
 
-/** Appended to the reason of a failure if this host will restart the entity. */
-export const retryNotice = ' (it is started again soon)'
-
 /**
  * A checkpoint begins with `pause`, which holds and pauses the machines with kept files or memory. `save` writes their memory
  * among the kept files (`stagedName`), and `check` fails if one of them has ended. A rollback begins with `hold`.
  */
 export type HoldStep = 'pause' | 'save' | 'check' | 'hold' | 'renew' | 'release'
-
-/** The reason of a machine that boots when a hold has ended. */
-export const heldNotice = 'waits for the other hosts of a rollback'
-
-/** Returns the beginning of the warning of a machine that restarted because a live change failed. */
-export function failedChangeNotice(version: number): string {
-  return `it restarted, because the live change to version ${version} failed`
-}
 
 /** Requests: each method with its parameters and its result. */
 export interface SliceMethods {
@@ -265,6 +254,5 @@ export const maxLineBytes: number = 32 * 1024 * 1024
 /** Below this folder of its jail, a slice sees its own folder again, read-only. */
 export const readOnlyView = '/read-only'
 
-/** The reason of an entity that boots for long. */
-export const scriptNotice = 'its `run:` script has not ended'
+/** The remedy for a `run:` script that does not end. */
 export const scriptRemedy = 'start a server in the background, with `&` after its command'

@@ -14,22 +14,21 @@ import { printable } from '#core/base/printable.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { keptName } from '#core/files/kept-files.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
-import { bootQueueReason } from '#core/files/move-reports.ts'
+import {
+  bootQueueReason,
+  failedChangeNotice,
+  heldNotice,
+  retryNotice,
+  scriptNotice,
+  waitKind
+} from '#core/status/reasons.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { type DriverName, isMachine } from '#core/spec/drivers.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
-import {
-  failedChangeNotice,
-  heldNotice,
-  retryNotice,
-  scriptNotice,
-  scriptRemedy,
-  type SliceEntity,
-  type SliceSpec
-} from './contract.ts'
+import { scriptRemedy, type SliceEntity, type SliceSpec } from './contract.ts'
 import type { EntityState, EntityStatus } from './status.ts'
 import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
 import { toPortImpairment } from './port-impairment.ts'
@@ -192,7 +191,7 @@ export class Entities {
       throw new ViolinError(
         'not-running-here',
         `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
-        entry.reason === scriptNotice ? scriptRemedy : 'wait for it: violin wait'
+        waitKind(entry.reason) === 'script' ? scriptRemedy : 'wait for it: violin wait'
       )
     const endOfPause = (): Promise<unknown> | undefined => this.hold.measurementOf(run) ?? run.freeze?.ended
     if (this.hold.includes(entry) || (this.hold.isPaused(run) && endOfPause() === undefined))
@@ -655,7 +654,7 @@ export class Entities {
   #countBooting(): number {
     let count = 0
     for (const { state, reason } of this.#entries.values())
-      if (state === 'booting' && reason !== scriptNotice) count++
+      if (state === 'booting' && waitKind(reason) !== 'script') count++
     return count
   }
 

@@ -11,7 +11,7 @@ import type { TrashList } from '#api/trash.ts'
 import { type LabHost, type Outcome, outcomeOf } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { readProc } from '#process/process-id.ts'
-import { heldNotice } from '#slice/contract.ts'
+import { heldNotice } from '#core/status/reasons.ts'
 import {
   apply,
   exec,

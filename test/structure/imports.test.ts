@@ -26,8 +26,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     access: ['base', 'ip', 'spec', 'layout', 'networks'],
     records: ['base', 'ip', 'spec', 'admission', 'layout', 'networks'],
     run: ['base', 'spec', 'layout', 'routing', 'access', 'records'],
-    files: ['base', 'spec', 'routing', 'records', 'run'],
-    status: ['base', 'spec', 'layout', 'access', 'records', 'run']
+    status: ['base', 'spec', 'layout', 'access', 'records', 'run'],
+    files: ['base', 'spec', 'routing', 'records', 'run', 'status']
   },
   daemon: {
     slices: [],

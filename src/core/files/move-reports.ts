@@ -1,15 +1,12 @@
 /** Derives how far the move of a machine is from the reports of its hosts. The former machine ends when the new one runs. */
+import { waitKind } from '../status/reasons.ts'
+
 export interface MachineReport {
   readonly state: string
   readonly reason: string
   /** A failed machine starts again. */
   readonly again?: boolean
 }
-
-/** The starts of the reasons for which a machine waits on its new host. Other hosts read them. */
-export const fetchingReason = 'fetches its files'
-export const bootQueueReason = 'waits for other machines to boot'
-export const fetchFailedReason = 'cannot fetch'
 
 /**
  * Returns whether a host takes the files of a running machine, or runs it as well. Claims do not matter, because either
@@ -19,7 +16,7 @@ export function isHandedOver(reports: readonly MachineReport[]): boolean {
   const running = reports.filter(({ state }) => state === 'running').length
   const isStarting = reports.some(
     ({ state, reason }) =>
-      state === 'booting' || reason === bootQueueReason || reason.startsWith(fetchingReason)
+      state === 'booting' || waitKind(reason) === 'boot-queue' || waitKind(reason) === 'fetching'
   )
   return running > 1 || (running === 1 && isStarting)
 }
@@ -31,7 +28,7 @@ export type Fate = 'used' | 'discarded' | 'undecided'
  * machines run, it is open which of them stops.
  */
 export function fateOfPackedFiles(target: MachineReport | undefined, formerRuns: boolean): Fate {
-  if (target === undefined || target.reason.startsWith(fetchFailedReason)) return 'discarded'
+  if (target === undefined || waitKind(target.reason) === 'fetch-failed') return 'discarded'
   if (target.state === 'running') return formerRuns ? 'undecided' : 'used'
   const starts = target.state === 'pending' || target.state === 'booting' || target.again === true
   return starts ? 'undecided' : 'discarded'

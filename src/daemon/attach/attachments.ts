@@ -18,8 +18,8 @@ import { listFirst } from '#core/base/list-first.ts'
 import type { Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { AttachedRow, AttachRow } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
+import { withoutRetryNotice } from '#core/status/reasons.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { retryNotice } from '#slice/contract.ts'
 import { usableRoutes } from '../doors/attached.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -301,7 +301,7 @@ export class Attachments {
       if (state === 'failed' || state === 'refused')
         throw new ViolinError(
           'boot-failed',
-          `this host was not attached: ${reason.replace(retryNotice, '')}`,
+          `this host was not attached: ${withoutRetryNotice(reason)}`,
           'see `violin events`'
         )
       const device = doors.deviceOf(id, name)

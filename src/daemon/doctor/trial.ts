@@ -11,9 +11,10 @@ import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { withoutDoctorAdvice, withoutRetryNotice } from '#core/status/reasons.ts'
 import { allowCommand, restrictsUserNamespaces } from '#process/confinement/apparmor.ts'
 import { stallTimer } from '#process/stall.ts'
-import { retryNotice, type SliceSpec } from '#slice/contract.ts'
+import type { SliceSpec } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import { localRemedy, type MissingDrivers } from '../peers/drivers.ts'
 import { groupSupport, lacksFile } from '../slices/control-groups.ts'
@@ -114,7 +115,7 @@ class Reports {
       const status = this.#ended.get(name)
       if (status?.state === 'running') return status
       const reason =
-        status?.reason.replace(retryNotice, '') ??
+        (status && withoutRetryNotice(status.reason)) ??
         (this.#death === null ? null : `the slice ended: ${this.#death}`)
       if (reason !== null) throw new ViolinError('boot-failed', reason, reportRemedy)
       await once(this.#changes, 'change', { signal }).catch(() => undefined)
@@ -236,12 +237,9 @@ function startFailure(name: string, error: unknown): Check {
     hasZeroLimit: readKernel('sys/user/max_user_namespaces') === '0',
     needsPrivilege: readKernel('sys/kernel/unprivileged_userns_clone') === '0'
   }
-  const usual = code === 'internal' || remedy.includes('violin doctor') ? reportRemedy : remedy
-  return failed(
-    name,
-    message.replace(/; run `violin doctor`/, ''),
-    jailRemedy(message, policy, allowCommand()) ?? usual
-  )
+  const own = withoutDoctorAdvice(message, remedy)
+  const usual = code === 'internal' ? reportRemedy : (own.remedy ?? reportRemedy)
+  return failed(name, own.message, jailRemedy(message, policy, allowCommand()) ?? usual)
 }
 
 /** Never fails, because a host can run trusted VIOLINs without limits. */

@@ -25,7 +25,7 @@ import {
   withRollback
 } from '#core/files/checkpoints.ts'
 import type { Checkpoint, Spec, SpecEntity } from '#core/spec/spec.ts'
-import { heldNotice } from '#slice/contract.ts'
+import { waitKind } from '#core/status/reasons.ts'
 import { crypto } from '../local/crypto.ts'
 import { entityState, type StatusMap } from '../status/show.ts'
 import type { StateWaiter } from '../status/state-waiter.ts'
@@ -282,7 +282,7 @@ function isRestored(violin: ViolinView, entity: SpecEntity, statuses: StatusMap)
     return report === undefined || (report.state === 'stopped' && report.reason === '')
   if (state === 'refused' || (state === 'failed' && report?.state === 'failed' && savesMemory(entity)))
     throw new ViolinError('boot-failed', `${entity.name} did not start: ${reason}`, '')
-  const isBooted = reason === heldNotice || state === 'running'
+  const isBooted = waitKind(reason) === 'held' || state === 'running'
   if (!savesMemory(entity)) return isBooted || state === 'booting' || report?.state === 'failed'
   if (state === 'running' && report?.isRestored === true) return true
   if (isBooted)

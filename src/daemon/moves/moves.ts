@@ -8,10 +8,10 @@ import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
 import { expectedKeeper } from '#core/files/kept-files.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import { sharedMoveWarnings } from '#core/run/shared-folders.ts'
-import { fetchFailedReason } from '#core/files/move-reports.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
+import { waitKind } from '#core/status/reasons.ts'
 import type { Images } from '../images/images.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
@@ -88,7 +88,7 @@ export class Moves {
           `it stays on its former host: violin show ${violin.name}`
         )
       const reason = targetStatus?.reason ?? ''
-      if (reason.startsWith(fetchFailedReason) && reason !== reported) {
+      if (waitKind(reason) === 'fetch-failed' && reason !== reported) {
         reported = reason
         yield { kind: 'warning', text: `${entityName}: ${where} ${reason}; it is retried` }
       }

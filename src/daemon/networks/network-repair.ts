@@ -2,7 +2,7 @@
 import type { ViolinId } from '#core/base/ids.ts'
 import { asJoinedLan } from '#core/networks/joined-subnets.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { retryNotice } from '#slice/contract.ts'
+import { withoutRetryNotice } from '#core/status/reasons.ts'
 import { assertNoOverlap } from '../doors/attached.ts'
 import type { Doors } from '../doors/doors.ts'
 import { Backoff } from '../local/backoff.ts'
@@ -60,7 +60,7 @@ export class NetworkRepair {
       const running = reconciler.violins.get(id)
       const status = running?.entities.get(joined.entity)
       if (running !== null && running.error !== '') this.#failures.set(id, running.error)
-      else if (status?.state === 'failed') this.#failures.set(id, status.reason.replace(retryNotice, ''))
+      else if (status?.state === 'failed') this.#failures.set(id, withoutRetryNotice(status.reason))
       else if (status?.state === 'running') this.#failures.delete(id)
       const givenUp = reconciler.failureOf(id, joined.entity)
       if (givenUp !== null) this.#failures.set(id, givenUp)

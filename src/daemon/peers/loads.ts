@@ -26,8 +26,6 @@ import { jsonProtocol } from '../local/wire.ts'
 const answerTimeoutMs = 1_500
 /** Time for an answer before a placement: a busy host answers late, and without an answer it gets no entities. */
 const placementTimeoutMs = 10_000
-/** Why a host that sent no load is not available. */
-export const noAnswer = 'does not answer'
 
 const question = z.strictObject({})
 /** Load of one host. */
@@ -206,13 +204,14 @@ export class Loads {
         : body.draining
           ? 'is draining'
           : load === null
-            ? noAnswer
+            ? 'does not answer'
             : ''
       return {
         id: host,
         name: body.name,
         available: why === '',
         unavailableWhy: why,
+        isSilent: load === null && !body.left && !body.draining,
         left: body.left,
         ...this.#driversOf(body),
         images: imageSupportOf(body),

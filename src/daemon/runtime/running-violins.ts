@@ -2,6 +2,7 @@
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { LocalPart } from '#core/run/reconcile.ts'
+import { refusedMark } from '#core/status/reasons.ts'
 import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { EventLog, EventSubject } from '../events/event-log.ts'
@@ -86,7 +87,7 @@ export class RunningViolins {
       statuses.set(name, {
         name,
         state: 'failed',
-        reason: state === 'refused' ? `refused: ${reason}` : reason,
+        reason: state === 'refused' ? refusedMark + reason : reason,
         claim,
         superseded: null,
         again: false,

@@ -1,7 +1,7 @@
 /** Decides from the statuses of hosts whether a version has taken effect. All functions are pure. */
 import type { Progress } from '#api/results.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { failedChangeNotice } from '#slice/contract.ts'
+import { hasFailedChange } from '#core/status/reasons.ts'
 import type { StatusMap } from './show.ts'
 import type { HostStatus } from './statuses.ts'
 
@@ -24,7 +24,7 @@ export function failedChanges(version: number, statuses: StatusMap): Progress[] 
   return [...statuses.values()]
     .flatMap((status) => status?.entities ?? [])
     .flatMap(({ name, warnings = [] }) =>
-      warnings.some((text) => text.startsWith(failedChangeNotice(version)))
+      hasFailedChange(warnings, version)
         ? warnings.map((text) => ({ kind: 'warning', text: `${name}: ${text}` }) as const)
         : []
     )

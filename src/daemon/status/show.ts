@@ -16,6 +16,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'
 import { servicesOf } from '#core/routing/services.ts'
+import { readFailure, refusedMark } from '#core/status/reasons.ts'
 import { eligibleHosts, missingVswitchProblem } from '#core/status/vswitch-problems.ts'
 import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
@@ -262,12 +263,8 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
     (host) =>
       statuses.get(host) != null && !reports.some((one) => one.host === host) && entity.restart === 'failover'
   )
-  if (failure !== undefined && !hasUntriedHost) {
-    const { reason } = failure.report
-    const state = reason.startsWith(refusedMark) ? ('refused' as const) : ('failed' as const)
-    const why = state === 'refused' ? reason.slice(refusedMark.length) : reason
-    return { host: failure.host, state, reason: why, ...none }
-  }
+  if (failure !== undefined && !hasUntriedHost)
+    return { host: failure.host, ...readFailure(failure.report.reason), ...none }
   const closedReason = closedDoorReason(entity)
   if (closedReason !== null) return { host: first, state: 'stopped', reason: closedReason, ...none }
   // An entity that does not fail over may still run on a host that does not answer.
@@ -303,9 +300,6 @@ function waitingReason(violin: ViolinView, entity: SpecEntity, statuses: StatusM
   if (first === undefined) return 'the daemon of its owner will start it'
   return `starts after ${first}${others.length === 0 ? '' : ` and ${others.length} more`}`
 }
-
-/** Prefix of the reason in the status of a refused entity. */
-const refusedMark = 'refused: '
 
 const switchReports = new WeakMap<HostStatus, ReadonlyMap<string, SwitchStatus>>()
 

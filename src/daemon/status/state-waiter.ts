@@ -8,8 +8,9 @@ import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress, ViolinState } from '#api/results.ts'
+import { namesRunningScript } from '#core/status/reasons.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { scriptNotice, scriptRemedy } from '#slice/contract.ts'
+import { scriptRemedy } from '#slice/contract.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import {
@@ -113,7 +114,7 @@ export class StateWaiter {
     throw new ViolinError(
       'timeout',
       `${violin.name} is not running after ${formatSeconds(timeoutMs)}${missing && `: ${missing}`}`,
-      missing.includes(scriptNotice)
+      namesRunningScript(missing)
         ? `${scriptRemedy}; for a slow script: violin wait ${violin.name}`
         : `it continues to start in the background; see \`violin show ${violin.name}\``
     )

@@ -6,7 +6,7 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
-import { retryNotice } from '#slice/contract.ts'
+import { withoutRetryNotice } from '#core/status/reasons.ts'
 import type { ViolinEditor } from './editor.ts'
 import type { Peers } from '../peers/peers.ts'
 import { failedChanges, hostsBehind } from '../status/applied-version.ts'
@@ -88,7 +88,7 @@ export class Jetways {
       if (state === 'failed')
         throw new ViolinError(
           'boot-failed',
-          `${jetway} did not open on ${where}: ${reason.replace(retryNotice, '')}`,
+          `${jetway} did not open on ${where}: ${withoutRetryNotice(reason)}`,
           'see `violin doctor` there'
         )
     }

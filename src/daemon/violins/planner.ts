@@ -34,7 +34,7 @@ import { assertForwarding } from '../doors/nat.ts'
 import type { Host } from '../peers/host.ts'
 import type { Images } from '../images/images.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
-import { type Loads, noAnswer } from '../peers/loads.ts'
+import type { Loads } from '../peers/loads.ts'
 import type { RoundTrips } from '../peers/round-trips.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -247,7 +247,7 @@ export class Planner {
     hosts: readonly PlacementHost[]
   ): Map<string, HostId> {
     const { peers } = this.#parts
-    const silent = new Set(hosts.flatMap(({ id, unavailableWhy }) => (unavailableWhy === noAnswer ? id : [])))
+    const silent = new Set(hosts.flatMap(({ id, isSilent }) => (isSilent === true ? id : [])))
     return strandedMachines(spec, runs, {
       answers: (host) => peers.isConnected(host) && !silent.has(host),
       isLost: (host) => this.#isGone(host)

@@ -34,6 +34,8 @@ export interface PlacementHost extends Located {
   readonly available: boolean
   /** Why the host is not available: the end of a sentence that begins with the host's name. */
   readonly unavailableWhy: string
+  /** It is unavailable only because it did not report its load. */
+  readonly isSilent?: boolean
   /** Only entities with `on:` may run there. */
   readonly isExcluded?: true
   /** It left the mesh and will not run anything again. */

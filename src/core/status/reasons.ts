@@ -1,0 +1,69 @@
+/**
+ * Reads the sentences by which hosts and slices report a state. Older releases and the signed records of runs have no
+ * field for its kind, so these texts are part of the protocol and must not change. No other file may match them.
+ */
+
+/** Appended to the reason of a failure if the host will restart the entity. */
+export const retryNotice = ' (it is started again soon)'
+/** The reason of a machine that boots when a hold has ended. */
+export const heldNotice = 'waits for the other hosts of a rollback'
+/** The reason of an entity that boots for long. */
+export const scriptNotice = 'its `run:` script has not ended'
+export const bootQueueReason = 'waits for other machines to boot'
+/** The starts of the reasons for which a machine waits on its new host. */
+export const fetchingReason = 'fetches its files'
+export const fetchFailedReason = 'cannot fetch'
+/** The start of the reason of a refused entity, whose state is `failed`. */
+export const refusedMark = 'refused: '
+
+/** Returns the start of the warning of a machine that restarted because a live change failed. */
+export function failedChangeNotice(version: number): string {
+  return `it restarted, because the live change to version ${version} failed`
+}
+
+/** Returns why an entity waits; null: for another reason, or not at all. */
+export function waitKind(
+  reason: string
+): 'held' | 'script' | 'boot-queue' | 'fetching' | 'fetch-failed' | null {
+  if (reason === heldNotice) return 'held'
+  if (reason === scriptNotice) return 'script'
+  if (reason === bootQueueReason) return 'boot-queue'
+  if (reason.startsWith(fetchingReason)) return 'fetching'
+  return reason.startsWith(fetchFailedReason) ? 'fetch-failed' : null
+}
+
+/** Separates a refusal from other failures of an entity. */
+export function readFailure(reason: string): { state: 'refused' | 'failed'; reason: string } {
+  return reason.startsWith(refusedMark)
+    ? { state: 'refused', reason: reason.slice(refusedMark.length) }
+    : { state: 'failed', reason }
+}
+
+export function withoutRetryNotice(reason: string): string {
+  return reason.replace(retryNotice, '')
+}
+
+/** Returns whether a text with the reasons of several entities names a script that has not ended. */
+export function namesRunningScript(reasons: string): boolean {
+  return reasons.includes(scriptNotice)
+}
+
+export function hasFailedChange(warnings: readonly string[], version: number): boolean {
+  return warnings.some((text) => text.startsWith(failedChangeNotice(version)))
+}
+
+/** Returns whether the message of a `no-placement` error names a host with too little room. */
+export function namesFullHost(message: string): boolean {
+  return /MiB free|is full/.test(message)
+}
+
+/** Removes the advice to run `violin doctor` from an error of a slice. The remedy is null if it was that advice. */
+export function withoutDoctorAdvice(
+  message: string,
+  remedy: string
+): { message: string; remedy: string | null } {
+  return {
+    message: message.replace('; run `violin doctor`', ''),
+    remedy: remedy.includes('violin doctor') ? null : remedy
+  }
+}
