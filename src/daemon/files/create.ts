@@ -21,8 +21,7 @@ import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
 import { PackedMoves } from './release-0.3/packed-moves.ts'
-import { SharedFiles } from './shared-files.ts'
-import { SharedNotes } from './shared-notes.ts'
+import { openSharedNotes, SharedFiles } from './shared-files.ts'
 import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 import { ReplacedEdits } from './replaced-edits.ts'
@@ -99,7 +98,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   )
   const keptFolder = join(dir, 'kept')
   const store = new KeptStore(keptFolder, slices)
-  const notes = cleanup.adopt(new SharedNotes(join(dir, 'shared-notes'), log), (one) => one.close())
+  const notes = cleanup.adopt(openSharedNotes(join(dir, 'shared-notes'), log), (one) => one.close())
   const sharedFiles = new SharedFiles({ ...common, store, notes, keptFolder })
   const losses = cleanup.adopt(new FileLosses({ ...common, sharedFiles, folder: join(dir, 'runs') }), (one) =>
     one.close()

@@ -2,15 +2,10 @@
  * Reports machines that start without files that they had, by an event and by a warning in their status. The last run of
  * each machine is stored on disk, so that the loss is also noticed after a reboot.
  */
-import { readdirSync, readFileSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
-import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { hex } from '#core/base/derive.ts'
-import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
@@ -22,19 +17,19 @@ import {
 } from '#core/run/machine-change.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { makeFolder, replaceFile } from '#process/durable.ts'
 import type { EntityRun } from '#slice/status.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
-import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+import { encodeJson } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
+import { LastRuns } from './last-runs.ts'
 
 /** Pause after a write, for each machine in the file. Otherwise each start of thousands would write all of them. */
 const pausePerMachineMs = 1
 
 /** The last run of a machine on this host, and the run with the highest claim, which can be on another host. */
-interface LastRuns {
+interface RunNote {
   readonly own?: OwnRun
   readonly host: string
   readonly claim: number
@@ -70,13 +65,12 @@ const ownRun = z.object({
   knownClaim: z.number().exactOptional(),
   rival: z.object({ host: z.string(), claim: z.number() }).exactOptional()
 })
-const lastRuns = z.object({
+const runNote = z.object({
   own: ownRun.exactOptional(),
   host: z.string(),
   claim: z.number(),
   isStarting: z.boolean().exactOptional()
 })
-const storedRuns = z.array(z.tuple([z.string(), lastRuns]))
 
 export interface FileLossesParts {
   readonly self: HostId
@@ -95,20 +89,18 @@ export interface FileLossesParts {
 
 export class FileLosses {
   readonly #parts: FileLossesParts
-  readonly #runs = new Map<ViolinId, Map<string, LastRuns>>()
+  readonly #runs: LastRuns<RunNote>
   /** Where the files were that machines will start without, by VIOLIN and entity. */
   readonly #expected = new Map<string, string>()
-  readonly #unsaved = new Set<ViolinId>()
-  #saving: Promise<void> = Promise.resolve()
-  #pausesUntil = 0
-  readonly #closing = new AbortController()
 
   constructor(parts: FileLossesParts) {
     this.#parts = parts
-    for (const violin of storedViolins(parts.folder)) {
-      const { data = [] } = storedRuns.safeParse(parseJsonBytes(readFileSync(join(parts.folder, violin))))
-      this.#runs.set(violin, new Map(data))
-    }
+    this.#runs = new LastRuns<RunNote>({
+      folder: parts.folder,
+      schema: runNote,
+      pausePerMachineMs,
+      onFailure: (fields) => parts.log.warn('runs not stored', fields)
+    })
     parts.records.onChange((changed) => {
       for (const record of changed) if (record.kind === 'runs') this.#noteOtherRuns(record.body.violin)
     })
@@ -117,8 +109,7 @@ export class FileLosses {
 
   /** Resolves when all runs are stored. Stores no later ones. */
   close(): Promise<void> {
-    this.#closing.abort()
-    return this.#saving
+    return this.#runs.close()
   }
 
   /** Returns whether a machine has run on this host, and its owner has not stopped it since. */
@@ -143,7 +134,7 @@ export class FileLosses {
    * failed to restart it, or was revoked. Null: there is none.
    */
   abandonedBy(violin: ViolinId, { name, generation }: SpecEntity): HostId | null {
-    const last = this.#runs.get(violin)?.get(name)
+    const last = this.#runs.of(violin).get(name)
     return last !== undefined && last.host !== this.#parts.self && generationOf(last.claim) === generation
       ? (last.host as HostId)
       : null
@@ -195,7 +186,7 @@ export class FileLosses {
       knownClaim: claim,
       warning: all === '' ? '' : `it started ${all}`
     }
-    this.#store(violin.id, name, { own, host, claim })
+    this.#runs.set(violin.id, name, { own, host, claim })
   }
 
   #reportSharedLoss(violin: ViolinView, machine: MachineSpec, claim: number): string {
@@ -213,33 +204,33 @@ export class FileLosses {
     claim: number
   ): void {
     const { name } = machine
-    const runs = this.#runs.get(violin)?.get(name) as LastRuns
+    const runs = this.#runs.of(violin).get(name) as RunNote
     this.#parts.sharedFiles.continued(violin, name, claim)
     // A change that restarts the machine belongs to the next run.
     const own = isDeepEqual(last.nics, nics) || restartsForNics(last.nics, machine) ? last : { ...last, nics }
-    if (claim > runs.claim) this.#store(violin, name, { own, host: this.#parts.self, claim })
-    else if (own !== last) this.#store(violin, name, { ...runs, own })
+    if (claim > runs.claim) this.#runs.set(violin, name, { own, host: this.#parts.self, claim })
+    else if (own !== last) this.#runs.set(violin, name, { ...runs, own })
     this.#reportRival(violin, name)
   }
 
   #noteRival(violin: ViolinId, name: string, rival: NonNullable<OwnRun['rival']>): void {
-    const runs = this.#runs.get(violin)?.get(name)
+    const runs = this.#runs.of(violin).get(name)
     if (runs?.own === undefined || rival.claim <= (runs.own.rival?.claim ?? runs.own.knownClaim ?? Infinity))
       return
-    this.#store(violin, name, { ...runs, own: { ...runs.own, rival } })
+    this.#runs.set(violin, name, { ...runs, own: { ...runs.own, rival } })
     this.#reportRival(violin, name)
   }
 
   /** Reports a machine that has replaced its successor, as after a partition or a move back. */
   #reportRival(violin: ViolinId, name: string): void {
     const { self, records, eventLog, nameOf } = this.#parts
-    const runs = this.#runs.get(violin)?.get(name)
+    const runs = this.#runs.of(violin).get(name)
     if (runs?.own === undefined || runs.host !== self) return
     const { rival, ...own } = runs.own
     if (rival === undefined || rival.claim > runs.claim) return
     const text = `continues without the files that it had changed on ${nameOf(rival.host as HostId)}, if any: it ran there meanwhile`
     eventLog.add('files-lost', records.view.violins.get(violin) ?? null, `${name} ${text}`)
-    this.#store(violin, name, { ...runs, own: { ...own, knownClaim: rival.claim, warning: `it ${text}` } })
+    this.#runs.set(violin, name, { ...runs, own: { ...own, knownClaim: rival.claim, warning: `it ${text}` } })
   }
 
   /** Forgets the machines that their owner has stopped or removed. Resolves when that is stored. */
@@ -251,17 +242,12 @@ export class FileLosses {
         : records.missingRecordGraceMs(violin) > 0
     for (const key of this.#expected.keys())
       if (!isWanted(...(key.split(' ') as [ViolinId, string]))) this.#expected.delete(key)
-    for (const [violin, runs] of this.#runs) {
-      const unwanted = [...runs.keys()].filter((name) => !isWanted(violin, name))
-      for (const name of unwanted) runs.delete(name)
-      if (runs.size === 0) this.#runs.delete(violin)
-      if (unwanted.length > 0 || runs.size === 0) this.#save(violin)
-    }
-    return this.#saving
+    this.#runs.prune(isWanted)
+    return this.#runs.saved()
   }
 
   #ownRun(violin: ViolinId, entity: string): OwnRun | undefined {
-    return this.#runs.get(violin)?.get(entity)?.own
+    return this.#runs.of(violin).get(entity)?.own
   }
 
   #noteOtherRuns(violin: ViolinId): void {
@@ -269,64 +255,24 @@ export class FileLosses {
     for (const [host, { body }] of records.runsOfHolders(violin))
       for (const { name, claim, state } of host === self ? [] : body.entities) {
         if (state === 'running') this.#noteRival(violin, name, { host, claim })
-        const last = this.#runs.get(violin)?.get(name)
+        const last = this.#runs.of(violin).get(name)
         const next = afterReport(last, host, claim, state)
-        if (next === last || !this.mayStartHere(violin, name)) continue
-        if (next !== undefined) this.#store(violin, name, next)
-        else if (this.#runs.get(violin)?.delete(name) === true) this.#save(violin)
+        if (next !== last && this.mayStartHere(violin, name)) this.#runs.set(violin, name, next ?? null)
       }
-  }
-
-  #store(violin: ViolinId, entity: string, runs: LastRuns): void {
-    this.#runs.set(violin, (this.#runs.get(violin) ?? new Map<string, LastRuns>()).set(entity, runs))
-    this.#save(violin)
-  }
-
-  /** Stores the runs of a VIOLIN. Changes during one write share the next. */
-  #save(violin: ViolinId): void {
-    if (this.#closing.signal.aborted || this.#unsaved.has(violin)) return
-    this.#unsaved.add(violin)
-    this.#saving = this.#saving.then(() => this.#write(violin))
-  }
-
-  async #write(violin: ViolinId): Promise<void> {
-    const { folder, log } = this.#parts
-    const pauseMs = this.#pausesUntil - performance.now()
-    if (pauseMs > 0) await sleep(pauseMs, null, { signal: this.#closing.signal }).catch(() => undefined)
-    this.#unsaved.delete(violin)
-    const runs = this.#runs.get(violin)
-    this.#pausesUntil = performance.now() + pausePerMachineMs * (runs?.size ?? 0)
-    try {
-      if (runs === undefined) return await rm(join(folder, violin), { force: true })
-      await makeFolder(folder, 0o700)
-      await replaceFile(join(folder, violin), encodeJson([...runs]), 0o600)
-    } catch (error: unknown) {
-      log.warn('runs not stored', { violin, reason: errorData(error).message })
-    }
   }
 }
 
 /** Returns the last runs after another host has reported a claim. Undefined: the machine has had no files yet. */
 function afterReport(
-  last: LastRuns | undefined,
+  last: RunNote | undefined,
   host: HostId,
   claim: number,
   state: RunState
-): LastRuns | undefined {
+): RunNote | undefined {
   const isStarting = state !== 'running' && (last === undefined || last.isStarting === true)
   if (last !== undefined && claim < last.claim) return last
   if (isStarting && state === 'failed') return undefined
   if (last === undefined && (state === 'refused' || state === 'stopped')) return last
   const isKnown = last?.claim === claim && isStarting === (last.isStarting === true)
   return isKnown ? last : { ...last, host, claim, isStarting }
-}
-
-/** Returns the VIOLINs that have an entry in a folder, which may not exist. */
-export function storedViolins(folder: string): ViolinId[] {
-  try {
-    return readdirSync(folder).filter((name) => hex256.test(name)) as ViolinId[]
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-    throw error
-  }
 }

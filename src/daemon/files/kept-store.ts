@@ -12,7 +12,7 @@ import { removeFile, replaceFile } from '#process/durable.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import type { Slices } from '../slices/slices.ts'
-import { storedViolins } from './file-losses.ts'
+import { storedViolins } from './last-runs.ts'
 import { type KeptEntry, removeEntry } from './kept-formats.ts'
 
 /** Identifies the files of a machine from their creation to a reset. */

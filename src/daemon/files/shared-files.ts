@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, lstatSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { SerialQueue } from '#core/async/serial-queue.ts'
+import * as z from 'zod'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -20,21 +21,43 @@ import { sharedName, sharedNamePattern, unwrittenFraction } from '#slice/shared-
 import type { Records } from '../records/records.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import type { Slices } from '../slices/slices.ts'
-import { storedViolins } from './file-losses.ts'
-import type { KeptStore } from './kept-store.ts'
-import type { SharedNotes } from './shared-notes.ts'
+import { LastRuns, storedViolins } from './last-runs.ts'
+import { hostIdText, type KeptStore } from './kept-store.ts'
 import { originOf, removeContent, type Trash } from './trash.ts'
 
 /** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
 const findWrite = `/busybox find "$1" -exec /busybox stat -c %y {} + 2>&1 |
   /busybox awk '!index($0, "${unwrittenFraction.toFixed(9).slice(1)}") { print; exit }'`
 
+/** The run of a machine with the highest claim. */
+interface SharedNote {
+  readonly host: HostId
+  readonly claim: number
+  /** The copies of its last run on this host. `isLost`: the copy was deleted with files that machines had written. */
+  readonly copies: readonly { readonly name: string; readonly path: string; readonly isLost: boolean }[]
+}
+
+const copy = z.object({ name: z.string(), path: z.string(), isLost: z.boolean() })
+const schema = z.object({ host: hostIdText, claim: z.number(), copies: z.array(copy) })
+
+/**
+ * Opens the notes on the shared folders that each machine had last, so that its next start can report the files that it
+ * lacks. Unlike the runs in file-losses.ts, these notes outlive `violin stop`, as the folders do.
+ */
+export function openSharedNotes(folder: string, log: Log): LastRuns<SharedNote> {
+  return new LastRuns<SharedNote>({
+    folder,
+    schema,
+    onFailure: (fields) => log.warn('users of shared folders not stored', fields)
+  })
+}
+
 export interface SharedFilesParts {
   readonly self: HostId
   readonly records: Records
   readonly slices: Slices
   readonly store: KeptStore
-  readonly notes: SharedNotes
+  readonly notes: LastRuns<SharedNote>
   readonly trash: Trash
   readonly keptFolder: string
   /** Returns the specification with the files of its entities. */

@@ -23,7 +23,7 @@ import type { EventLog } from '../events/event-log.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { fileHistory } from '#slice/status.ts'
-import { storedViolins } from './file-losses.ts'
+import { storedViolins } from './last-runs.ts'
 import type { MachineFiles } from './machine-files.ts'
 import {
   type MachineRequest,
