@@ -9,12 +9,12 @@ import { createHash } from 'node:crypto'
 import { constants, createReadStream, existsSync, lstatSync, readFileSync, statSync } from 'node:fs'
 import { link, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ViolinError } from '#core/base/errors.ts'
+import { nullOn, ViolinError } from '#core/base/errors.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { StoredContent } from '#core/spec/spec.ts'
 import { contentsOf, decodeFileIndex, type FileIndex, maxIndexBytes } from '#core/files/file-index.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
-import { fileSetFolder, type ImageStore, nullIfMissing } from './store.ts'
+import { fileSetFolder, type ImageStore } from './store.ts'
 
 const indexName = 'index'
 
@@ -41,7 +41,7 @@ export class FileSets {
       const upload = join(this.#uploads, hash)
       const stored = existsSync(upload) ? null : this.find([...own, ...sets], hash)
       // Another owner may have named a file of its file set by the hash of other content.
-      if (stored !== null && (isOwn(hash) || (await hashOfFile(stored).catch(nullIfMissing)) === hash))
+      if (stored !== null && (isOwn(hash) || (await hashOfFile(stored).catch(nullOn('ENOENT'))) === hash))
         await link(stored, upload).catch(() => undefined)
       if (!existsSync(upload)) missing.push(hash)
     }
@@ -68,8 +68,8 @@ export class FileSets {
   /** Returns the size of the uploads that are in no file set, bytes. */
   async uploadedBytes(): Promise<number> {
     let bytes = 0
-    for (const name of (await readdir(this.#uploads).catch(nullIfMissing)) ?? []) {
-      const stats = await stat(join(this.#uploads, name)).catch(nullIfMissing)
+    for (const name of (await readdir(this.#uploads).catch(nullOn('ENOENT'))) ?? []) {
+      const stats = await stat(join(this.#uploads, name)).catch(nullOn('ENOENT'))
       if (stats?.nlink === 1) bytes += stats.size
     }
     return bytes

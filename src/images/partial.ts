@@ -5,6 +5,7 @@
  */
 import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { nullOn } from '#core/base/errors.ts'
 import {
   contentBytesOf,
   decodeManifest,
@@ -114,8 +115,5 @@ async function readManifest(path: string): Promise<ImageManifest | null> {
 }
 
 async function entriesOf({ folder }: ImageStore): Promise<string[]> {
-  return readdir(folder).catch((error: unknown) => {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-    throw error
-  })
+  return (await readdir(folder).catch(nullOn('ENOENT'))) ?? []
 }

@@ -12,7 +12,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, lstatSync } from 'node:fs'
 import { chmod, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ViolinError } from '#core/base/errors.ts'
+import { nullOn, ViolinError } from '#core/base/errors.ts'
 import {
   decodeManifest,
   type DiskFormat,
@@ -85,7 +85,7 @@ export class ImageStore {
   /** Returns the image with a name; null if there is none. */
   async find(name: string): Promise<ImageHash | null> {
     if (!isName(name)) return null
-    const text = await readFile(this.#nameFile(name), 'utf8').catch(nullIfMissing)
+    const text = await readFile(this.#nameFile(name), 'utf8').catch(nullOn('ENOENT'))
     const image = text?.trim() ?? ''
     return isImageHash(image) && this.has(image) ? image : null
   }
@@ -106,7 +106,7 @@ export class ImageStore {
   async manifest(
     image: ImageHash
   ): Promise<{ readonly bytes: Uint8Array; readonly manifest: ImageManifest } | null> {
-    const bytes = await readFile(join(this.folder, image, 'manifest')).catch(nullIfMissing)
+    const bytes = await readFile(join(this.folder, image, 'manifest')).catch(nullOn('ENOENT'))
     if (bytes === null) return null
     if (imageHashOf(bytes, hash) !== image)
       throw new ViolinError(
@@ -225,16 +225,16 @@ export class ImageStore {
    */
   async discard(folder: string): Promise<void> {
     const staging = await this.staging()
-    await renameDurably(folder, join(staging, 'old')).catch(nullIfMissing)
+    await renameDurably(folder, join(staging, 'old')).catch(nullOn('ENOENT'))
     await rm(staging, { recursive: true, force: true })
   }
 
   async #images(): Promise<ImageHash[]> {
-    return ((await readdir(this.folder).catch(nullIfMissing)) ?? []).filter(isImageHash)
+    return ((await readdir(this.folder).catch(nullOn('ENOENT'))) ?? []).filter(isImageHash)
   }
 
   async #names(): Promise<[string, string][]> {
-    const names = (await readdir(join(this.folder, 'names')).catch(nullIfMissing)) ?? []
+    const names = (await readdir(join(this.folder, 'names')).catch(nullOn('ENOENT'))) ?? []
     return Promise.all(
       names
         .filter((name) => isName(name))
@@ -251,10 +251,4 @@ export class ImageStore {
 
 function hasFileSet(folder: string): boolean {
   return lstatSync(join(folder, 'root', fileSetFolder), { throwIfNoEntry: false })?.isDirectory() === true
-}
-
-/** Returns null for a missing file, and throws other errors. */
-export function nullIfMissing(error: unknown): null {
-  if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
-  throw error
 }

@@ -10,7 +10,7 @@
 import { performance } from 'node:perf_hooks'
 import { TopicValidatorResult, gossipsub } from '@chainsafe/libp2p-gossipsub'
 import { toString } from 'uint8arrays/to-string'
-import { ViolinError } from '#core/base/errors.ts'
+import { asError, ViolinError } from '#core/base/errors.ts'
 import { announcedPeers, announcementRounds } from '#core/records/budget.ts'
 import {
   freePenalties,
@@ -25,7 +25,7 @@ import {
   messageIdBytes,
   penaltyDecay
 } from './bounds.ts'
-import { asError, hostIdOfPeer } from './peer.ts'
+import { hostIdOfPeer } from './peer.ts'
 import { TokenBuckets } from './limits/token-bucket.ts'
 import { throttledRegistrar } from './limits/throttle.ts'
 import type {

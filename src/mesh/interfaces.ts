@@ -8,6 +8,7 @@ import {
   type LocalAddress,
   rankAddresses
 } from '#core/admission/local-addresses.ts'
+import { ignoring } from '#core/base/errors.ts'
 import { isDoorInterface } from '#core/doors/firewall-conflicts.ts'
 
 /** A machine with a full BGP table has a million routes. The kernel lists the default routes first. */
@@ -47,13 +48,8 @@ export function localAddresses(
 
 /** Returns the start of a table of the kernel; nothing if the kernel lacks it, as without IPv6. */
 function readStart(path: string): string {
-  let file: number
-  try {
-    file = openSync(path, 'r')
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
-    throw error
-  }
+  const file = ignoring(['ENOENT'], () => openSync(path, 'r'))
+  if (file === null) return ''
   try {
     const buffer = Buffer.allocUnsafe(maxTableBytes)
     let length = 0

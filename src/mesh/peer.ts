@@ -37,8 +37,3 @@ export function peerIdOf(host: HostId): PeerId {
     )
   }
 }
-
-/** Converts a thrown value to an Error, as libp2p's `abort` requires. */
-export function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown))
-}

@@ -20,6 +20,7 @@ import {
 } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { nullOn } from '#core/base/errors.ts'
 import { loadLibc } from './libc.ts'
 
 /** The bytes of a file, or a function that writes them and leaves the file open. */
@@ -36,7 +37,7 @@ const maxSyncedPathBytes = 3_800
  * Throws the errors of the system calls.
  */
 export async function replaceFile(path: string, content: Content, mode: number = 0o666): Promise<void> {
-  const former = await stat(path).catch(ignoring('ENOENT'))
+  const former = await stat(path).catch(nullOn('ENOENT'))
   // Devices and pipes, such as /dev/stdout, must not be replaced.
   if (former !== null && !former.isFile()) {
     await using device = await open(path, 'w')
@@ -47,7 +48,7 @@ export async function replaceFile(path: string, content: Content, mode: number =
 
 /** As {@link replaceFile}, but follows no link in the last step of the path, and rejects all but regular files. */
 export async function replaceEntry(target: string, content: Content, mode: number = 0o666): Promise<void> {
-  const former = await lstat(target).catch(ignoring('ENOENT'))
+  const former = await lstat(target).catch(nullOn('ENOENT'))
   if (former?.isFile() === false) throw new Error('not a regular file')
   const temporary = join(dirname(target), `.violin-${randomBytes(6).toString('hex')}`)
   const file = await open(temporary, 'wx', former === null ? mode : 0o600).catch((error: unknown) => {
@@ -61,7 +62,7 @@ export async function replaceEntry(target: string, content: Content, mode: numbe
     await write(file, content)
     await file.sync()
     // A file that is a mount point, as /etc/hosts in a container, cannot be replaced.
-    const isRenamed = hasSameOwner && (await rename(temporary, target).catch(ignoring('EBUSY'))) !== null
+    const isRenamed = hasSameOwner && (await rename(temporary, target).catch(nullOn('EBUSY'))) !== null
     if (isRenamed) await syncPath(dirname(target))
     else await overwrite(target, await readFile(temporary, { flag: constants.O_NOFOLLOW }))
   } finally {
@@ -86,7 +87,7 @@ export async function renameDurably(from: string, to: string): Promise<void> {
 
 /** Removes a file if it exists. */
 export async function removeFile(path: string): Promise<void> {
-  if ((await rm(path).catch(ignoring('ENOENT'))) !== null) await syncPath(dirname(path))
+  if ((await rm(path).catch(nullOn('ENOENT'))) !== null) await syncPath(dirname(path))
 }
 
 /**
@@ -94,7 +95,7 @@ export async function removeFile(path: string): Promise<void> {
  * file systems that do not permit new folders.
  */
 export async function makeFolder(path: string, mode: number = 0o777): Promise<void> {
-  if ((await stat(path).catch(ignoring('ENOENT')))?.isDirectory() === true) return
+  if ((await stat(path).catch(nullOn('ENOENT')))?.isDirectory() === true) return
   if (dirname(path) !== path) await makeFolder(dirname(path), mode)
   await mkdir(path, { mode }).catch(async (error: unknown) => {
     if (!hasCode(error, 'EEXIST') || !(await stat(path)).isDirectory()) throw error
@@ -105,9 +106,9 @@ export async function makeFolder(path: string, mode: number = 0o777): Promise<vo
 /** Syncs the names in a folder, or the content of a file that was written in pieces. */
 export async function syncPath(path: string): Promise<void> {
   // A user may be allowed to write a folder, but not to read it.
-  await using file = await open(path, 'r').catch(ignoring('EACCES'))
+  await using file = await open(path, 'r').catch(nullOn('EACCES'))
   // Some file systems, such as CIFS, cannot sync folders.
-  await file?.sync().catch(ignoring('EINVAL', 'ENOTSUP'))
+  await file?.sync().catch(nullOn('EINVAL', 'ENOTSUP'))
 }
 
 function write(file: FileHandle, content: Content): Promise<void> {
@@ -116,7 +117,7 @@ function write(file: FileHandle, content: Content): Promise<void> {
 
 /** Returns the path to which symbolic links lead, even if no file is there yet. The caller has ruled out a loop. */
 async function followLinks(path: string): Promise<string> {
-  const link = await readlink(path).catch(ignoring('EINVAL', 'ENOENT'))
+  const link = await readlink(path).catch(nullOn('EINVAL', 'ENOENT'))
   return link === null ? path : followLinks(resolve(await realpath(dirname(path)), link))
 }
 
@@ -124,9 +125,9 @@ async function followLinks(path: string): Promise<string> {
 async function copyOwnerAndMode(file: FileHandle, { uid, gid, mode }: Stats): Promise<boolean> {
   const own = await file.stat()
   const isSame = own.uid === uid && own.gid === gid
-  if (!isSame && (await file.chown(uid, gid).catch(ignoring('EPERM', 'EINVAL'))) === null) return false
+  if (!isSame && (await file.chown(uid, gid).catch(nullOn('EPERM', 'EINVAL'))) === null) return false
   // File systems without modes, such as FAT, refuse.
-  await file.chmod(mode & 0o777).catch(ignoring('EPERM', 'ENOTSUP'))
+  await file.chmod(mode & 0o777).catch(nullOn('EPERM', 'ENOTSUP'))
   return true
 }
 
@@ -166,14 +167,6 @@ export async function syncFileSystem(path: string): Promise<void> {
   await using folder = await open(path, 'r')
   const syncfs = promisify<number, number>(loadLibc().func('int syncfs(int fd)').async)
   if ((await syncfs(folder.fd)) !== 0) throw new Error(`the disk of ${path} failed to store its data`)
-}
-
-/** Returns a handler that turns errors with these codes into null. */
-function ignoring(...codes: readonly string[]): (error: unknown) => null {
-  return (error) => {
-    if (hasCode(error, ...codes)) return null
-    throw error
-  }
 }
 
 function hasCode(error: unknown, ...codes: readonly string[]): boolean {

@@ -1,6 +1,7 @@
 /** Finds and ends processes that are not children. A process is known by its id and start time, because ids are reused. */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ignoring } from '#core/base/errors.ts'
 
 /** Polling interval: the kernel reports only the exit of children. */
 const pollMs = 5
@@ -42,11 +43,7 @@ export async function waitForExit(
 /** Sends a signal to a process, unless it has ended. */
 export function kill(id: ProcessId, signal: NodeJS.Signals): void {
   if (!isAlive(id)) return
-  try {
-    process.kill(id.pid, signal)
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
-  }
+  ignoring(['ESRCH'], () => process.kill(id.pid, signal))
 }
 
 /** Kills a process and the process namespace that it started; returns false if the process does not exit. */

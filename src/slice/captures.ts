@@ -4,7 +4,7 @@
  * ends its input, the session sends the remaining frames and the statistics.
  */
 import type { Duplex } from 'node:stream'
-import { ViolinError } from '#core/base/errors.ts'
+import { asError, ViolinError } from '#core/base/errors.ts'
 import type { LanKey, Mac } from '#core/base/ids.ts'
 import {
   type CaptureRequest,
@@ -140,7 +140,7 @@ class Capture {
       try {
         for (const { type } of decoder.push(chunk)) if (type === sessionFrameType.stdinEnd) this.end()
       } catch (error: unknown) {
-        stream.destroy(error instanceof Error ? error : new Error(String(error)))
+        stream.destroy(asError(error))
       }
     })
     stream.on('drain', () => {

@@ -3,7 +3,7 @@
  * connection into a session. The socket's permissions restrict access; a daemon of a lower generation is refused.
  */
 import { createServer, type Server, type Socket } from 'node:net'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { asError, errorData, ViolinError } from '#core/base/errors.ts'
 import type { Duplex } from 'node:stream'
 import { contractVersion, type SliceMethods, type SliceRequestLine } from './contract.ts'
 import type { SliceEvent } from './status.ts'
@@ -100,7 +100,7 @@ export class Control {
           void this.#answer(connection, request)
         }
       } catch (error: unknown) {
-        socket.destroy(error instanceof Error ? error : new Error(String(error)))
+        socket.destroy(asError(error))
       }
     }
     socket.on('data', handleData)

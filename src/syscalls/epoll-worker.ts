@@ -1,5 +1,6 @@
 /** A worker thread that blocks in epoll. Messages alone do not wake it, so each is followed by a write to an eventfd. */
 import { Worker } from 'node:worker_threads'
+import { asError } from '#core/base/errors.ts'
 import { closeEventfd, openEventfd, wake } from './eventfd.ts'
 
 /** A worker that does not stop within this time is terminated without waiting for its end, because it may hang. */
@@ -26,9 +27,7 @@ export class EpollWorker<Command, Report> {
     const atExit = (): void => this.post(stop)
     process.once('exit', atExit)
     this.#worker.on('message', (report: Report) => events.onReport(report))
-    this.#worker.on('error', (error: unknown) =>
-      events.onError(error instanceof Error ? error : new Error(String(error)))
-    )
+    this.#worker.on('error', (error: unknown) => events.onError(asError(error)))
     this.#worker.once('exit', () => {
       this.#hasEnded = true
       process.removeListener('exit', atExit)

@@ -13,10 +13,10 @@ import {
 } from 'node:fs'
 import { access, rm } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
-import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { codeOf, errorData, ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { maxFileCount, maxFilesBytes } from '#core/spec/stored-files.ts'
 import { makeFolder, renameDurably, replaceEntry, replaceFile } from '#process/durable.ts'
-import { codeOf, ignoring, TreeFolder } from '#process/trees/tree.ts'
+import { TreeFolder } from '#process/trees/tree.ts'
 import type { LocalFile } from '#topology/local-files.ts'
 
 /** Maximum size of a file to read, bytes. */

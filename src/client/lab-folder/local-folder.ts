@@ -22,9 +22,9 @@ import {
   writeFileSync
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { reasonOf } from '#core/base/errors.ts'
+import { codeOf, ignoring, reasonOf } from '#core/base/errors.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import { codeOf, ignoring, TreeFolder } from '#process/trees/tree.ts'
+import { TreeFolder } from '#process/trees/tree.ts'
 import { asideFolder, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import {
   type Entries,

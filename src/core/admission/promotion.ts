@@ -1,5 +1,5 @@
 /** Makes a member an admin. An admin signs the new chain and sends it to the member over the join protocol. */
-import { MalformedDataError, decodeCbor, encodeCbor, readBytes, readList } from '../base/cbor.ts'
+import { decodeCbor, encodeCbor, readBytes, readList, unlessMalformed } from '../base/cbor.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { Crypto, Signer } from '../base/ids.ts'
 import {
@@ -41,13 +41,10 @@ export function encodePromotion(chain: Chain): Uint8Array {
 
 /** Returns the chain in a request of the join protocol; null: it is another request. */
 export function decodePromotion(bytes: Uint8Array): Uint8Array | null {
-  try {
+  return unlessMalformed(() => {
     const wire = readList(decodeCbor(bytes, maxChainBytes + 64), 'promotion', 2, 2)
     return wire[0] === format ? readBytes(wire[1], 'chain', 1, maxChainBytes) : null
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return null
-    throw error
-  }
+  })
 }
 
 /** Returns the offered chain if it makes this host a permanent admin, which it is not yet; null: it does not. */

@@ -75,11 +75,8 @@ export function readMap<K extends string>(
   field: string,
   keys: readonly K[]
 ): Readonly<Record<K, unknown>> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value) || value instanceof Uint8Array) {
-    throw new MalformedDataError(`${field} is not a map`)
-  }
-  const actualKeys = Object.keys(value)
-  if (actualKeys.length !== keys.length || !keys.every((key) => Object.hasOwn(value, key))) {
+  const map = readOpenMap(value, field, Infinity)
+  if (Object.keys(map).length !== keys.length || !keys.every((key) => Object.hasOwn(map, key))) {
     throw new MalformedDataError(`${field} must have exactly the fields ${keys.join(', ')}`)
   }
   return value as Record<K, unknown>
@@ -181,4 +178,14 @@ export function readName(value: unknown, field: string): string {
 export function addUnique(names: Set<string>, name: string): void {
   if (names.has(name)) throw new MalformedDataError(`duplicate name ${name}`)
   names.add(name)
+}
+
+/** Returns the result of `read`; null: its data is malformed. */
+export function unlessMalformed<T>(read: () => T): T | null {
+  try {
+    return read()
+  } catch (error: unknown) {
+    if (error instanceof MalformedDataError) return null
+    throw error
+  }
 }

@@ -2,6 +2,7 @@
  * Defines all errors that users see. Each error states what failed, why, and the remedy. Errors are plain data, so that
  * the same text reaches the user from any process.
  */
+import { parseJson } from './json.ts'
 import { printable } from './printable.ts'
 
 /** All error codes with the exit status of the command line (1 refused or failed, 2 wrong usage). */
@@ -91,7 +92,7 @@ export function isTransient(error: unknown): boolean {
  * adds; for any other error, its message.
  */
 export function reasonOf(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error)
+  const { message } = asError(error)
   return /^(?:\w+ )?E[A-Z0-9]+: (.+?)(?:, \w+(?: '.*)?)?$/s.exec(message)?.[1] ?? message
 }
 
@@ -101,7 +102,7 @@ const fullDisk: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT'])
 /** Converts anything thrown to data. Unexpected errors except a full disk are defects, with the code `internal`. */
 export function errorData(error: unknown): ErrorData {
   if (error instanceof ViolinError) return error.toData()
-  const message = error instanceof Error ? error.message : String(error)
+  const { message } = asError(error)
   if (error instanceof Error && fullDisk.has(Reflect.get(error, 'code')))
     return {
       code: 'disk-full',
@@ -125,15 +126,37 @@ export function errorFrom(data: ErrorData): ViolinError {
 
 /** Parses an error that another process wrote as JSON; null: the text is something else. */
 export function readError(json: string): ViolinError | null {
-  let data: unknown
-  try {
-    data = JSON.parse(json)
-  } catch {
-    return null
-  }
+  const data = parseJson(json)
   const line = (name: string): unknown =>
     typeof data === 'object' && data !== null ? Reflect.get(data, name) : undefined
   const [code, message, remedy] = [line('code'), line('message'), line('remedy')]
   if (typeof code !== 'string' || typeof message !== 'string' || typeof remedy !== 'string') return null
   return errorFrom({ code: code as ErrorCode, message, remedy })
+}
+
+/** Converts a thrown value to an Error. */
+export function asError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(String(thrown))
+}
+
+/** Returns the code of an error of the system, such as `ENOENT`. */
+export function codeOf(error: unknown): string {
+  return String((error as { readonly code?: unknown }).code)
+}
+
+/** Returns a handler that turns errors with these codes into null, and throws the others. */
+export function nullOn(...codes: readonly string[]): (error: unknown) => null {
+  return (error) => {
+    if (codes.includes(codeOf(error))) return null
+    throw error
+  }
+}
+
+/** Returns the result of `work`; null: it failed with one of these codes. */
+export function ignoring<T>(codes: readonly string[], work: () => T): T | null {
+  try {
+    return work()
+  } catch (error: unknown) {
+    return nullOn(...codes)(error)
+  }
 }

@@ -13,14 +13,15 @@ import { readKey } from '../admission/link.ts'
 import { ascii } from '../base/derive.ts'
 import type { Crypto, HostId, PublicKey, Signer } from '../base/ids.ts'
 import {
-  MalformedDataError,
   concatBytes,
   decodeCbor,
   encodeCbor,
-  readBytes,
+  MalformedDataError,
   readBoolean,
+  readBytes,
   readInteger,
-  readList
+  readList,
+  unlessMalformed
 } from '../base/cbor.ts'
 import { maxEvidence, maxIncarnation } from './settings.ts'
 
@@ -94,12 +95,7 @@ export function signAccusation(
  * untrusted bytes.
  */
 export function openMessage(bytes: Uint8Array, root: PublicKey, crypto: Crypto): LivenessMessage | null {
-  try {
-    return open(bytes, root, crypto)
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return null
-    throw error
-  }
+  return unlessMalformed(() => open(bytes, root, crypto))
 }
 
 function open(bytes: Uint8Array, root: PublicKey, crypto: Crypto): LivenessMessage {
@@ -152,15 +148,12 @@ export function encodeBatch({ published, messages }: MessageBatch): Uint8Array {
 
 /** Decodes a batch; returns null if it is invalid. Never throws on untrusted bytes. */
 export function decodeBatch(bytes: Uint8Array): MessageBatch | null {
-  try {
+  return unlessMalformed(() => {
     const wire = readList(decodeCbor(bytes, maxBatchBytes), 'batch', 2, 2)
     const messages = readList(wire[1], 'messages', 0, maxEvidence)
     return {
       published: readBoolean(wire[0], 'published'),
       messages: messages.map((message) => readBytes(message, 'message', 1, maxMessageBytes))
     }
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return null
-    throw error
-  }
+  })
 }

@@ -6,7 +6,15 @@
  */
 import { keyBytes } from '../admission/host-id.ts'
 import { readKey } from '../admission/link.ts'
-import { decodeCbor, encodeCbor, MalformedDataError, readBytes, readList, readOneOf } from '../base/cbor.ts'
+import {
+  decodeCbor,
+  encodeCbor,
+  MalformedDataError,
+  readBytes,
+  readList,
+  readOneOf,
+  unlessMalformed
+} from '../base/cbor.ts'
 import { hex, unhex } from '../base/derive.ts'
 import { readViolin, violinToWire } from './format/bodies.ts'
 import { applyPatch, patchedLength, readPatch } from './format/patch.ts'
@@ -84,10 +92,8 @@ export function recordInGossip(
   { bytes, isDelta }: GossipMessage
 ): Uint8Array | Exclude<MergeResult['verdict'], 'accepted'> {
   if (!isDelta) return bytes.length > maxRecordBytes ? 'rejected' : bytes
-  try {
-    return rebuildRecord(set, readDelta(decodeCbor(bytes, maxRecordBytes))) ?? 'ignored'
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return 'rejected'
-    throw error
-  }
+  return (
+    unlessMalformed(() => rebuildRecord(set, readDelta(decodeCbor(bytes, maxRecordBytes))) ?? 'ignored') ??
+    'rejected'
+  )
 }

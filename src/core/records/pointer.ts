@@ -10,14 +10,15 @@ import { ascii } from '../base/derive.ts'
 import type { Crypto, HostId, PublicKey, Signer, ViolinId, WallTime } from '../base/ids.ts'
 import { type FoundingBlock, foundingFromWire, foundingToWire, violinIdOf } from './format/bodies.ts'
 import {
-  MalformedDataError,
   concatBytes,
   decodeCbor,
   encodeCbor,
+  MalformedDataError,
   readBytes,
   readInteger,
   readList,
-  readName
+  readName,
+  unlessMalformed
 } from '../base/cbor.ts'
 import { clockToleranceMs } from './set.ts'
 import { hostsFromWire, hostsToWire } from './format/host-list.ts'
@@ -80,12 +81,7 @@ export function signPointer(body: PointerBody, owner: Chain, signer: Signer): Ui
 
 /** Verifies the bytes of a pointer; null: they are invalid. Ignores times. */
 export function verifyPointer(bytes: Uint8Array, root: PublicKey, crypto: Crypto): Pointer | null {
-  try {
-    return open(bytes, root, crypto)
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return null
-    throw error
-  }
+  return unlessMalformed(() => open(bytes, root, crypto))
 }
 
 function open(bytes: Uint8Array, root: PublicKey, crypto: Crypto): Pointer {

@@ -5,7 +5,15 @@
  */
 import { type ErrorCode, ViolinError } from '../base/errors.ts'
 import type { Crypto, HostId, PublicKey, Signer, WallTime } from '../base/ids.ts'
-import { MalformedDataError, decodeCbor, encodeCbor, readBytes, readInteger, readList } from '../base/cbor.ts'
+import {
+  decodeCbor,
+  encodeCbor,
+  MalformedDataError,
+  readBytes,
+  readInteger,
+  readList,
+  unlessMalformed
+} from '../base/cbor.ts'
 import { type RevocationRecord, type ViolinRecord, maxLifetimeMs } from './record.ts'
 import { isPostdated } from './republish.ts'
 import {
@@ -126,12 +134,9 @@ export function encodeRenewRequest(ownChain: Chain): Uint8Array {
 
 /** Returns whether a non-member requests a renewal. */
 export function isRenewRequest(bytes: Uint8Array): boolean {
-  try {
-    return readList(decodeCbor(bytes, maxChainBytes + 64), 'request', 2, 2)[0] === format
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return false
-    throw error
-  }
+  return (
+    unlessMalformed(() => readList(decodeCbor(bytes, maxChainBytes + 64), 'request', 2, 2))?.[0] === format
+  )
 }
 
 /** What an admin knows when it decides on a request. */

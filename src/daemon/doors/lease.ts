@@ -10,7 +10,7 @@ import { closeSync, constants, existsSync, openSync, writeSync } from 'node:fs'
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
-import { ViolinError } from '#core/base/errors.ts'
+import { ignoring, ViolinError } from '#core/base/errors.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { findProcess, isAlive, type ProcessId, waitForExit } from '#process/process-id.ts'
 import { programPath } from '#process/programs.ts'
@@ -170,12 +170,9 @@ export class Lease {
 
 /** Opens a FIFO for writing; null: it is missing, or its holder has exited. */
 function openHeldFifo(path: string): number | null {
-  try {
-    return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK)
-  } catch (error: unknown) {
-    if (['ENOENT', 'ENOTDIR', 'ENXIO'].includes((error as NodeJS.ErrnoException).code ?? '')) return null
-    throw error
-  }
+  return ignoring(['ENOENT', 'ENOTDIR', 'ENXIO'], () =>
+    openSync(path, constants.O_WRONLY | constants.O_NONBLOCK)
+  )
 }
 
 function send(fifo: number, word: 'renew' | 'end'): void {

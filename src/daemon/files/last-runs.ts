@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import { errorData } from '#core/base/errors.ts'
+import { errorData, ignoring } from '#core/base/errors.ts'
 import { hex256, type ViolinId } from '#core/base/ids.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
@@ -99,10 +99,7 @@ export class LastRuns<Note> {
 
 /** Returns the VIOLINs that have an entry in a folder, which may not exist. */
 export function storedViolins(folder: string): ViolinId[] {
-  try {
-    return readdirSync(folder).filter((name) => hex256.test(name)) as ViolinId[]
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-    throw error
-  }
+  return (
+    ignoring(['ENOENT'], () => readdirSync(folder).filter((name) => hex256.test(name)) as ViolinId[]) ?? []
+  )
 }

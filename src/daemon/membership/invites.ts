@@ -4,7 +4,7 @@ import { inviteAddresses } from '#core/admission/endpoint.ts'
 import { absenceOfInvite } from '#core/admission/ephemeral.ts'
 import { type TokenLink, tokenLinkFromWire, tokenLinkToWire } from '#core/admission/link.ts'
 import { maxTokenAddresses, mintToken, networkFingerprint, parseToken } from '#core/admission/token.ts'
-import { decodeCbor, encodeCbor, MalformedDataError } from '#core/base/cbor.ts'
+import { decodeCbor, encodeCbor, unlessMalformed } from '#core/base/cbor.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
@@ -242,10 +242,5 @@ export class Invites {
 /** Returns null for a missing or damaged link. */
 function linkOf(text: string | undefined): TokenLink | null {
   if (text === undefined) return null
-  try {
-    return tokenLinkFromWire(decodeCbor(Buffer.from(text, 'base64'), text.length))
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return null
-    throw error
-  }
+  return unlessMalformed(() => tokenLinkFromWire(decodeCbor(Buffer.from(text, 'base64'), text.length)))
 }

@@ -3,6 +3,7 @@ import { readlinkSync, statSync } from 'node:fs'
 import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { SerialQueue } from '#core/async/serial-queue.ts'
+import { nullOn } from '#core/base/errors.ts'
 import { type HostsRow, withHostsRows } from '#core/doors/hosts-file.ts'
 import { replaceFile } from '#process/durable.ts'
 
@@ -56,13 +57,8 @@ export class NetworkNames {
 }
 
 /** Reads a file as latin1, which preserves bytes above 127: comments can contain them. */
-function readHosts(path: string): Promise<string> {
-  return readFile(path, 'latin1').catch(emptyIfMissing)
-}
-
-function emptyIfMissing(error: unknown): string {
-  if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
-  throw error
+async function readHosts(path: string): Promise<string> {
+  return (await readFile(path, 'latin1').catch(nullOn('ENOENT'))) ?? ''
 }
 
 /** Edits a file under a lock, because several daemons of one machine can write it. */

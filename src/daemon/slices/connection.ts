@@ -2,7 +2,7 @@
 import type { ZodType } from 'zod'
 import { connect, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { type ErrorData, errorFrom, ViolinError } from '#core/base/errors.ts'
+import { asError, type ErrorData, errorFrom, ViolinError } from '#core/base/errors.ts'
 import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
 import { stallTimer } from '#process/stall.ts'
 import type { SliceMethods, SliceReplyLine } from '#slice/contract.ts'
@@ -155,7 +155,7 @@ export async function openSession(path: string, request: SliceSessionRequest | C
       socket.pause()
       socket.off('data', readReply)
     } catch (error: unknown) {
-      reject(error instanceof Error ? error : new Error(String(error)))
+      reject(asError(error))
     }
   }
   const closed = (): void => reject(sliceEnded())

@@ -14,7 +14,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { nullOn, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
@@ -70,10 +70,7 @@ export class Slices {
    * Adopts the running slices of an earlier daemon, and removes the files of dead slices. Returns the adopted slices.
    */
   async adopt(): Promise<readonly Slice[]> {
-    const names = await readdir(this.#options.folder).catch((error: unknown) => {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-      throw error
-    })
+    const names = (await readdir(this.#options.folder).catch(nullOn('ENOENT'))) ?? []
     const adopted = await Promise.all(names.map((name) => this.#adopt(name)))
     const slices = adopted.filter((slice) => slice !== null)
     await this.#options.groups?.removeOthers(new Set(slices.map(({ violin }) => violin)))

@@ -2,12 +2,12 @@
 import { type FileHandle, mkdir, open, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { ViolinError } from '#core/base/errors.ts'
+import { nullOn, ViolinError } from '#core/base/errors.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import { digestNameOf, imageNameOf, requireReference } from '#core/spec/image-reference.ts'
 import { tryLock } from '#process/file-lock.ts'
 import { stagingPrefix } from '../partial.ts'
-import { type ImageStore, nullIfMissing } from '../store.ts'
+import type { ImageStore } from '../store.ts'
 import { importImage } from './import.ts'
 import { downloadImage, findRemoteImage, type RemoteImage } from './registry.ts'
 import { type RegistryAccess, RegistrySession } from './registry-session.ts'
@@ -81,9 +81,9 @@ async function lockFolder(folder: string, signal: AbortSignal, onWait: () => voi
   for (;;) {
     await mkdir(folder, { recursive: true, mode: 0o755 })
     // The other pull can remove the folder at any time.
-    const file = await open(path, 'a').catch(nullIfMissing)
+    const file = await open(path, 'a').catch(nullOn('ENOENT'))
     if (file !== null && tryLock(file.fd)) {
-      const [locked, current] = await Promise.all([file.stat(), stat(path).catch(nullIfMissing)])
+      const [locked, current] = await Promise.all([file.stat(), stat(path).catch(nullOn('ENOENT'))])
       if (locked.ino === current?.ino) return file
     }
     await file?.close()

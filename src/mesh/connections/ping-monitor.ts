@@ -3,7 +3,8 @@
  * takes minutes to notice a dead host.
  */
 import { performance } from 'node:perf_hooks'
-import { asError, hostIdOfPeer } from '../peer.ts'
+import { asError } from '#core/base/errors.ts'
+import { hostIdOfPeer } from '../peer.ts'
 import type { Connection } from '@libp2p/interface'
 import type { HostId } from '#core/base/ids.ts'
 import { keepaliveStep, spareHosts } from '#core/liveness/keepalive.ts'

@@ -4,7 +4,7 @@
  * dialled one at a time.
  */
 import { performance } from 'node:perf_hooks'
-import { ViolinError } from '#core/base/errors.ts'
+import { asError, ViolinError } from '#core/base/errors.ts'
 import { answerTimeout } from '../limits/answer-timeout.ts'
 import {
   refusedRedialMs,
@@ -15,7 +15,6 @@ import {
   redialTimeoutMs
 } from '../bounds.ts'
 import { withPeer } from '../addresses.ts'
-import { asError } from '../peer.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { Bounds } from '../bounds.ts'
 import type { MeshOptions } from '../contract.ts'

@@ -8,6 +8,7 @@ import { performance } from 'node:perf_hooks'
 import { lpStream } from '@libp2p/utils'
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
+import { asError } from '#core/base/errors.ts'
 import { answerTimeout } from '../limits/answer-timeout.ts'
 import {
   maxConnections,
@@ -19,7 +20,7 @@ import {
   relaySetupMs
 } from '../bounds.ts'
 import { streamDuplex } from '../streams/duplex.ts'
-import { asError, hostIdOfPeer } from '../peer.ts'
+import { hostIdOfPeer } from '../peer.ts'
 import { type TokenBucket, TokenBuckets } from '../limits/token-bucket.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { HostId } from '#core/base/ids.ts'

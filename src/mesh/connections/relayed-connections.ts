@@ -9,6 +9,7 @@ import { AbstractMultiaddrConnection, lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
+import { asError } from '#core/base/errors.ts'
 import { answerTimeout } from '../limits/answer-timeout.ts'
 import {
   directHeadStartMs,
@@ -17,7 +18,7 @@ import {
   relayLifetimeMs,
   relaySetupMs
 } from '../bounds.ts'
-import { asError, hostIdOfPeer } from '../peer.ts'
+import { hostIdOfPeer } from '../peer.ts'
 import { onFlushed, sendOrBuffer } from '../streams/backpressure.ts'
 import { shuffled } from './redial.ts'
 import { relayResponse, setupLimits } from './relay.ts'

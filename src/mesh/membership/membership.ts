@@ -5,10 +5,10 @@
  */
 import { setMaxListeners } from 'node:events'
 import { performance } from 'node:perf_hooks'
-import { ViolinError } from '#core/base/errors.ts'
+import { asError, ViolinError } from '#core/base/errors.ts'
 import { answerTimeout } from '../limits/answer-timeout.ts'
 import { hangUpMs, maxMembershipExchanges } from '../bounds.ts'
-import { asError, hostIdOfPeer } from '../peer.ts'
+import { hostIdOfPeer } from '../peer.ts'
 import { answerExchange, initiateExchange } from './membership-exchange.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { HostId } from '#core/base/ids.ts'

@@ -3,7 +3,7 @@
  * that the receive window fills up. A writer waits while the peer's window is full.
  */
 import { Duplex } from 'node:stream'
-import { asError } from '../peer.ts'
+import { asError } from '#core/base/errors.ts'
 import { onFlushed, sendOrBuffer } from './backpressure.ts'
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 

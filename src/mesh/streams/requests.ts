@@ -7,7 +7,7 @@ import { pipe } from 'it-pipe'
 import { concat } from 'uint8arrays/concat'
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
-import { ViolinError, errorData, readError } from '#core/base/errors.ts'
+import { asError, errorData, readError, ViolinError } from '#core/base/errors.ts'
 import {
   maxIncomingRequests,
   maxStrangerRequests,
@@ -19,7 +19,7 @@ import {
   readRequestMs
 } from '../bounds.ts'
 import { pipeableStream } from './pipeable-stream.ts'
-import { asError, hostIdOfPeer } from '../peer.ts'
+import { hostIdOfPeer } from '../peer.ts'
 import { TokenBucket } from '../limits/token-bucket.ts'
 import { ConcurrencyLimit } from '../limits/concurrency-limit.ts'
 import type { Connection, Stream } from '@libp2p/interface'

@@ -7,10 +7,10 @@ import { realpath, rename } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { SerialQueue } from '#core/async/serial-queue.ts'
+import { codeOf } from '#core/base/errors.ts'
 import { withRightsOfMachines } from '../folder-jail.ts'
 import { run } from '../spawn.ts'
 import { type Measurement, measureTree, removeTree } from './tasks.ts'
-import { codeOf } from './tree.ts'
 
 /** Returns the disk space of an entry of the folder. `except`: as for {@link measureTree}. Throws Error. */
 export function measureGuestFiles(folder: string, name: string, except: string = ''): Promise<Measurement> {

@@ -1,7 +1,8 @@
 /** Measures and removes an entry of a folder with the rights of this process. Both throw unless they reach all files. */
 import { lstatSync } from 'node:fs'
 import { rmdir, unlink } from 'node:fs/promises'
-import { codeOf, ignoring, TreeFolder, walkTree } from './tree.ts'
+import { codeOf, ignoring } from '#core/base/errors.ts'
+import { TreeFolder, walkTree } from './tree.ts'
 
 /** Walks of a tree that changes meanwhile. */
 const maxWalks = 8

@@ -6,6 +6,7 @@
 import { closeSync, constants, type Dir, fstatSync, mkdirSync, opendirSync, openSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { SerialQueue } from '#core/async/serial-queue.ts'
+import { ignoring } from '#core/base/errors.ts'
 
 /** A descriptor that needs no permission to read. */
 const O_PATH = 0o10000000
@@ -176,18 +177,4 @@ const turns = new SerialQueue()
 /** Waits for a turn of the event loop that no other caller gets. Work for hundreds of machines would otherwise block it. */
 export function nextTurn(): Promise<void> {
   return turns.run(() => setImmediate())
-}
-
-/** Returns the result of `work`; null: it failed with one of these codes. */
-export function ignoring<T>(codes: readonly string[], work: () => T): T | null {
-  try {
-    return work()
-  } catch (error: unknown) {
-    if (codes.includes(codeOf(error))) return null
-    throw error
-  }
-}
-
-export function codeOf(error: unknown): string {
-  return String((error as NodeJS.ErrnoException).code)
 }

@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ignoring } from '#core/base/errors.ts'
 import { childrenOf } from '#process/children.ts'
 
 const pollMs = 2
@@ -66,7 +67,7 @@ function childrenOfAll(pid: number): number[] {
 function isStopped(pid: number): boolean {
   return threadsOf(pid).every((path) => {
     const stat = unlessEnded(() => readFileSync(`${path}/stat`, 'latin1'))
-    return stat === undefined || 'TtZX'.includes(stat.charAt(stat.lastIndexOf(')') + 2))
+    return stat === null || 'TtZX'.includes(stat.charAt(stat.lastIndexOf(')') + 2))
   })
 }
 
@@ -74,11 +75,6 @@ function signal(pid: number, name: NodeJS.Signals): boolean {
   return unlessEnded(() => process.kill(pid, name)) === true
 }
 
-function unlessEnded<T>(work: () => T): T | undefined {
-  try {
-    return work()
-  } catch (error: unknown) {
-    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
-    throw error
-  }
+function unlessEnded<T>(work: () => T): T | null {
+  return ignoring(['ENOENT', 'ESRCH'], work)
 }

@@ -3,7 +3,7 @@
  * other records do.
  */
 import { type Chain, isInvalidChain, maxChainBytes, verifyChain } from '../../admission/chain.ts'
-import { MalformedDataError, decodeCbor, encodeCbor, readBytes, readList } from '../../base/cbor.ts'
+import { decodeCbor, encodeCbor, readBytes, readList, unlessMalformed } from '../../base/cbor.ts'
 import type { HostId, WallTime } from '../../base/ids.ts'
 import { maxRecordBytes, type SignedRecord } from '../record.ts'
 import type { RecordSet } from '../set.ts'
@@ -25,17 +25,14 @@ export function encodeAppeal(own: Chain, proof: readonly SignedRecord[]): Uint8A
 
 /** Returns the appeal in a request of the join protocol; null: it is another request. */
 export function decodeAppeal(bytes: Uint8Array): Appeal | null {
-  try {
+  return unlessMalformed(() => {
     const wire = readList(decodeCbor(bytes, maxAppealBytes), 'appeal', 3, 3)
     if (wire[0] !== format) return null
     const records = readList(wire[2], 'records', 1, 2).map((one) =>
       readBytes(one, 'record', 1, maxRecordBytes)
     )
     return { chain: readBytes(wire[1], 'chain', 1, maxChainBytes), records }
-  } catch (error: unknown) {
-    if (error instanceof MalformedDataError) return null
-    throw error
-  }
+  })
 }
 
 /** Returns whether the records of an appeal end the revocation of its sender. A revoked host can add no other record. */

@@ -4,7 +4,7 @@
 import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { closeSync, readSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { ViolinError } from '#core/base/errors.ts'
+import { ignoring, ViolinError } from '#core/base/errors.ts'
 import { spawnInGroups } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { openPipe, pipeBytes } from '#syscalls/files/pipe.ts'
@@ -80,12 +80,7 @@ function readPipe(stream: Socket, fd: number): Buffer {
   // A destroyed stream has closed its descriptor, whose number may be in use again.
   if (stream.destroyed) return Buffer.alloc(0)
   const data = Buffer.allocUnsafe(pipeBytes)
-  try {
-    return data.subarray(0, readSync(fd, data))
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return Buffer.alloc(0)
-    throw error
-  }
+  return ignoring(['EAGAIN'], () => data.subarray(0, readSync(fd, data))) ?? Buffer.alloc(0)
 }
 
 /**
@@ -102,11 +97,8 @@ function preferForOomKill(pid: number): void {
 /** Sends a signal to the process group of a program started by {@link spawnInside}. */
 export function signalGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
-  try {
-    process.kill(-child.pid, signal)
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
-  }
+  const group = -child.pid
+  ignoring(['ESRCH'], () => process.kill(group, signal))
 }
 
 export interface RunOptions extends ProgramContext {

@@ -6,7 +6,7 @@ import { closeSync } from 'node:fs'
 import { constants } from 'node:os'
 import type { Duplex, Readable } from 'node:stream'
 import { ReadStream } from 'node:tty'
-import { ViolinError } from '#core/base/errors.ts'
+import { asError, ViolinError } from '#core/base/errors.ts'
 import {
   encodeSessionFrame,
   maxSessionPayload,
@@ -142,7 +142,7 @@ function readFrames(stream: Duplex, child: ChildProcess, handleFrame: (frame: Se
     try {
       for (const frame of decoder.push(chunk)) handleFrame(frame)
     } catch (error: unknown) {
-      stream.destroy(error instanceof Error ? error : new Error(String(error)))
+      stream.destroy(asError(error))
     }
   })
   // End the program when its caller disconnects.

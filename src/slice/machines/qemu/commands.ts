@@ -5,6 +5,7 @@
 import { randomInt } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
+import { parseJson } from '#core/base/json.ts'
 import { printable } from '#core/base/printable.ts'
 
 /** Maximum length of a line. The longest regular one lists the character devices. */
@@ -83,9 +84,5 @@ function failure(desc: string): Fields {
 
 /** A guest that reboots can leave a part of a line. */
 function readMessage(line: string): Fields {
-  try {
-    return fieldsOf(JSON.parse(line))
-  } catch {
-    return {}
-  }
+  return fieldsOf(parseJson(line) ?? {})
 }

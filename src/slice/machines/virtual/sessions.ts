@@ -4,7 +4,7 @@
  */
 import { type Duplex, finished, type Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ViolinError } from '#core/base/errors.ts'
+import { asError, ViolinError } from '#core/base/errors.ts'
 import {
   encodeSessionFrame,
   maxSessionPayload,
@@ -408,7 +408,7 @@ export function readFrames(
         if (!target.writableEnded && !target.destroyed) hasRoom = handleFrame(frame)
       if (!hasRoom) stream.pause()
     } catch (error: unknown) {
-      stream.destroy(error instanceof Error ? error : new Error(String(error)))
+      stream.destroy(asError(error))
     }
   })
 }
