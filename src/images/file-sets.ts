@@ -6,7 +6,7 @@
  *     FOLDER/.uploads/CONTENT               a content of a topology that is being planned or applied
  */
 import { createHash } from 'node:crypto'
-import { constants, createReadStream, existsSync, lstatSync, readFileSync, statSync } from 'node:fs'
+import { constants, existsSync, lstatSync, readFileSync, statSync } from 'node:fs'
 import { link, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nullOn, ViolinError } from '#core/base/errors.ts'
@@ -14,6 +14,7 @@ import type { ImageHash } from '#core/spec/image.ts'
 import type { StoredContent } from '#core/spec/spec.ts'
 import { contentsOf, decodeFileIndex, type FileIndex, maxIndexBytes } from '#core/files/file-index.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
+import { hashOfFile } from '#process/files/read.ts'
 import { fileSetFolder, type ImageStore } from './store.ts'
 
 const indexName = 'index'
@@ -167,13 +168,6 @@ function isPlainFile(path: string): boolean {
 function readIndex(path: string): FileIndex {
   if (statSync(path).size > maxIndexBytes) throw new Error('the index is too large')
   return decodeFileIndex(new Uint8Array(readFileSync(path)))
-}
-
-async function hashOfFile(path: string): Promise<string> {
-  const hash = createHash('sha256')
-  for await (const chunk of createReadStream(path, { highWaterMark: 1024 * 1024 }))
-    hash.update(chunk as Buffer)
-  return hash.digest('hex')
 }
 
 function missingContent(): ViolinError {

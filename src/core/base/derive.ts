@@ -47,3 +47,10 @@ export function macOf(hash: Hash, violin: ViolinId, entity: string, nic: string)
   bytes[0] = 0x02
   return Array.from(bytes, (byte) => hexOfByte[byte]).join(':') as Mac
 }
+
+/** Returns the 32-bit hash FNV-1a. It distinguishes texts only if nobody chose them to collide. */
+export function fnv1a(text: string): number {
+  let hash = 0x811c9dc5
+  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)
+  return hash >>> 0
+}

@@ -150,7 +150,7 @@ function isSite(network: Network | null): network is Network {
   return network !== null && siteNetworks.some((siteNetwork) => contains(siteNetwork, network))
 }
 
-function ownAddress({ nics }: SpecEntity): string | null {
+export function ownAddress({ nics }: SpecEntity): string | null {
   const address = nics[0]?.ips[0]
   return address === undefined ? null : withoutPrefixLength(address)
 }

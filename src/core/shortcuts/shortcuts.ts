@@ -6,6 +6,7 @@
  * 2. The vSwitch tells both edges which MACs the other one owns (`grant`, grants.ts). A grant has a lease.
  * 3. The edges exchange `hello`s. Each sends directly while its hellos are echoed and both agree on all MACs.
  */
+import { fnv1a } from '../base/derive.ts'
 import type { HostKey, Instant, Mac } from '../base/ids.ts'
 import type { Tag } from '../election/types.ts'
 import { Grants } from './grants.ts'
@@ -259,8 +260,5 @@ function stampOf(now: Instant): number {
 
 /** FNV-1a of two sets of MACs. It only detects that two hosts differ: each host checks the frames itself. */
 function digestOf(first: readonly Mac[], second: readonly Mac[]): number {
-  const text = `${first.toSorted().join('')} ${second.toSorted().join('')}`
-  let hash = 0x811c_9dc5
-  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x0100_0193)
-  return hash >>> 0
+  return fnv1a(`${first.toSorted().join('')} ${second.toSorted().join('')}`)
 }

@@ -2,6 +2,7 @@
  * References to container images in registries, such as `frrouting/frr:10.2`. On hosts such an image has a name that is
  * derived from its reference. Pure.
  */
+import { fnv1a } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import { maxNameLength } from '../base/name.ts'
 
@@ -99,11 +100,4 @@ export function digestNameOf(digest: string): string {
 /** Returns whether a name is one of {@link digestNameOf}. Only hosts that can read the registry know such a name. */
 export function isDigestName(name: string): boolean {
   return /^sha256-[0-9a-f]{32}$/.test(name)
-}
-
-/** Returns the 32-bit hash FNV-1a. It only has to distinguish the references of one user. */
-function fnv1a(text: string): number {
-  let hash = 0x811c9dc5
-  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)
-  return hash >>> 0
 }

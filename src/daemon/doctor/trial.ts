@@ -1,6 +1,5 @@
 /** Starts a slice with one machine of each driver, by the code that `apply` uses, and runs programs in them. */
 import { EventEmitter, once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -13,6 +12,7 @@ import { tinyImage } from '#core/spec/image.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { withoutDoctorAdvice, withoutRetryNotice } from '#core/status/reasons.ts'
 import { allowCommand, restrictsUserNamespaces } from '#process/confinement/apparmor.ts'
+import { readOrEmpty } from '#process/files/read.ts'
 import { stallTimer } from '#process/stall.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
@@ -256,9 +256,5 @@ function checkLimits(host: HostId, slice: Slice): readonly Check[] {
 
 /** Returns a file of /proc; empty: this kernel does not have it. */
 function readKernel(path: string): string {
-  try {
-    return readFileSync(join('/proc', path), 'utf8').trim()
-  } catch {
-    return ''
-  }
+  return readOrEmpty(join('/proc', path)).trim()
 }

@@ -1,5 +1,4 @@
 /** Checks whether other firewalls of this host let a jetway's traffic pass, and names the rule that drops it. */
-import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   blockedDirections,
@@ -8,6 +7,7 @@ import {
   packetCounterRules,
   describeBlocker
 } from '#core/doors/firewall-conflicts.ts'
+import { readOrEmpty } from '#process/files/read.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { OwnedTable } from './owned-table.ts'
 import { nftCounters, traceNft } from './tools.ts'
@@ -113,9 +113,5 @@ export class FirewallMonitor {
 
 /** Returns whether this network namespace has rules of iptables-legacy. */
 function hasLegacyRules(): boolean {
-  try {
-    return /^filter$/m.test(readFileSync('/proc/net/ip_tables_names', 'latin1'))
-  } catch {
-    return false
-  }
+  return /^filter$/m.test(readOrEmpty('/proc/net/ip_tables_names'))
 }

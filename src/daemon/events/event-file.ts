@@ -2,10 +2,11 @@
  * Stores events as JSON lines in `events/current` of the host's folder. A full file replaces `events/previous`. Lines
  * are written at once, so that they survive a kill of the daemon, but not synced, because no command acknowledges them.
  */
-import { appendFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs'
+import { appendFileSync, mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
 import type { EventRow } from '#api/results.ts'
+import { readOrEmpty } from '#process/files/read.ts'
 import { eventsFolderName } from '../local/identity.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 
@@ -84,10 +85,6 @@ export class EventFile {
   }
 
   #readLines(name: string): string[] {
-    try {
-      return readFileSync(join(this.#folder, name), 'utf8').split('\n')
-    } catch {
-      return ['']
-    }
+    return readOrEmpty(join(this.#folder, name)).split('\n')
   }
 }

@@ -1,8 +1,8 @@
 /** Makes this host an exit on the interface of a private network: its packet filter, and its name server. */
-import { readFileSync } from 'node:fs'
 import { exitDnsPort, exitRules, type ExitSide, exitTableOf } from '#core/doors/exit-rules.ts'
 import { isDoorInterface } from '#core/doors/firewall-conflicts.ts'
 import type { Zone } from '#core/doors/zone.ts'
+import { readOrEmpty } from '#process/files/read.ts'
 import type { Forward } from '../dns/answers.ts'
 import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'
 import { type DnsServer, startDnsServer } from '../dns/server.ts'
@@ -75,11 +75,7 @@ export class Forwarding {
 }
 
 export function isForwarding(family: 'ipv4' | 'ipv6'): boolean {
-  try {
-    return readFileSync(`/proc/sys/net/${family}/conf/all/forwarding`, 'latin1').trim() === '1'
-  } catch {
-    return false
-  }
+  return readOrEmpty(`/proc/sys/net/${family}/conf/all/forwarding`).trim() === '1'
 }
 
 /** Returns the networks that this host reaches by other routes than the default one. */

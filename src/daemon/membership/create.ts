@@ -38,48 +38,20 @@ export interface Membership {
   readonly cloneCheck: CloneCheck
 }
 
-export function createMembership({
-  dir,
-  host,
-  records,
-  store,
-  mesh,
-  peers,
-  eventLog,
-  log
-}: Needs): Membership {
+export function createMembership(needs: Needs): Membership {
+  const { host, records, store } = needs
   const knownJoins = new KnownJoins(store, records.set, host.identity.host.publicKey)
-  const joinTimes = new JoinTimes({ records, mesh, store, eventLog })
-  const admins = new Admins({ host, records, mesh, peers, eventLog })
-  const joinServer = new JoinServer({
-    admins,
-    host,
-    records,
-    peers,
-    mesh,
-    knownJoins,
-    joinTimes,
-    eventLog,
-    log
-  })
-  const revocations = new Revocations({
-    dir,
-    host,
-    records,
-    store,
-    peers,
-    joinServer,
-    knownJoins,
-    eventLog,
-    log
-  })
+  const joinTimes = new JoinTimes(needs)
+  const admins = new Admins(needs)
+  const joinServer = new JoinServer({ ...needs, admins, knownJoins, joinTimes })
+  const revocations = new Revocations({ ...needs, joinServer, knownJoins })
   const corrections = new Corrections()
   return {
     admins,
     joinTimes,
     corrections,
-    cloneCheck: new CloneCheck({ mesh, records, peers, corrections }),
-    invites: new Invites({ revocations, host, records, mesh, joinServer, eventLog, store }),
+    cloneCheck: new CloneCheck({ ...needs, corrections }),
+    invites: new Invites({ ...needs, revocations, joinServer }),
     revocations
   }
 }
@@ -89,27 +61,16 @@ export function createMembership({
  * minute.
  */
 export async function keepMembership(
-  {
-    dir,
-    host,
-    records,
-    store,
-    mesh,
-    peers,
-    eventLog,
-    log,
-    admins,
-    corrections
-  }: Needs & Pick<Membership, 'admins' | 'corrections'>,
+  needs: Needs & Pick<Membership, 'admins' | 'corrections'>,
   { publish, inTurn }: { readonly publish: () => Promise<boolean> } & Pick<RecordRenewalParts, 'inTurn'>,
   cleanup: AsyncDisposableStack
 ): Promise<() => void> {
-  const common = { dir, host, records, mesh, peers, eventLog, log }
-  const renewal = new Renewal({ ...common, store, inTurn, onMembershipChanged: publish })
+  const { host, records, mesh, eventLog, log, admins, corrections } = needs
+  const renewal = new Renewal({ ...needs, inTurn, onMembershipChanged: publish })
   const onMembershipChanged = (): Promise<unknown> => publish().then(() => renewal.records.renewViolins())
   renewal.watchAdmins()
   admins.onPromoted(onMembershipChanged)
-  const slotRecovery = await SlotRecovery.load({ ...common, onMembershipChanged })
+  const slotRecovery = await SlotRecovery.load({ ...needs, onMembershipChanged })
   const warn = (text: string): void => eventLog.add('key-twice', null, text)
   cleanup.defer(
     watchDuplicateIdentity({ self: host.identity.host.publicKey, records, publish, warn, log, corrections })

@@ -6,7 +6,7 @@ import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
 import { exitWarnings } from '#core/networks/devices.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import { joinedSubnets, lanOfMember, unjoinedWarnings } from '#core/networks/joined-subnets.ts'
-import { entryOf, offeredRoutes, routesToOtherLans } from '#core/layout/networks.ts'
+import { entryOf, offeredRoutes, ownAddress, routesToOtherLans } from '#core/layout/networks.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import { missingVswitchProblem } from '#core/status/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -143,7 +143,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
       (one) => peers.isFormerMember(one)
     ),
     subnet: violin.spec?.lans[0]?.subnet ?? null,
-    address: ownEntity === undefined ? null : addressOf(ownEntity),
+    address: ownEntity === undefined ? null : ownAddress(ownEntity),
     detached,
     ...(trouble === null ? {} : { trouble }),
     members: entities.filter(isAttached).length,
@@ -196,7 +196,7 @@ function memberOf(
     name: entity.name,
     host: peers.nameOf(host),
     self,
-    address: addressOf(entity),
+    address: ownAddress(entity),
     ...(ipv6 === undefined ? {} : { ipv6: withoutPrefixLength(ipv6) }),
     routes: offeredRoutes(entity)
   }
@@ -216,9 +216,4 @@ function memberOf(
 
 function isAlive(state: RunState): boolean {
   return state === 'running' || state === 'booting' || state === 'pending'
-}
-
-function addressOf({ nics }: SpecEntity): string | null {
-  const address = nics[0]?.ips[0]
-  return address === undefined ? null : withoutPrefixLength(address)
 }

@@ -9,6 +9,8 @@ import type { EventLog, EventSubject } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
 import type { Claims } from './claims.ts'
 
+const notStarted = { superseded: null, again: false, bootMs: null, nics: [] }
+
 /** State of one VIOLIN on this host. */
 export interface Running {
   /** The last configuration that this daemon sent to the slice; null: none yet. */
@@ -84,16 +86,8 @@ export class RunningViolins {
     const statuses = new Map(this.#running.get(violin)?.entities)
     for (const [name, { state, claim, reason }] of this.#claims.entities(violin)) {
       if (state !== 'refused' && (state !== 'failed' || statuses.has(name))) continue
-      statuses.set(name, {
-        name,
-        state: 'failed',
-        reason: state === 'refused' ? refusedMark + reason : reason,
-        claim,
-        superseded: null,
-        again: false,
-        bootMs: null,
-        nics: []
-      })
+      const why = state === 'refused' ? refusedMark + reason : reason
+      statuses.set(name, { name, state: 'failed', reason: why, claim, ...notStarted })
     }
     return Array.from(statuses.values(), (status) => {
       const { run: _, ...reported } = status
@@ -180,16 +174,7 @@ export class RunningViolins {
     const { entities } = this.getOrAdd(violin)
     const previous = entities.get(name)
     if (previous?.state === 'pending' && previous.reason === reason) return
-    const status: EntityStatus = {
-      name,
-      state: 'pending',
-      reason,
-      claim,
-      superseded: null,
-      again: false,
-      bootMs: null,
-      nics: []
-    }
+    const status: EntityStatus = { name, state: 'pending', reason, claim, ...notStarted }
     entities.set(name, status)
     this.#claims.updateStatus(violin, status)
     if (previous?.state !== 'pending')

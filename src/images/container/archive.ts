@@ -1,9 +1,9 @@
 /** Finds the layers and the configuration of an image in a docker archive, an OCI archive or an OCI folder. */
-import { createHash } from 'node:crypto'
-import { createReadStream, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
+import { hashOfFile } from '#process/files/read.ts'
 import { hostArchitecture } from '../architecture.ts'
 import {
   type Descriptor,
@@ -182,7 +182,5 @@ async function verify(path: string, digest: string): Promise<void> {
 
 /** Returns the digest of a file, `sha256:…`. */
 export async function fileDigest(path: string): Promise<string> {
-  const hash = createHash('sha256')
-  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer)
-  return `sha256:${hash.digest('hex')}`
+  return `sha256:${await hashOfFile(path)}`
 }

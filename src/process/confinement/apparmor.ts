@@ -1,13 +1,14 @@
 /** Reads the state of AppArmor. bin/apparmor.sh enters the profile `violin` before Node starts. */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { quote } from '#core/base/shell.ts'
+import { readOrEmpty } from '../files/read.ts'
 import { violinCommand } from '../violin-command.ts'
 
 /** Returns whether AppArmor restricts user namespaces, as on Ubuntu. */
 export function restrictsUserNamespaces(): boolean {
   return (
-    read('/proc/sys/kernel/apparmor_restrict_unprivileged_userns') === '1' ||
+    readOrEmpty('/proc/sys/kernel/apparmor_restrict_unprivileged_userns').trim() === '1' ||
     existsSync('/etc/apparmor.d/bwrap-userns-restrict')
   )
 }
@@ -21,13 +22,7 @@ export function allowCommand(): string {
 
 /** Returns the profile of a process, or `unconfined`; empty: AppArmor is off, or the process has ended. */
 export function profileOf(pid: number): string {
-  return read(`/proc/${pid}/attr/apparmor/current`).replace(/ \(\w+\)$/, '')
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trim()
-  } catch {
-    return ''
-  }
+  return readOrEmpty(`/proc/${pid}/attr/apparmor/current`)
+    .trim()
+    .replace(/ \(\w+\)$/, '')
 }

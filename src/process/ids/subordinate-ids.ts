@@ -5,6 +5,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { userInfo } from 'node:os'
+import { readOrEmpty } from '../files/read.ts'
 import { busyboxPath } from '../guest-system.ts'
 import { findProgram, installRemedy } from '../programs.ts'
 import { runSync } from '../spawn.ts'
@@ -71,7 +72,7 @@ function findGrantedIds(): GrantedIds | IdsProblem {
   const name = userName() ?? String(uid)
   const count = machineIds - 1
   const [user, group] = ['/etc/subuid', '/etc/subgid'].map((path) =>
-    firstGrantedId(readIfPresent(path), [name, String(uid)], count)
+    firstGrantedId(readOrEmpty(path), [name, String(uid)], count)
   )
   if (user == null || group == null)
     return {
@@ -118,14 +119,6 @@ function userName(): string | null {
   } catch {
     // The user has no account, as in a container or in the jail of a slice.
     return null
-  }
-}
-
-function readIfPresent(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return ''
   }
 }
 

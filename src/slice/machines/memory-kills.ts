@@ -1,5 +1,5 @@
 /** Notices programs of `netns` entities that the kernel kills for lack of memory. */
-import { readFileSync } from 'node:fs'
+import { readOrEmpty } from '#process/files/read.ts'
 import { killCounterPath } from './control-groups.ts'
 
 const checkEveryMs = 500
@@ -43,9 +43,5 @@ function startTimer(): NodeJS.Timeout {
 
 /** Returns the counter `oom_kill` of a file; 0 if its group was removed. */
 function killsIn(path: string): number {
-  try {
-    return Number(/^oom_kill (\d+)$/m.exec(readFileSync(path, 'latin1'))?.[1] ?? 0)
-  } catch {
-    return 0
-  }
+  return Number(/^oom_kill (\d+)$/m.exec(readOrEmpty(path))?.[1] ?? 0)
 }

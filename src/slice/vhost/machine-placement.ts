@@ -3,7 +3,7 @@
  * run in turn, and wake each other at every system call. The host's scheduler would wake the next one on an idle
  * processor, which takes several times as long as on the same one.
  */
-import { readFileSync } from 'node:fs'
+import { readOrEmpty } from '#process/files/read.ts'
 import { processorsOf, setProcessors } from '#syscalls/affinity.ts'
 import { childrenOf } from '#process/children.ts'
 
@@ -110,9 +110,5 @@ function currentProcessor(pid: number): number {
 
 /** Returns a file of a process; empty if the process has ended. */
 function readProcess(pid: number, name: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, 'latin1')
-  } catch {
-    return ''
-  }
+  return readOrEmpty(`/proc/${pid}/${name}`)
 }
