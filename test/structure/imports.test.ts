@@ -59,7 +59,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'runtime',
       'status'
     ],
-    devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
+    devices: ['local', 'events', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
     doctor: ['slices', 'local', 'dns', 'doors', 'exits', 'peers'],
     checks: ['slices', 'violins', 'trace'],
@@ -79,19 +79,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'violins',
       'attach'
     ],
-    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks'],
-    moves: [
-      'slices',
-      'local',
-      'events',
-      'records',
-      'peers',
-      'images',
-      'files',
-      'runtime',
-      'status',
-      'violins'
-    ],
+    recovery: ['local', 'records', 'peers', 'membership', 'status', 'violins', 'networks'],
+    moves: ['local', 'records', 'peers', 'images', 'files', 'runtime', 'status', 'violins'],
     share: ['local', 'events', 'records', 'peers', 'membership', 'runtime', 'status', 'violins']
   }
 }

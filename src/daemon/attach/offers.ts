@@ -15,10 +15,9 @@ import { type DriverName, drivers, driverTraits } from '#core/spec/drivers.ts'
 import type { Spec, SpecLan } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { Images } from '../images/images.ts'
-import { findMember, type Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { findMember } from '../peers/peers.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Violins } from '../status/violins.ts'
 import { jsonProtocol } from '../local/wire.ts'
@@ -58,13 +57,10 @@ const question = z.strictObject({
 const done = z.strictObject({ version: z.number() })
 const protocol = jsonProtocol('offered', question, done)
 
-export interface OffersParts {
+export interface OffersParts extends HostParts<'records' | 'peers' | 'mesh'> {
   readonly self: HostId
   readonly violins: Violins
   readonly changes: ViolinEditor
-  readonly records: Records
-  readonly peers: Peers
-  readonly mesh: Mesh
   readonly images: Pick<Images, 'findByName'>
 }
 

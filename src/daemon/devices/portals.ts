@@ -14,18 +14,13 @@ import { entryOf } from '#core/layout/networks.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import type { Store } from '#store/contract.ts'
 import type { Forward, Sources } from '../dns/answers.ts'
 import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'
 import type { DevicePorts, Door, DoorPlan } from '../doors/door.ts'
 import type { EventKind } from '../events/event-kinds.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { crypto } from '../local/crypto.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
-import type { Settings } from '../local/settings.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import { base64Key, portalKeys } from './keys.ts'
 import { Portal } from './portal.ts'
@@ -37,14 +32,10 @@ export const arrivalCheckMs = 1_000
 /** Interval at which it stores the endpoints of devices, and retries what has failed. */
 const upkeepMs = 10_000
 
-export interface PortalsParts {
-  readonly host: Host
-  readonly records: Records
-  readonly store: Store
-  readonly settings: Settings
-  readonly peers: Peers
+export interface PortalsParts extends HostParts<
+  'host' | 'records' | 'store' | 'settings' | 'peers' | 'eventLog'
+> {
   readonly reconciler: Reconciler
-  readonly eventLog: EventLog
   readonly exits: () => {
     hasFailed(violin: ViolinId, exit: HostId): boolean
     forwardAt(violin: ViolinId, exit: HostId, client: string): Forward

@@ -9,14 +9,11 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { hasVersion, holdLeaseMs, isCommitted, ownMachinesOf, savesMemory } from '#core/files/checkpoints.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { type Checkpoint, operationIdPattern, type SpecEntity } from '#core/spec/spec.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { HoldStep } from '#slice/contract.ts'
 import { jsonProtocol } from '../local/wire.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, signedRequest, signRequest } from '../peers/owner-request.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { Archive, CheckpointStore, Operation } from './checkpoint-store.ts'
 import type { KeptId } from './kept-store.ts'
 
@@ -53,12 +50,7 @@ const stepRequest: z.ZodType<StepRequest> = z.union([
 /** `bytes`: the size of the host's part so far. */
 const protocol = jsonProtocol('checkpoint', signedRequest, z.object({ bytes: z.int().min(0) }))
 
-export interface CheckpointStepsParts {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly slices: Slices
+export interface CheckpointStepsParts extends HostParts<'dir' | 'host' | 'records' | 'mesh' | 'slices'> {
   readonly checkpoints: CheckpointStore
   /** Returns whether no machine uses these files. */
   readonly isUnused: (id: KeptId) => Promise<boolean>

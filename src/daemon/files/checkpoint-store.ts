@@ -15,7 +15,6 @@ import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import {
   hasStartedElsewhere,
   isCommitted,
@@ -34,9 +33,8 @@ import { freeBytes } from '#process/folder-jail.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { checkSaved } from '#slice/machines/qemu/saving/saved-folder.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
-import type { Slices } from '../slices/slices.ts'
 import { storedViolins } from './last-runs.ts'
 import { type KeptEntry, keptKindOf, removeEntry, treeFormat } from './kept-formats.ts'
 import type { KeptId, KeptStore } from './kept-store.ts'
@@ -74,10 +72,8 @@ export interface Operation {
   readonly signal: AbortSignal
 }
 
-export interface CheckpointStoreParts {
+export interface CheckpointStoreParts extends HostParts<'records' | 'slices' | 'log'> {
   readonly self: HostId
-  readonly records: Records
-  readonly slices: Slices
   readonly store: KeptStore
   readonly trash: Trash
   readonly folder: string
@@ -87,7 +83,6 @@ export interface CheckpointStoreParts {
   readonly images: string
   /** Returns the most space for the files of one machine, MiB. */
   readonly limitMiB: () => number
-  readonly log: Log
 }
 
 export class CheckpointStore {

@@ -1,15 +1,8 @@
 /** Creates the parts that keep, copy and move the files of machines. */
 import { join } from 'node:path'
 import type { HostId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { EventLog } from '../events/event-log.ts'
-import type { Settings } from '../local/settings.ts'
 import { imageFolder } from '../local/build.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { CheckpointSteps } from './checkpoint-steps.ts'
 import { CheckpointStore } from './checkpoint-store.ts'
 import { FileLosses } from './file-losses.ts'
@@ -28,16 +21,9 @@ import { ReplacedEdits } from './replaced-edits.ts'
 import { Trash } from './trash.ts'
 import { TrashRequests } from './trash-requests.ts'
 
-interface Needs {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly peers: Peers
-  readonly slices: Slices
-  readonly settings: Settings
-  readonly eventLog: EventLog
-  readonly log: Log
+interface Needs extends HostParts<
+  'dir' | 'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
+> {
   readonly specOf: MachineFilesParts['specOf']
   readonly hasDiskImage: MovedFilesParts['hasDiskImage']
   readonly runtime: Runtime

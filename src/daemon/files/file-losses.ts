@@ -6,7 +6,6 @@ import * as z from 'zod'
 import { hex } from '#core/base/derive.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
 import {
@@ -20,9 +19,8 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import type { EntityRun } from '#slice/status.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { encodeJson } from '../local/wire.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { LastRuns } from './last-runs.ts'
 
 /** Pause after a write, for each machine in the file. Otherwise each start of thousands would write all of them. */
@@ -72,10 +70,8 @@ const runNote = z.object({
   isStarting: z.boolean().exactOptional()
 })
 
-export interface FileLossesParts {
+export interface FileLossesParts extends HostParts<'records' | 'eventLog' | 'log'> {
   readonly self: HostId
-  readonly records: Records
-  readonly eventLog: EventLog
   readonly nameOf: (host: HostId) => string
   /** See shared-files.ts. */
   readonly sharedFiles: {
@@ -84,7 +80,6 @@ export interface FileLossesParts {
   }
   /** Folder with one file for each VIOLIN. */
   readonly folder: string
-  readonly log: Log
 }
 
 export class FileLosses {

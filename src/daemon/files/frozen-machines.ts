@@ -6,20 +6,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { EntityRun } from '#slice/status.ts'
 import { jsonProtocol } from '../local/wire.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { machineRequest, openTimeoutMs } from './machine-streams.ts'
 
 const askEveryMs = 500
 const moveStateProtocol = jsonProtocol('move-state', machineRequest, z.boolean())
 
-export interface FrozenMachinesParts {
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly slices: Slices
+export interface FrozenMachinesParts extends HostParts<'records' | 'mesh' | 'slices'> {
   readonly isLost: (host: HostId) => boolean
   /** Returns the freeze of a machine on this host, as its slice has last reported it. */
   readonly freezeOf: (violin: ViolinId, entity: string) => EntityRun['freeze']

@@ -7,7 +7,6 @@ import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/files/kept-files.ts'
@@ -15,9 +14,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
 import { createEntry, keptKindOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
@@ -37,15 +34,12 @@ const reclaimProtocol = jsonProtocol(
   z.boolean()
 )
 
-export interface KeptFilesParts {
+export interface KeptFilesParts extends HostParts<'records' | 'slices' | 'mesh' | 'log'> {
   readonly self: HostId
-  readonly records: Records
-  readonly slices: Slices
   readonly store: KeptStore
   readonly handover: KeptHandover
   readonly losses: FileLosses
   readonly trash: Trash
-  readonly mesh: Mesh
   readonly hasDiskImage: (entity: SpecEntity) => Promise<boolean>
   /** Returns the most space for the files of one machine, MiB. */
   readonly limitMiB: () => number
@@ -58,7 +52,6 @@ export interface KeptFilesParts {
   readonly isUnused: (id: KeptId) => Promise<boolean>
   /** Called when a machine can start, or waits for another reason. */
   readonly onChange: () => void
-  readonly log: Log
 }
 
 /** The attempts to get the files of one machine. */

@@ -14,15 +14,13 @@ import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import { holdTimeoutMs, type KeptState } from '#core/files/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import { firstLine } from '../local/first-line.ts'
 import { jsonProtocol } from '../local/wire.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { type KeptFormat, keptKindOf, treeFormat } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
 import { openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
@@ -59,9 +57,7 @@ const filesProtocol = 'kept-files'
 const keptStateProtocol = jsonProtocol('kept-state', stateQuestion, keptState)
 const keptReleaseProtocol = jsonProtocol('kept-release', releaseQuestion, z.boolean())
 
-export interface KeptHandoverParts {
-  readonly records: Records
-  readonly mesh: Mesh
+export interface KeptHandoverParts extends HostParts<'records' | 'mesh' | 'log'> {
   readonly sentFiles: SentFiles
   readonly store: KeptStore
   /** Adds the files to the store if a rollback has prepared them here. */
@@ -74,7 +70,6 @@ export interface KeptHandoverParts {
   readonly hasLeft: (host: HostId) => boolean
   /** Called when a machine must stop, or can start again. */
   readonly onChange: () => void
-  readonly log: Log
 }
 
 /** A machine that is stopped because its files are sent. */

@@ -10,13 +10,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import type { RunsBody } from '#core/records/format/bodies.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { busyboxPath } from '#process/guest-system.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { toolsOf } from '../slices/guest-tools.ts'
 import { ConcurrencyLimit } from '#mesh/limits/concurrency-limit.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { spawn } from '#process/spawn.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import {
@@ -25,9 +24,7 @@ import {
   networkStateScript,
   packRunScript
 } from '#slice/machines/netns/memory.ts'
-import type { Records } from '../records/records.ts'
 import { freezeMachine } from '../slices/frozen-machine.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { FrozenMachinesParts } from './frozen-machines.ts'
 import { machineRequest, openMachineStream, receive, serveMachineStream } from './machine-streams.ts'
 
@@ -48,18 +45,14 @@ const sentFile = new RegExp(
   `^(?!userns|mountpoints)[a-z0-9-]+\\.img$|^(${Object.values(archiveNames).join('|')})$`
 )
 
-export interface MachineMemoryParts {
+export interface MachineMemoryParts extends HostParts<'records' | 'slices' | 'mesh' | 'log'> {
   /** Whether this host can save and continue programs. */
   readonly isSupported: boolean
   /** Returns whether the operator allows to save them, for which criu gets rights of the host. */
   readonly isAllowed: () => boolean
   readonly freezeOf: FrozenMachinesParts['freezeOf']
-  readonly records: Records
-  readonly slices: Slices
-  readonly mesh: Mesh
   /** Folder for the programs while they are sent. */
   readonly folder: string
-  readonly log: Log
 }
 
 export class MachineMemory {

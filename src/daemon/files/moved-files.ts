@@ -9,7 +9,6 @@ import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
@@ -19,8 +18,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { copyName, movedMemoryName } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
 import type { MachineFiles, MachineFilesParts } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
@@ -35,14 +33,12 @@ const maxAgeMs = 10_000
 /** Interval at which this host checks whether the hosts with copies are connected. */
 const connectedCheckMs = 200
 
-export interface MovedFilesParts {
+export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'> {
   readonly self: HostId
-  readonly records: Records
   readonly files: MachineFiles
   readonly memory: MachineMemory
   readonly snapshots: Snapshots
   readonly losses: FileLosses
-  readonly slices: Slices
   /** Folder for the files until the machine runs. */
   readonly folder: string
   readonly specOf: MachineFilesParts['specOf']
@@ -55,7 +51,6 @@ export interface MovedFilesParts {
   readonly isConnected: (host: HostId) => boolean
   /** Called when a machine can start, or when a transfer must be retried. */
   readonly onChange: () => void
-  readonly log: Log
 }
 
 /** A transfer; `reason`: why the machine waits, empty when it has ended. */

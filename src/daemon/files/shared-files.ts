@@ -18,9 +18,8 @@ import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { TrashOrigin } from '#core/files/trash.ts'
 import { runInFolder } from '#process/folder-jail.ts'
 import { sharedName, sharedNamePattern, unwrittenFraction } from '#slice/shared-name.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
-import type { Slices } from '../slices/slices.ts'
 import { LastRuns, storedViolins } from './last-runs.ts'
 import { hostIdText, type KeptStore } from './kept-store.ts'
 import { originOf, removeContent, type Trash } from './trash.ts'
@@ -52,10 +51,8 @@ export function openSharedNotes(folder: string, log: Log): LastRuns<SharedNote> 
   })
 }
 
-export interface SharedFilesParts {
+export interface SharedFilesParts extends HostParts<'records' | 'slices' | 'log'> {
   readonly self: HostId
-  readonly records: Records
-  readonly slices: Slices
   readonly store: KeptStore
   readonly notes: LastRuns<SharedNote>
   readonly trash: Trash
@@ -63,7 +60,6 @@ export interface SharedFilesParts {
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
   readonly nameOf: (host: HostId) => string
-  readonly log: Log
 }
 
 /** The state for which the copies of a VIOLIN were last pruned. */

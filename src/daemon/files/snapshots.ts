@@ -15,13 +15,11 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { descendsFrom, type FileHistory, newestCopy } from '#core/files/file-history.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'
 import { isTreeArchive } from '#slice/copies/archive.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { jsonProtocol } from '../local/wire.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { fileHistory } from '#slice/status.ts'
 import { storedViolins } from './last-runs.ts'
 import type { MachineFiles } from './machine-files.ts'
@@ -56,12 +54,9 @@ interface Copy {
 const storedCopy: z.ZodType<Copy | null> = z.object({ history: fileHistory, at: z.number() }).nullable()
 const snapshotHistoryProtocol = jsonProtocol('snapshot-history', machineRequest, storedCopy)
 
-export interface SnapshotsParts {
+export interface SnapshotsParts extends HostParts<'records' | 'mesh' | 'eventLog'> {
   readonly self: HostId
-  readonly records: Records
   readonly files: MachineFiles
-  readonly mesh: Mesh
-  readonly eventLog: EventLog
   readonly folder: string
   readonly nameOf: (host: HostId) => string
   /** Returns whether a machine runs on this host. */

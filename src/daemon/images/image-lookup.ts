@@ -7,21 +7,17 @@ import { findRemoteImage } from '#images/container/registry.ts'
 import { RegistrySession } from '#images/container/registry-session.ts'
 import { listPartials } from '#images/partial.ts'
 import type { ImageStore } from '#images/store.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { Settings } from '../local/settings.ts'
-import { findMember, type Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { findMember } from '../peers/peers.ts'
 import type { ImageExchange } from './image-exchange.ts'
 import { shortHash } from './image-progress.ts'
 
 /** Time for a registry to tell the digest of an image. */
 const registryTimeoutMs = 5_000
 
-export interface ImageLookupParts {
+export interface ImageLookupParts extends HostParts<'mesh' | 'records' | 'peers'> {
   readonly store: ImageStore
-  readonly mesh: Mesh
-  readonly records: Records
-  readonly peers: Peers
   readonly exchange: ImageExchange
   readonly settings: Pick<Settings, 'insecureRegistries'>
 }

@@ -15,18 +15,15 @@ import { cancellable } from '#api/cancellable.ts'
 import { keptDays, listPartials, type PartialImage, removePartial, sweepPartials } from '#images/partial.ts'
 import type { PullProgress } from '#images/pull.ts'
 import type { ImageStore } from '#images/store.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
-import type { EventLog } from '../events/event-log.ts'
 import type { Settings } from '../local/settings.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { ImageExchange } from './image-exchange.ts'
 import { ImageLookup } from './image-lookup.ts'
 import { ImageOwners } from './image-owners.ts'
 import { LatestProgress, progressText, shortHash, sizeText } from './image-progress.ts'
 import { ImagePulls } from './image-pulls.ts'
 import { imageWarnings, isContainer, neededMemoryMiB, programsOf } from './image-warnings.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 import { QemuKernel } from './qemu-kernel.ts'
 import { TopologyFiles } from './topology-files.ts'
 import { type WantedImage, WantedImages } from './wanted-images.ts'
@@ -34,15 +31,11 @@ import { type WantedImage, WantedImages } from './wanted-images.ts'
 /** Additional memory for the files that an entity writes. */
 const ownFilesMiB = 32
 
-export interface ImagesParts {
+export interface ImagesParts extends HostParts<'mesh' | 'records' | 'peers' | 'eventLog'> {
   readonly store: ImageStore
   readonly database: Store
   /** The owner key of this host. */
   readonly owners: () => readonly PublicKey[]
-  readonly mesh: Mesh
-  readonly records: Records
-  readonly peers: Peers
-  readonly eventLog: EventLog
   readonly settings: Pick<Settings, 'insecureRegistries'>
   readonly limits: () => Pick<Limits, 'imagesMiB' | 'publicImages'>
 }

@@ -12,26 +12,19 @@ import { ViolinError, errorFrom } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import { bySeniority } from '#core/records/revocation/revocations.ts'
 import type { AdminRow } from '#api/results.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { HostRecord } from '#core/records/record.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { crypto } from '../local/crypto.ts'
-import { type Host, localMembership } from '../peers/host.ts'
-import { findMember, type Peers } from '../peers/peers.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { localMembership } from '../peers/host.ts'
+import { findMember } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 
 const answerTimeoutMs = 10_000
 /** Admins that an error names. */
 const maxNamed = 3
 
-interface AdminsParts {
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly peers: Peers
-  readonly eventLog: EventLog
-}
+type AdminsParts = HostParts<'host' | 'records' | 'mesh' | 'peers' | 'eventLog'>
 
 export class Admins {
   readonly #parts: AdminsParts

@@ -6,11 +6,9 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import * as z from 'zod'
 import type { HostId } from '#core/base/ids.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { encodeJson, jsonProtocol, parseJsonBytes } from '../local/wire.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { type Corrections, duplicateIdentityError } from './duplicate-identity.ts'
 
 const maxAskedMembers = 8
@@ -24,10 +22,7 @@ const daemonId = z.strictObject({ daemon: z.string().max(64) })
 const idProtocol = jsonProtocol('daemon-id', z.strictObject({}), daemonId)
 const checkProtocol = jsonProtocol('clone-check', daemonId, z.object({ hasClone: z.boolean() }))
 
-interface Parts {
-  readonly mesh: Mesh
-  readonly records: Records
-  readonly peers: Peers
+interface Parts extends HostParts<'mesh' | 'records' | 'peers'> {
   readonly corrections: Corrections
 }
 

@@ -1,11 +1,5 @@
 /** Creates the parts that admit and revoke hosts. */
-import type { Log } from '#core/base/log.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { Store } from '#store/contract.ts'
-import type { EventLog } from '../events/event-log.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { Admins } from './admins.ts'
 import { CloneCheck } from './clone-check.ts'
 import { Corrections, watchDuplicateIdentity } from './duplicate-identity.ts'
@@ -18,16 +12,7 @@ import { Renewal } from './renewal.ts'
 import { Revocations } from './revocations.ts'
 import { SlotRecovery } from './slot-recovery.ts'
 
-interface Needs {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly store: Store
-  readonly mesh: Mesh
-  readonly peers: Peers
-  readonly eventLog: EventLog
-  readonly log: Log
-}
+type Needs = HostParts<'dir' | 'host' | 'records' | 'store' | 'mesh' | 'peers' | 'eventLog' | 'log'>
 
 export interface Membership {
   readonly admins: Admins

@@ -12,17 +12,14 @@ import type { SignedRecord } from '#core/records/record.ts'
 import { dueExpiryWarning } from '#core/records/renewal.ts'
 import type { InviteRequest } from '#api/contract.ts'
 import type { InviteRow } from '#api/results.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import * as z from 'zod'
 import { Table } from '#store/table.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { notAdminError } from './admins.ts'
 import type { Revocations } from './revocations.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
-import type { EventLog } from '../events/event-log.ts'
-import type { Records } from '../records/records.ts'
-import type { Host } from '../peers/host.ts'
 import { chainOf, type JoinServer } from './join-server.ts'
 
 /** Longest host name that an event prints. */
@@ -48,14 +45,9 @@ interface StoredInvite {
   readonly isCancelled: boolean
 }
 
-export interface InvitesParts {
+export interface InvitesParts extends HostParts<'host' | 'records' | 'mesh' | 'eventLog' | 'store'> {
   readonly revocations: Revocations
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
   readonly joinServer: Pick<JoinServer, 'rememberJoins' | 'usedSlots'>
-  readonly eventLog: EventLog
-  readonly store: Store
 }
 
 export class Invites {

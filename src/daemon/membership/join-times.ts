@@ -15,22 +15,18 @@ import {
 import type { SignedRecord } from '#core/records/record.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { asJson } from '#store/codecs.ts'
-import type { Change, Store } from '#store/contract.ts'
+import type { Change } from '#store/contract.ts'
 import * as z from 'zod'
 import { Table } from '#store/table.ts'
-import type { EventLog } from '../events/event-log.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 
 const connectedKey = 'connected'
 const storedTime = z.object({ since: z.number(), until: z.number() })
 /** Longest host name that an event prints. */
 const maxPrintedName = 64
 
-interface JoinTimesParts {
-  readonly records: Records
+interface JoinTimesParts extends HostParts<'records' | 'store' | 'eventLog'> {
   readonly mesh: Pick<Mesh, 'members'>
-  readonly store: Store
-  readonly eventLog: EventLog
 }
 
 export class JoinTimes {

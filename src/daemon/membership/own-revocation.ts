@@ -2,15 +2,12 @@
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { RevocationRecord } from '#core/records/record.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { decodeJoinAnswer } from '#core/admission/join.ts'
 import type { HostId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import { encodeAppeal } from '#core/records/revocation/appeal.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Store } from '#store/contract.ts'
 import type { EventKind } from '../events/event-kinds.ts'
-import type { EventLog } from '../events/event-log.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import { knownPeers } from '../peers/known-peers.ts'
@@ -20,14 +17,7 @@ import { requestAsNonMember } from './join-client.ts'
 const maxAppeals = 2
 const connectTimeoutMs = 5_000
 
-interface OwnRevocationParts {
-  readonly host: Host
-  readonly records: Records
-  readonly store: Store
-  readonly mesh: Mesh
-  readonly eventLog: EventLog
-  readonly log: Log
-}
+type OwnRevocationParts = HostParts<'host' | 'records' | 'store' | 'mesh' | 'eventLog' | 'log'>
 
 /**
  * Warns once when this host or its owner key is revoked, and then stops dialling members. `publish` publishes the host's

@@ -9,13 +9,11 @@ import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxLifetimeMs, maxVersion, type RevocationRecord, type ViolinRecord } from '#core/records/record.ts'
 import { recordsOf } from '#core/records/tree.ts'
 import { nextLineage } from '#core/records/lineage.ts'
-import type { Log } from '#core/base/log.ts'
 import { signerOf } from '../local/crypto.ts'
-import type { EventLog } from '../events/event-log.ts'
-import { type Host, localMembership } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { localMembership } from '../peers/host.ts'
 import { findOwnerKey, type OwnerKey } from '../peers/owner-keys.ts'
 import { loadRootSeed } from '../local/identity.ts'
-import type { Records } from '../records/records.ts'
 import { ExpiryNotices } from './expiry-notices.ts'
 
 /**
@@ -23,12 +21,7 @@ import { ExpiryNotices } from './expiry-notices.ts'
  */
 const reissueDelayMs = 2_000
 
-export interface RecordRenewalParts {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly eventLog: EventLog
-  readonly log: Log
+export interface RecordRenewalParts extends HostParts<'dir' | 'host' | 'records' | 'eventLog' | 'log'> {
   /** Runs work between the changes of owners, which would otherwise sign the same version. */
   readonly inTurn: (work: () => Promise<void>) => Promise<void>
 }

@@ -2,16 +2,14 @@
 import type { Chain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { decodeJoinAnswer } from '#core/admission/join.ts'
-import type { Log } from '#core/base/log.ts'
 import { verifyRenewal, encodeRenewRequest, rankRenewers, renewalState } from '#core/records/renewal.ts'
 import { ViolinError, errorData, errorFrom } from '#core/base/errors.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import { hasCapability } from '#core/spec/capabilities.ts'
 import { crypto } from '../local/crypto.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 
 /** Maximum number of connected admins to ask in one attempt. */
 const maxConnected = 8
@@ -23,11 +21,8 @@ const maxDialled = 2
 const answerTimeoutMs = 5_000
 const renewalTimeoutMs = 30_000
 
-export interface RenewalClientParts {
-  readonly records: Records
-  readonly mesh: Mesh
+export interface RenewalClientParts extends HostParts<'records' | 'mesh' | 'log'> {
   readonly peers: Pick<Peers, 'connect' | 'isConnected'>
-  readonly log: Log
 }
 
 /**

@@ -3,7 +3,6 @@ import { type Chain, hasAncestor } from '#core/admission/chain.ts'
 import { hostIdOf, isHostId, publicKeyOf } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import type { Revoked } from '#api/results.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { isPermanentAdmin } from '#core/admission/promotion.ts'
@@ -15,13 +14,10 @@ import {
   type Revoker
 } from '#core/records/revocation/drafts.ts'
 import type { RecordSet } from '#core/records/set.ts'
-import type { Store } from '#store/contract.ts'
 import type { HostRecord } from '#core/records/record.ts'
 import { signerOf } from '../local/crypto.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { loadRootSeed } from '../local/identity.ts'
-import type { Records } from '../records/records.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { notAdminError } from './admins.ts'
 import { revocationWarnings } from './revocation-warnings.ts'
 import type { JoinServer } from './join-server.ts'
@@ -29,16 +25,12 @@ import type { KnownJoins } from './known-joins.ts'
 import { knownPeers } from '../peers/known-peers.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
 
-export interface RevocationsParts {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly store: Store
+export interface RevocationsParts extends HostParts<
+  'dir' | 'host' | 'records' | 'store' | 'eventLog' | 'log'
+> {
   readonly peers: Pick<Peers, 'nameOf'>
   readonly joinServer: Pick<JoinServer, 'grantedChain'>
   readonly knownJoins: KnownJoins
-  readonly eventLog: EventLog
-  readonly log: Log
 }
 
 export class Revocations {

@@ -7,12 +7,10 @@ import { type Token, parseToken } from '#core/admission/token.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
-import type { EventLog } from '../events/event-log.ts'
-import { type Host, localMembership } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { localMembership } from '../peers/host.ts'
 import { dropInvite, loadInvite } from '../local/identity.ts'
-import type { Records } from '../records/records.ts'
 import { redeemInvite } from './join-client.ts'
 
 /** Maximum number of addresses at which to request a slot, one after another. */
@@ -117,12 +115,7 @@ export class SlotRecovery {
   }
 }
 
-interface SlotRecoveryParts {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly eventLog: EventLog
+interface SlotRecoveryParts extends HostParts<'dir' | 'host' | 'records' | 'mesh' | 'eventLog'> {
   /** Prints a warning on the terminal of the daemon. */
   readonly log: Log
   /** Called when the new chain is in use, to publish this host's records under it. */

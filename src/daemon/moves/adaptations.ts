@@ -13,28 +13,23 @@ import type { ViolinView } from '#core/records/view.ts'
 import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import type { EventLog } from '../events/event-log.ts'
 import type { Settings } from '../local/settings.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Loads } from '../peers/loads.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 import type { Images } from '../images/images.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Moves } from './moves.ts'
 import { measuredRoundTrips } from '../status/paths.ts'
 import type { Violins } from '../status/violins.ts'
 
-export interface AdaptationsParts {
+export interface AdaptationsParts extends HostParts<'records' | 'peers' | 'eventLog'> {
   readonly self: HostId
-  readonly records: Records
-  readonly peers: Peers
   readonly loads: Pick<Loads, 'placementHosts'>
   readonly violins: Pick<Violins, 'trunksOf'>
   readonly images: Pick<Images, 'needsOf'>
   readonly changes: ViolinEditor
   readonly moves: Moves
   readonly settings: Pick<Settings, 'adaptAfterMs'>
-  readonly eventLog: EventLog
 }
 
 export class Adaptations {

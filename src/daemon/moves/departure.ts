@@ -12,13 +12,10 @@ import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
-import type { EventLog } from '../events/event-log.ts'
-import { type Host, publishHostRecord } from '../peers/host.ts'
+import { publishHostRecord } from '../peers/host.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { type Move, MoveProgress, moveTimeoutMs, progressCheckMs } from './move-progress.ts'
 import type { SentFiles } from '../files/sent-files.ts'
@@ -33,19 +30,14 @@ const maxNamed = 5
 const maxNotifiedMembers = 8
 const notifyTimeoutMs = 3_000
 
-interface DepartureParts {
-  readonly host: Host
-  readonly records: Records
+interface DepartureParts extends HostParts<'host' | 'records' | 'slices' | 'mesh' | 'eventLog'> {
   readonly reconciler: Reconciler
-  readonly slices: Slices
   readonly violins: Violins
   readonly changes: ViolinEditor
   readonly trash: Pick<TrashCommands, 'reporting' | 'leave'>
   readonly handoffs: Handoffs
   readonly statuses: Statuses
   readonly sentFiles: SentFiles
-  readonly mesh: Mesh
-  readonly eventLog: EventLog
   /** Called when the host has left. Stops everything except the API, and deletes the identity. */
   readonly onLeft: () => Promise<void>
   /** Called last. Stops the daemon. */

@@ -1,14 +1,8 @@
 /** Creates the parts that connect real hosts to vLANs. */
-import type { Mesh } from '#mesh/contract.ts'
-import type { Store } from '#store/contract.ts'
 import { NameService } from '../dns/name-service.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Images } from '../images/images.ts'
-import type { EventLog } from '../events/event-log.ts'
-import type { Settings } from '../local/settings.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { Attachments } from '../attach/attachments.ts'
@@ -26,20 +20,14 @@ import { PendingJoins } from './joins/pending-joins.ts'
 import type { RenameParts } from './rename.ts'
 import type { Status } from '../status/create.ts'
 
-interface Needs {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly store: Store
-  readonly settings: Settings
-  readonly mesh: Mesh
+interface Needs extends HostParts<
+  'dir' | 'host' | 'records' | 'store' | 'settings' | 'mesh' | 'peers' | 'eventLog'
+> {
   readonly doors: Doors
   readonly portals: NetworksParts['portals']
-  readonly peers: Peers
   readonly images: Images
   readonly reconciler: Reconciler
   readonly changes: ViolinEditor
-  readonly eventLog: EventLog
 }
 
 export interface HostNetworks {

@@ -8,11 +8,9 @@ import { isEntryFree, type StatedEntry } from '#core/networks/stated-entries.ts'
 import { confirmEntry } from '#core/records/entries.ts'
 import { type Confirmation, maxEntryAddresses, maxEntryText } from '#core/records/format/entry-body.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { jsonProtocol } from '../local/wire.ts'
-import type { Host } from '../peers/host.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 
 /** Members that are asked at once. */
 const maxWitnesses = 3
@@ -29,11 +27,7 @@ const answer = z.object({
 })
 const protocol = jsonProtocol('network-confirm', question, answer)
 
-interface Parts {
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-}
+type Parts = HostParts<'host' | 'records' | 'mesh'>
 
 export function serveConfirmations({ host, records, mesh }: Parts): void {
   protocol.serve(mesh, ({ violin, name, addresses }, from) => {

@@ -12,15 +12,11 @@ import { missingVswitchProblem } from '#core/status/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { NetworkMember, NetworkRow, NetworkShow } from '#api/results.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { SliceStatus } from '#slice/status.ts'
-import type { Slices } from '../slices/slices.ts'
 import { memberName } from './absent-owner.ts'
 import type { NetworkAdmission } from './joins/network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
-import type { Host } from '../peers/host.ts'
 import type { Violins } from '../status/violins.ts'
 import type { Exits } from './exits.ts'
 import { knownNetworks } from './find-network.ts'
@@ -32,15 +28,10 @@ import { meshWarnings } from '../status/mesh-warnings.ts'
 import { wayTo } from '../status/paths.ts'
 import { ownerOf } from '../status/show.ts'
 
-interface Parts {
-  readonly host: Host
+interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slices'> {
   readonly violins: Violins
-  readonly mesh: Mesh
-  readonly records: Records
-  readonly peers: Peers
   readonly memberships: NetworkMemberships
   readonly admission: NetworkAdmission
-  readonly slices: Slices
   readonly reconciler: Reconciler
   readonly frameContacts: FrameContacts
   readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'dnsFailure' | 'installedRoutes'>

@@ -3,22 +3,17 @@ import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { withoutAttachedHosts } from '#core/layout/networks.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { Backoff } from '../local/backoff.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 
-interface Parts {
-  readonly records: Records
-  readonly peers: Peers
+interface Parts extends HostParts<'records' | 'peers' | 'eventLog'> {
   readonly violins: Violins
   readonly changes: ViolinEditor
   readonly memberships: NetworkMemberships
-  readonly eventLog: EventLog
 }
 
 export class NetworkUpkeep {

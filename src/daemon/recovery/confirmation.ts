@@ -8,24 +8,18 @@ import type { RestoredViolins } from '#api/recovery.ts'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
 import { namesHost } from '#core/records/holders.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { applySync, maxSyncRounds, type SyncAccess, syncRequest } from '#core/records/sync.ts'
 import { type ViolinView, viewRecords } from '#core/records/view.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Store } from '#store/contract.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { NetworkMemberships } from '../networks/network-memberships.ts'
 import type { Networks } from '../networks/networks.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { knownPeers } from '../peers/known-peers.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import {
@@ -49,18 +43,13 @@ const nothing = z.strictObject({})
 /** Only the host that starts a synchronisation names VIOLINs, so a host cannot fetch those that it does not know. */
 const syncBackProtocol = jsonProtocol('sync-back', nothing, nothing)
 
-export interface ConfirmationParts {
-  readonly host: Host
-  readonly store: Store
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly peers: Peers
+export interface ConfirmationParts extends HostParts<
+  'host' | 'store' | 'records' | 'mesh' | 'peers' | 'eventLog' | 'log'
+> {
   readonly violins: Violins
   readonly changes: ViolinEditor
   readonly networks: Networks
   readonly memberships: NetworkMemberships
-  readonly eventLog: EventLog
-  readonly log: Log
 }
 
 /** The members that answered. False: it has release 0.2.0, which knows only the first owner key of a host. */

@@ -1,19 +1,14 @@
 /** Fetches the last record of a restored host. One that it signed first could have the same version, and hide that one. */
 import { setTimeout } from 'node:timers/promises'
-import type { Store } from '#store/contract.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 import { marksIn } from './stored-state.ts'
 
 /** The daemon starts without the record after this time. */
 const timeoutMs = 3_000
 const askedMembers = 8
 
-interface Parts {
-  readonly host: Host
-  readonly store: Store
-  readonly records: Records
+interface Parts extends HostParts<'host' | 'store' | 'records'> {
   readonly peers: Pick<Peers, 'connect'>
 }
 

@@ -1,16 +1,9 @@
 /** Creates the parts that make the slices of this host match the records. */
 import type { HostId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import { diskImageFormat } from '#core/spec/image.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Images } from '../images/images.ts'
-import type { EventLog } from '../events/event-log.ts'
-import type { Settings } from '../local/settings.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { Claims } from './claims.ts'
 import { Handoffs } from './handoff.ts'
 import { Reconciler } from './reconciler.ts'
@@ -19,18 +12,11 @@ import type { SentFiles } from '../files/sent-files.ts'
 import { createFiles, type Files } from '../files/create.ts'
 import type { PackedMoves } from '../files/release-0.3/packed-moves.ts'
 
-interface Needs {
-  readonly dir: string
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly peers: Peers
-  readonly slices: Slices
+interface Needs extends HostParts<
+  'dir' | 'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
+> {
   readonly doors: Doors
   readonly images: Images
-  readonly settings: Settings
-  readonly eventLog: EventLog
-  readonly log: Log
 }
 
 export interface Runtime extends Pick<Files, 'keptFiles' | 'trashRequests'> {

@@ -5,13 +5,9 @@
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, signRequest, signedRequest } from '../peers/owner-request.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
 /** Time limit for a handoff on another host. */
@@ -27,13 +23,7 @@ export interface HandoffResult {
   readonly term: number
 }
 
-interface HandoffsParts {
-  readonly host: Host
-  readonly records: Records
-  readonly slices: Slices
-  readonly peers: Peers
-  readonly mesh: Mesh
-}
+type HandoffsParts = HostParts<'host' | 'records' | 'slices' | 'peers' | 'mesh'>
 
 export class Handoffs {
   readonly #parts: HandoffsParts

@@ -19,6 +19,7 @@ import type { EntityStatus, SliceStatus } from '#slice/status.ts'
 import { isFirstRun } from '#core/run/claims.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import { Backoff } from '../local/backoff.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
 import type { CheckpointStore } from '../files/checkpoint-store.ts'
@@ -28,30 +29,22 @@ import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
 import type { SharedFiles } from '../files/shared-files.ts'
 import type { ReplacedEdits } from '../files/replaced-edits.ts'
-import type { EventLog } from '../events/event-log.ts'
 import type { Images } from '../images/images.ts'
 import type { Doors } from '../doors/doors.ts'
-import type { Host } from '../peers/host.ts'
-import type { Records } from '../records/records.ts'
 import { Readiness } from './readiness.ts'
 import { RunStatePublisher } from './run-state-publisher.ts'
 import { describeSliceGap } from '../slices/legacy-spec.ts'
 import type { SliceMessage } from '../slices/connection.ts'
 import { RunningViolins } from './running-violins.ts'
-import type { Slices } from '../slices/slices.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
 const reportsDelayMs = 20
 /** The delay grows with the number of entities, as the work of a reconciliation does. First runs are not urgent. */
 const delayPerEntityMs = { firstRun: 20, other: 1 } as const
 
-interface ReconcilerParts {
-  readonly host: Host
-  readonly records: Records
-  readonly slices: Slices
+interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eventLog'> {
   readonly claims: Claims
   readonly doors: Doors
-  readonly eventLog: EventLog
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
   readonly frozenMachines: FrozenMachines

@@ -8,11 +8,10 @@ import type { ViolinId } from '#core/base/ids.ts'
 import type { RunsBody } from '#core/records/format/bodies.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Claims } from './claims.ts'
-import type { EventLog } from '../events/event-log.ts'
-import { type Host, localMembership } from '../peers/host.ts'
+import { localMembership } from '../peers/host.ts'
 import type { Running } from './running-violins.ts'
-import type { Records } from '../records/records.ts'
 
 /** Minimum interval for changes without urgency; live state is requested directly. */
 const normalDelayMs = 6_000
@@ -21,11 +20,8 @@ const delayPerEntityMs = 50
 /** Delay for changed claims, so that simultaneous changes go into one record. */
 const urgentDelayMs = 50
 
-export interface RunStatePublisherParts {
-  readonly host: Host
-  readonly records: Records
+export interface RunStatePublisherParts extends HostParts<'host' | 'records' | 'eventLog'> {
   readonly claims: Claims
-  readonly eventLog: EventLog
   /** Returns the state of a VIOLIN on this host. */
   readonly running: (violin: ViolinId) => Running | null
 }

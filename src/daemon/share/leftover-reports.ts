@@ -23,12 +23,10 @@ import {
 } from '#core/records/sharing/leftovers.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { filesOnlyOn } from '#core/files/kept-files.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { crypto } from '../local/crypto.ts'
 import { jsonProtocol } from '../local/wire.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 
 const askTimeoutMs = 5_000
 /** Members that one revocation asks, the connected ones first. */
@@ -102,11 +100,7 @@ export interface Findings {
   readonly silent: readonly HostId[]
 }
 
-interface Parts {
-  readonly records: Records
-  readonly peers: Peers
-  readonly mesh: Mesh
-}
+type Parts = HostParts<'records' | 'peers' | 'mesh'>
 
 export class LeftoverReports {
   readonly #parts: Parts

@@ -19,12 +19,9 @@ import {
 import { nextRoleHandover } from '#core/records/sharing/role-handover.ts'
 import type { MeshView, ViolinView } from '#core/records/view.ts'
 import type { LeftBehind, Progress } from '#api/results.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { jsonProtocol } from '../local/wire.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { type Finding, type Findings, LeftoverReports, type Question } from './leftover-reports.ts'
@@ -35,11 +32,7 @@ const maxNamed = 5
 
 const protocol = jsonProtocol('role-handover', z.strictObject({ record: z.base64() }), z.strictObject({}))
 
-interface Parts {
-  readonly host: Host
-  readonly records: Records
-  readonly peers: Peers
-  readonly mesh: Mesh
+interface Parts extends HostParts<'host' | 'records' | 'peers' | 'mesh'> {
   readonly violins: Violins
   readonly changes: ViolinEditor
 }

@@ -8,23 +8,16 @@ import { describeLostParts, grantedRole, lostParts, needsCopy } from '#core/reco
 import { followGrant, keepsAlive, needsAnswer } from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Progress } from '#api/results.ts'
-import type { Store } from '#store/contract.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { Backoff } from '../local/backoff.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { ownerKeyFor, signingKeyFor } from '../peers/owner-keys.ts'
-import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { formerConsent } from './former-consent.ts'
 
-interface Parts {
-  readonly host: Host
-  readonly records: Records
+interface Parts extends HostParts<'host' | 'records' | 'eventLog' | 'store'> {
   readonly violins: Violins
   readonly changes: ViolinEditor
-  readonly eventLog: EventLog
-  readonly store: Store
 }
 
 /** The facts about a VIOLIN that were last logged. */

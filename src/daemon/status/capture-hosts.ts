@@ -7,19 +7,14 @@ import type { CaptureTarget } from '#core/base/session.ts'
 import type { CaptureHostsRow } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
 import { ownerRevocationError } from '../membership/own-revocation.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { StatusMap } from './show.ts'
 import type { Statuses } from './statuses.ts'
 import type { Violins } from './violins.ts'
 
-export interface CaptureHostsParts {
-  readonly host: Host
-  readonly records: Records
+export interface CaptureHostsParts extends HostParts<'host' | 'records' | 'peers'> {
   readonly violins: Violins
   readonly statuses: Statuses
-  readonly peers: Peers
 }
 
 /** Runs until the caller ends the iteration. Throws `unknown-violin` and `revoked`. */

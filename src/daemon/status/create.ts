@@ -1,13 +1,7 @@
 /** Creates the parts that report the state of VIOLINs. */
-import type { Log } from '#core/base/log.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { EventLog } from '../events/event-log.ts'
 import type { Images } from '../images/images.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { PathRates } from '../trunks/path-rates.ts'
 import { FrameContacts } from './frame-contacts.ts'
 import { Pointers } from './pointers.ts'
@@ -17,17 +11,10 @@ import { Statuses } from './statuses.ts'
 import { ViolinEvents } from './violin-events.ts'
 import { Violins } from './violins.ts'
 
-interface Needs {
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly peers: Peers
+interface Needs extends HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'eventLog' | 'log'> {
   readonly images: Images
-  readonly slices: Slices
   readonly reconciler: Reconciler
   readonly pathRates: PathRates
-  readonly eventLog: EventLog
-  readonly log: Log
 }
 
 export interface Status {

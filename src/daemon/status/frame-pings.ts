@@ -6,11 +6,8 @@ import type { ViolinView } from '#core/records/view.ts'
 import { findPingFailure, type PingEvidence, type PingRoute, pingRoutes } from '#core/status/ping.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { SliceStatus } from '#slice/status.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Slice } from '../slices/slice.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { PathRates } from '../trunks/path-rates.ts'
 import { findDetours } from './detours.ts'
 import { wayTo } from './paths.ts'
@@ -21,12 +18,8 @@ const pingReplyMs = 3_000
 /** vLANs of one VIOLIN that a ping tests. */
 const maxPingedLans = 8
 
-export interface FramePingParts {
-  readonly host: Host
-  readonly slices: Slices
+export interface FramePingParts extends HostParts<'host' | 'slices' | 'records' | 'peers'> {
   readonly pathRates: PathRates
-  readonly records: Records
-  readonly peers: Peers
   readonly statuses: Statuses
 }
 

@@ -8,7 +8,6 @@ import * as z from 'zod'
 import { isHostId } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId, type WallTime } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import {
   type Pointer,
   idPointerKey,
@@ -22,14 +21,13 @@ import {
 import type { ViolinView } from '#core/records/view.ts'
 import type { Show } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
 import { crypto } from '../local/crypto.ts'
-import { type Host, localMembership } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { localMembership } from '../peers/host.ts'
 import { findOwnerKey, signingKeyFor } from '../peers/owner-keys.ts'
 import { hostRecordVersion, isHostKey, newestHostRecord } from '../peers/older-dht-records.ts'
-import { type Peers, findOwnerHost } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import { findOwnerHost } from '../peers/peers.ts'
 import { stateOf } from './show.ts'
 import type { Violins } from './violins.ts'
 import { jsonProtocol } from '../local/wire.ts'
@@ -64,13 +62,8 @@ function isDeleted(summary: Summary): summary is Summary & { readonly state: 'st
   return summary.state === 'stopping' || summary.state === 'gone'
 }
 
-interface Parts {
-  readonly host: Host
-  readonly records: Records
-  readonly mesh: Mesh
-  readonly peers: Peers
+interface Parts extends HostParts<'host' | 'records' | 'mesh' | 'peers' | 'log'> {
   readonly violins: Violins
-  readonly log: Log
 }
 
 export class Pointers {

@@ -11,10 +11,8 @@ import { grantedRole } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { EventRow } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import type { EventKind } from '../events/event-kinds.ts'
-import type { EventLog } from '../events/event-log.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
 /** Maximum number of events that one host returns, so that they fit into one answer. */
@@ -32,11 +30,8 @@ const rows: z.ZodType<HostEvents> = z
   .max(maxRows)
 const protocol = jsonProtocol('events', question, rows)
 
-interface ViolinEventsParts {
+interface ViolinEventsParts extends HostParts<'records' | 'eventLog' | 'mesh'> {
   readonly self: HostId
-  readonly records: Records
-  readonly eventLog: EventLog
-  readonly mesh: Mesh
   readonly nameOf: (host: HostId) => string
 }
 

@@ -7,9 +7,7 @@
 import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import type { Log } from '#core/base/log.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import { backupUplinks } from '#mesh/interfaces.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
@@ -18,8 +16,8 @@ import type { KeyShare } from '#slice/status.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
 import { QuietRounds } from '#core/records/quiet.ts'
 import { jsonProtocol } from '../local/wire.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Slice } from '../slices/slice.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
 import { ipOf } from './outside-candidates.ts'
 
@@ -74,10 +72,8 @@ interface Trunk {
   timer: NodeJS.Timeout | undefined
 }
 
-export interface TrunkPathsOptions {
+export interface TrunkPathsOptions extends HostParts<'mesh' | 'slices' | 'log'> {
   readonly self: HostId
-  readonly mesh: Mesh
-  readonly slices: Slices
   readonly relay: DatagramRelay
   readonly isQuiet: () => boolean
   /** Returns whether a host is dead, and not worth a search through other hosts. */
@@ -87,7 +83,6 @@ export interface TrunkPathsOptions {
   /** Returns whether another host runs the same VIOLIN, so that the two may have a trunk. */
   readonly isCoHost: (violin: ViolinId, host: HostId) => boolean
   readonly authorityMs: (peer: HostId) => number
-  readonly log: Log
 }
 
 export class TrunkPathFinder {

@@ -5,7 +5,6 @@
  * (handshake-relay.ts).
  */
 import * as z from 'zod'
-import type { Log } from '#core/base/log.ts'
 import { trunkLeaseMs } from '#core/records/renewal.ts'
 import { lanMembers } from '#core/run/reconcile.ts'
 import { hasCapability } from '#core/spec/capabilities.ts'
@@ -13,10 +12,8 @@ import { ViolinError, errorData } from '#core/base/errors.ts'
 import { hex256, type HostId, type Signer, type ViolinId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { type KeyShare, keyShare } from '#slice/status.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Slice } from '../slices/slice.ts'
-import type { Slices } from '../slices/slices.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import { withOutsideCandidates } from './outside-candidates.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
@@ -43,13 +40,10 @@ const question = z.strictObject({
 const reply = z.strictObject({ half: keyShare.nullable() })
 const protocol = jsonProtocol('trunk', question, reply)
 
-interface TrunkAgreementOptions {
+interface TrunkAgreementOptions extends HostParts<'records' | 'slices' | 'mesh' | 'log'> {
   readonly self: HostId
   /** The host's key. */
   readonly signer: Signer
-  readonly records: Records
-  readonly slices: Slices
-  readonly mesh: Mesh
   readonly relay: DatagramRelay
   /** Returns whether the operator lets this host relay for others. */
   readonly relays: () => boolean
@@ -61,7 +55,6 @@ interface TrunkAgreementOptions {
   readonly connect: (host: HostId) => void
   /** Connects to a host. Throws ViolinError. */
   readonly connectNow: (host: HostId) => Promise<void>
-  readonly log: Log
 }
 
 export class TrunkAgreement {

@@ -31,13 +31,11 @@ import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
 import { assertInterfaceFree } from '../doors/host-interface.ts'
 import { assertForwarding } from '../doors/nat.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { Images } from '../images/images.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { RoundTrips } from '../peers/round-trips.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
 import { machinesInOlderSlices, readersOf } from './outdated-hosts.ts'
@@ -88,10 +86,7 @@ export interface Planned {
   readonly away: ReadonlyMap<string, string>
 }
 
-export interface PlannerParts {
-  readonly host: Host
-  readonly records: Records
-  readonly peers: Peers
+export interface PlannerParts extends HostParts<'host' | 'records' | 'peers'> {
   readonly violins: Violins
   readonly statuses: Statuses
   readonly loads: Loads

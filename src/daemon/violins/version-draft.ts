@@ -19,21 +19,15 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import { hostCapabilities, readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 
 /** Content of a new version, or of the deletion. */
 export type Content =
   | { readonly spec: Spec; readonly ended: null }
   | { readonly spec: null; readonly ended: NonNullable<ViolinView['ended']> }
 
-export interface DraftParts {
-  readonly host: Host
-  readonly records: Records
-  readonly peers: Peers
-}
+export type DraftParts = HostParts<'host' | 'records' | 'peers'>
 
 /**
  * Returns the next version, or the deletion, before it is signed. Throws ViolinError `refused` if no higher version

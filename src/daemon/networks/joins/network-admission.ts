@@ -12,11 +12,9 @@ import { checkOfferedRoutes, maxOfferedRoutes, mayJoin } from '#core/layout/netw
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { hasCapability } from '#core/spec/capabilities.ts'
 import { jsonProtocol } from '../../local/wire.ts'
-import type { Peers } from '../../peers/peers.ts'
-import type { Records } from '../../records/records.ts'
+import type { HostParts } from '../../peers/host-parts.ts'
 import type { ViolinEditor } from '../../violins/editor.ts'
 import { memberName, ownerAway } from '../absent-owner.ts'
 import { AdmissionQueue, type Admitted } from './admission-queue.ts'
@@ -76,11 +74,8 @@ export interface OfferedNetwork {
   readonly open: boolean
 }
 
-export interface NetworkAdmissionParts {
+export interface NetworkAdmissionParts extends HostParts<'records' | 'peers' | 'mesh'> {
   readonly self: HostId
-  readonly records: Records
-  readonly peers: Peers
-  readonly mesh: Mesh
   readonly changes: ViolinEditor
   readonly violins: Violins
   readonly memberships: NetworkMemberships
