@@ -21,7 +21,7 @@ import { withHostsFile } from './network/hosts-file.ts'
 import { withInterfaces } from './startup/ifupdown.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { portNetwork } from './network/real-network.ts'
-import { shutdownFile } from './startup/script.ts'
+import { shutdownFile } from './output/script.ts'
 import { startsService } from './services/services.ts'
 import type { Address, Address6 } from './network/subnets.ts'
 

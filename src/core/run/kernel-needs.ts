@@ -41,7 +41,7 @@ export function featuresOf(line: string, language: Line['language']): string[] {
   return Object.keys(kernelFeatures).filter((name) => kernelFeatures[name]?.[language]?.test(text) === true)
 }
 
-/** Returns the lines of `run:`. Those of an imported lab have their places in the lab (importer/startup/script.ts). */
+/** Returns the lines of `run:`. Those of an imported lab have their places in the lab (importer/output/script.ts). */
 function scriptLines(run: string): Line[] {
   let lab: { readonly name: string; readonly end: string; readonly start: number } | null = null
   return run.split('\n').map((text, index): Line => {

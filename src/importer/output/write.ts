@@ -29,7 +29,7 @@ import {
   statedNetworks
 } from '../network/numbering.ts'
 import { hasBridge, hostLinksOf, jetwaysOf, noteOutsideLinks, portNetwork } from '../network/real-network.ts'
-import { execPlaces, labScript, usesIpv6 } from '../startup/script.ts'
+import { execPlaces, labScript, usesIpv6 } from './script.ts'
 import {
   exceedsBusybox,
   startsServicesLater,

@@ -1,9 +1,9 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
 import { quote } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
-import { configuresIpv6, readCommands } from './commands.ts'
+import { configuresIpv6, readCommands } from '../startup/commands.ts'
 import type { ForeignCommand, ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
-import { healthScript, healthTool, hereDocument, toolsFolder } from './lab-functions.ts'
+import { healthScript, healthTool, hereDocument, toolsFolder } from '../startup/lab-functions.ts'
 import { shutdownPath } from '#core/files/lab-paths.ts'
 import { macLines } from '../network/mac.ts'
 import type { Node } from '../node.ts'
