@@ -1,28 +1,10 @@
 /** Nodes of a lab that are virtual machines: they boot a disk image with the driver `qemu`, if this host has it. */
-import { maxCpus, type NicModel } from '#core/spec/words.ts'
+import { maxCpus } from '#core/spec/words.ts'
 import type { MissingImages } from './container.ts'
-import type { ForeignNode, Notes } from './foreign.ts'
+import type { ForeignNode, Notes, ForeignDisk } from './foreign.ts'
 
 /** The place of the manual that shows how to run a system by hand. */
 export const vendorGuide = 'docs/guides/import.md#vendor-systems'
-
-export interface ForeignDisk {
-  /** Name of the disk image on hosts. */
-  readonly image: string
-  /** Where users find the disk, as in `import the disk of IMAGE`. */
-  readonly source: string
-  readonly memoryMiB: number
-  readonly cpus: number
-  readonly nic: NicModel
-  readonly controller: 'virtio' | 'ide'
-  readonly isUefi: boolean
-  /** Whether the tool configures the system with cloud-init. */
-  readonly hasSeed: boolean
-  /** The parts of the node that differ from those of its replacement. */
-  readonly parts: Partial<Pick<ForeignNode, 'nics' | 'commands' | 'files' | 'env'>>
-  /** Its settings that are not imported, as the ends of sentences that begin with the node's name. */
-  readonly differences: readonly string[]
-}
 
 /** Returns the node as it boots its disk; without `disk` if that is missing, and a plain entity replaces it. */
 export function withDisk(node: ForeignNode, missingImages: MissingImages, notes: Notes): ForeignNode {

@@ -2,12 +2,10 @@
  * The common form of imported labs: the readers of each format return it, and
  * {@link writeTopology} (output/write.ts) converts it to a topology file.
  */
-import type { ContainerSettings } from '#core/spec/words.ts'
+import type { ContainerSettings, NicModel } from '#core/spec/words.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityFile, EntityKind, SharedFolder } from '#core/spec/spec.ts'
-import type { ForeignDisk } from './disk.ts'
 import { type NoteKind, noteKinds } from './note-kinds.ts'
-import type { ForeignPort, OutsideLink } from './network/real-network.ts'
 
 /** A place in an imported file. */
 export interface Place {
@@ -111,6 +109,42 @@ export interface ForeignImage {
   readonly reference: string
   readonly place: Place
   readonly settings: ContainerSettings
+}
+
+export interface ForeignDisk {
+  /** Name of the disk image on hosts. */
+  readonly image: string
+  /** Where users find the disk, as in `import the disk of IMAGE`. */
+  readonly source: string
+  readonly memoryMiB: number
+  readonly cpus: number
+  readonly nic: NicModel
+  readonly controller: 'virtio' | 'ide'
+  readonly isUefi: boolean
+  /** Whether the tool configures the system with cloud-init. */
+  readonly hasSeed: boolean
+  /** The parts of the node that differ from those of its replacement. */
+  readonly parts: Partial<Pick<ForeignNode, 'nics' | 'commands' | 'files' | 'env'>>
+  /** Its settings that are not imported, as the ends of sentences that begin with the node's name. */
+  readonly differences: readonly string[]
+}
+
+/** A port with the notation of `docker run --publish`: `[ADDRESS:]PORT:PORT[/PROTOCOL]`. */
+export interface ForeignPort {
+  readonly text: string
+  readonly place: Place
+}
+
+/** A network that the lab also connects to the machine that runs it, or to a network of that machine. */
+export interface OutsideLink {
+  readonly network: string
+  readonly place: Place
+  /** `host`: the machine itself; otherwise the name of its interface. */
+  readonly to: string
+  /** Address of the machine on the network; absent: any. */
+  readonly ip?: string
+  /** Name of its end on the machine, which has no address; absent: it has another end. */
+  readonly hostInterface?: string
 }
 
 export interface ForeignNode {

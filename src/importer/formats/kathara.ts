@@ -17,11 +17,12 @@ import type {
   ForeignNic,
   ForeignNode,
   Notes,
-  Place
+  Place,
+  ForeignPort
 } from '../foreign.ts'
 import { parseMac } from '../network/mac.ts'
 import type { NoteKind } from '../note-kinds.ts'
-import { bridgeCommands, type ForeignPort, portNetwork } from '../network/real-network.ts'
+import { bridgeCommands, portNetwork } from '../network/real-network.ts'
 
 const confName = 'lab.conf'
 /** File with the devices that start before others: `pc2: pc1 r1`. */

@@ -9,27 +9,9 @@ import {
   parsePublishedPort,
   type PublishedPort
 } from '#core/spec/published-port.ts'
-import type { ForeignCommand, Notes, Place } from '../foreign.ts'
+import type { ForeignCommand, Notes, Place, OutsideLink } from '../foreign.ts'
 import type { NameAllocator } from '../name-allocator.ts'
 import type { Node } from '../node.ts'
-
-/** A port with the notation of `docker run --publish`: `[ADDRESS:]PORT:PORT[/PROTOCOL]`. */
-export interface ForeignPort {
-  readonly text: string
-  readonly place: Place
-}
-
-/** A network that the lab also connects to the machine that runs it, or to a network of that machine. */
-export interface OutsideLink {
-  readonly network: string
-  readonly place: Place
-  /** `host`: the machine itself; otherwise the name of its interface. */
-  readonly to: string
-  /** Address of the machine on the network; absent: any. */
-  readonly ip?: string
-  /** Name of its end on the machine, which has no address; absent: it has another end. */
-  readonly hostInterface?: string
-}
 
 /** Network on which the published ports of all nodes are. */
 export const portNetwork = 'mgmt'

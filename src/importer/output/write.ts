@@ -19,7 +19,7 @@ import { AddressPool } from '../network/address-pool.ts'
 import { OutputFiles } from './output-files.ts'
 import { labFunctions, pathWithTools } from '../startup/lab-functions.ts'
 import { NameAllocator } from '../name-allocator.ts'
-import { type Node, type NodeOptions, readNode } from '../node.ts'
+import type { Node, NodeOptions } from '../node.ts'
 import {
   addressesOf,
   ipv4Of,
@@ -49,6 +49,7 @@ import {
   formatSubnet,
   formatSubnet6
 } from '../network/subnets.ts'
+import { readNode } from './read-node.ts'
 
 export interface WriteOptions extends NodeOptions {
   /** Name of the VIOLIN; absent: that of the lab. */

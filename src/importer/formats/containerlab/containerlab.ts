@@ -24,9 +24,10 @@ import {
   type ForeignLab,
   type ForeignNode,
   Notes,
-  type Place
+  type Place,
+  type ForeignPort
 } from '../../foreign.ts'
-import { type ForeignPort, portNetwork } from '../../network/real-network.ts'
+import { portNetwork } from '../../network/real-network.ts'
 import { withSharedBinds } from '../shared-folders.ts'
 
 /** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */

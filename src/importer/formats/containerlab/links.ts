@@ -2,9 +2,9 @@
 import { quote } from '#core/base/shell.ts'
 import { maxLanMtu, minLanMtu } from '#core/spec/words.ts'
 import type { ContainerlabFile, Endpoint, Link } from './file.ts'
-import type { ForeignCommand, ForeignNic, Place } from '../../foreign.ts'
+import type { ForeignCommand, ForeignNic, Place, OutsideLink } from '../../foreign.ts'
 import { parseMac } from '../../network/mac.ts'
-import { type OutsideLink, portNetwork } from '../../network/real-network.ts'
+import { portNetwork } from '../../network/real-network.ts'
 
 /** Kinds of nodes that become a vLAN. */
 const bridgeKinds: ReadonlySet<string> = new Set(['bridge', 'ovs-bridge'])

@@ -4,8 +4,7 @@
  */
 import { quote } from '#core/base/shell.ts'
 import { diskNameOf } from '#core/spec/image-reference.ts'
-import type { ForeignDisk } from '../../disk.ts'
-import type { ForeignCommand, ForeignNic } from '../../foreign.ts'
+import type { ForeignCommand, ForeignNic, ForeignDisk } from '../../foreign.ts'
 import type { ContainerlabFile } from './file.ts'
 import type { LinkedNode } from './links.ts'
 

@@ -1,7 +1,7 @@
 /** Reads a QEMU node of a GNS3 project, with the defaults of gns3-server (compute/qemu/qemu_vm.py). */
 import { diskNameOf } from '#core/spec/image-reference.ts'
-import { type ForeignDisk, vendorGuide } from '../../disk.ts'
-import type { ForeignNic, Place } from '../../foreign.ts'
+import { vendorGuide } from '../../disk.ts'
+import type { ForeignNic, Place, ForeignDisk } from '../../foreign.ts'
 import type { ProjectContext } from './docker.ts'
 import type { Gns3Node } from './file.ts'
 
