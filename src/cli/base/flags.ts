@@ -17,23 +17,33 @@ import type { Context } from './context.ts'
 /** Flags of commands without flags. */
 export type NoFlags = Readonly<Record<string, never>>
 
+type SwitchFlag = Readonly<{ kind: 'boolean'; optional: true; withNegated: false; brief: string }>
+
+/** Returns a flag without a value. */
+export function switchFlag(brief: string): SwitchFlag {
+  return { kind: 'boolean', optional: true, withNegated: false, brief }
+}
+
+/** Returns an optional flag with any text as its value. */
+export function textFlag(
+  placeholder: string,
+  brief: string
+): { kind: 'parsed'; parse: (text: string) => string; optional: true; placeholder: string; brief: string } {
+  return { kind: 'parsed', parse: String, optional: true, placeholder, brief }
+}
+
 export interface JsonFlag {
   readonly json?: boolean
 }
 
-export const jsonFlag = {
-  json: { kind: 'boolean', optional: true, withNegated: false, brief: 'One JSON document on standard output' }
-} as const
+export const jsonFlag: { json: SwitchFlag } = { json: switchFlag('One JSON document on standard output') }
 export interface WideFlag {
   readonly wide?: boolean
 }
 
 /** Flag for additional tables, so that each table fits a terminal. */
-export const wideFlag = (
-  brief: string
-): { wide: { kind: 'boolean'; optional: true; withNegated: false; brief: string } } => ({
-  wide: { kind: 'boolean', optional: true, withNegated: false, brief }
-})
+export const wideFlag = (brief: string): { wide: SwitchFlag } => ({ wide: switchFlag(brief) })
+
 export interface TopologyFlags {
   readonly set?: readonly (readonly [name: string, value: string])[]
   readonly driver?: MachineDriver
@@ -103,28 +113,17 @@ export function topologySettings({
 export interface LocalFlag {
   readonly local?: boolean
 }
-export const localFlag = {
-  local: { kind: 'boolean', optional: true, withNegated: false, brief: 'Run all machines on this host' }
-} as const
+export const localFlag: { local: SwitchFlag } = { local: switchFlag('Run all machines on this host') }
 
 export interface UpdateFlag {
   readonly update?: boolean
 }
-export const updateFlag = {
-  update: {
-    kind: 'boolean',
-    optional: true,
-    withNegated: false,
-    brief: 'Restart machines that keep values of an earlier release'
-  }
-} as const
+export const updateFlag: { update: SwitchFlag } = {
+  update: switchFlag('Restart machines that keep values of an earlier release')
+}
 
-export const yesFlag = {
-  yes: { kind: 'boolean', optional: true, withNegated: false, brief: 'Do not ask for confirmation' }
-} as const
-export const noTrashFlag = {
-  'no-trash': { kind: 'boolean', optional: true, withNegated: false, brief: 'Delete the files for good' }
-} as const
+export const yesFlag: { yes: SwitchFlag } = { yes: switchFlag('Do not ask for confirmation') }
+export const noTrashFlag: { 'no-trash': SwitchFlag } = { 'no-trash': switchFlag('Delete the files for good') }
 export interface NoTrashFlag {
   readonly 'no-trash'?: boolean
 }

@@ -8,7 +8,7 @@ import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { parseTarget } from '#client/streams/session.ts'
-import { type JsonFlag, jsonFlag, lanArgument } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, lanArgument, textFlag } from '../base/flags.ts'
 
 interface AttachFlags extends JsonFlag {
   readonly ip?: string
@@ -24,20 +24,8 @@ export const attach: Command<Context> = buildCommand<AttachFlags, [target: strin
   },
   parameters: {
     flags: {
-      ip: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'ADDRESS|dhcp',
-        brief: 'Its address, or `dhcp` (default: the next free one)'
-      },
-      vhost: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'NAME',
-        brief: "Start a vHost instead, on another owner's vLAN"
-      },
+      ip: textFlag('ADDRESS|dhcp', 'Its address, or `dhcp` (default: the next free one)'),
+      vhost: textFlag('NAME', "Start a vHost instead, on another owner's vLAN"),
       driver: {
         kind: 'enum',
         values: machineDrivers,

@@ -10,7 +10,7 @@ import { runDaemonTask } from '#client/base/program.ts'
 import { startDaemon } from '../base/setup.ts'
 import { isMember } from '#client/base/systemd.ts'
 import { askPassphrase, readPassphrase } from '../base/passphrase.ts'
-import { announceFlag, type JsonFlag, jsonFlag, listenFlag } from '../base/flags.ts'
+import { announceFlag, type JsonFlag, jsonFlag, listenFlag, switchFlag, textFlag } from '../base/flags.ts'
 
 const notInFile = 'not in the file: images, and the files of machines (`keep:`, `snapshot:`)'
 
@@ -19,13 +19,7 @@ interface PassphraseFlag extends JsonFlag {
 }
 
 const passphraseFlag = {
-  'passphrase-file': {
-    kind: 'parsed',
-    parse: String,
-    optional: true,
-    placeholder: 'PATH',
-    brief: 'File with the passphrase in its first line, or - for standard input'
-  }
+  'passphrase-file': textFlag('PATH', 'File with the passphrase in its first line, or - for standard input')
 } as const
 
 const fileArgument = { parse: String, placeholder: 'FILE', brief: 'The recovery file' } as const
@@ -43,14 +37,9 @@ export const backup: Command<Context> = buildCommand<BackupFlags, [file: string]
   },
   parameters: {
     flags: {
-      encrypt: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Ask for a passphrase, and encrypt the file'
-      },
+      encrypt: switchFlag('Ask for a passphrase, and encrypt the file'),
       ...passphraseFlag,
-      force: { kind: 'boolean', optional: true, withNegated: false, brief: 'Replace an existing file' },
+      force: switchFlag('Replace an existing file'),
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [fileArgument] }

@@ -5,7 +5,7 @@ import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatCounts } from '#client/streams/capture.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { entityArgument, lanArgument } from '../base/flags.ts'
+import { entityArgument, lanArgument, textFlag } from '../base/flags.ts'
 import { Violin } from '#library/violin.ts'
 
 interface Flags {
@@ -21,13 +21,7 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
   },
   parameters: {
     flags: {
-      write: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'FILE',
-        brief: 'File to write (default: -, standard output)'
-      }
+      write: textFlag('FILE', 'File to write (default: -, standard output)')
     },
     aliases: { w: 'write' },
     positional: {

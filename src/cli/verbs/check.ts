@@ -9,7 +9,14 @@ import { parseDuration } from '#client/base/duration.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 import { readChecksFile } from '#client/input/checks-file.ts'
 import { resolveViolin } from '#client/input/names.ts'
-import { type JsonFlag, jsonFlag, type TopologyFlags, topologyFlags, violinArgument } from '../base/flags.ts'
+import {
+  type JsonFlag,
+  jsonFlag,
+  type TopologyFlags,
+  topologyFlags,
+  violinArgument,
+  textFlag
+} from '../base/flags.ts'
 
 interface Flags extends JsonFlag, Pick<TopologyFlags, 'set'> {
   readonly junit?: string
@@ -25,13 +32,7 @@ export const check: Command<Context> = buildCommand<Flags, [name: string, file?:
   parameters: {
     flags: {
       ...jsonFlag,
-      junit: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'FILE',
-        brief: 'Also write the results as JUnit XML'
-      },
+      junit: textFlag('FILE', 'Also write the results as JUnit XML'),
       deadline: {
         kind: 'parsed',
         parse: (text) => Math.min(parseDuration(text), maxDeadlineMs),

@@ -13,7 +13,7 @@ import {
   startService,
   sudoHint
 } from '#client/base/systemd.ts'
-import { announceFlag, listenFlag } from '../base/flags.ts'
+import { announceFlag, listenFlag, switchFlag } from '../base/flags.ts'
 
 interface Flags {
   readonly detach?: boolean
@@ -30,18 +30,8 @@ export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], C
   },
   parameters: {
     flags: {
-      detach: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Return when the daemon answers; it logs to daemon.log in its folder'
-      },
-      stop: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'End the daemon; machines keep running'
-      },
+      detach: switchFlag('Return when the daemon answers; it logs to daemon.log in its folder'),
+      stop: switchFlag('End the daemon; machines keep running'),
       ...listenFlag,
       ...announceFlag
     },

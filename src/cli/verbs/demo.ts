@@ -2,7 +2,7 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import { ViolinError } from '#core/base/errors.ts'
 import type { Context } from '../base/context.ts'
 import { replaceProcess } from '#client/base/program.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../base/flags.ts'
 import { type LinkFlags, linkFlags, settingsFrom } from './link.ts'
 
 interface DemoFlags extends JsonFlag {
@@ -13,12 +13,7 @@ export const demo: Command<Context> = buildCommand<DemoFlags, [], Context>({
   docs: { brief: 'Play Figure 2 of the paper on this computer' },
   parameters: {
     flags: {
-      keep: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Keep the VIOLIN running and print commands to explore it'
-      },
+      keep: switchFlag('Keep the VIOLIN running and print commands to explore it'),
       ...jsonFlag
     }
   },
@@ -61,13 +56,7 @@ const link: Command<Context> = buildCommand<LinkOfHostFlags, [string?], Context>
     },
     flags: {
       ...linkFlags,
-      lab: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'LAB',
-        brief: 'Name of the lab, if there are several'
-      },
+      lab: textFlag('LAB', 'Name of the lab, if there are several'),
       ...jsonFlag
     }
   },
@@ -100,12 +89,7 @@ const down: Command<Context> = buildCommand<DownFlags, [string?], Context>({
       ]
     },
     flags: {
-      all: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Remove every lab of this computer'
-      },
+      all: switchFlag('Remove every lab of this computer'),
       ...jsonFlag
     }
   },

@@ -8,7 +8,7 @@ import { runDaemonTask } from '#client/base/program.ts'
 import { describeBuild } from '../base/build.ts'
 import { version } from '#client/base/version.ts'
 import { daemonChecks, printCheck } from '../host/checks.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
 
 /** Exit status of a program that SIGINT ends. */
 const interruptedStatus = 130
@@ -26,18 +26,10 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
   },
   parameters: {
     flags: {
-      network: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Ask members how they reach this host: kind of NAT, what works, which port to open'
-      },
-      full: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Boot Linux in QEMU also without KVM, which is slow'
-      },
+      network: switchFlag(
+        'Ask members how they reach this host: kind of NAT, what works, which port to open'
+      ),
+      full: switchFlag('Boot Linux in QEMU also without KVM, which is slow'),
       ...jsonFlag
     }
   },

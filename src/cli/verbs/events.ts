@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { emphasis, paragraph, print, printJson, printLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, violinArgument } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, violinArgument, switchFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly follow?: boolean
@@ -12,12 +12,7 @@ export const events: Command<Context> = buildCommand<Flags, [name?: string], Con
   docs: { brief: 'Show the events of this host, or of one VIOLIN on all hosts' },
   parameters: {
     flags: {
-      follow: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Print new events as they happen'
-      },
+      follow: switchFlag('Print new events as they happen'),
       ...jsonFlag
     },
     aliases: { f: 'follow' },

@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { pullImage } from '#client/input/pull-container.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, textFlag } from '../base/flags.ts'
 
 const builders = ['tiny', 'router', 'host'] as const
 
@@ -37,13 +37,7 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
   },
   parameters: {
     flags: {
-      as: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'NAME',
-        brief: 'Name of your own image'
-      },
+      as: textFlag('NAME', 'Name of your own image'),
       with: {
         kind: 'parsed',
         parse: String,
@@ -100,13 +94,7 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
   },
   parameters: {
     flags: {
-      as: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'NAME',
-        brief: 'Name of the image (default: its own, or that of the file)'
-      },
+      as: textFlag('NAME', 'Name of the image (default: its own, or that of the file)'),
       ...jsonFlag
     },
     positional: {
@@ -157,13 +145,7 @@ const pull: Command<Context> = buildCommand<PullFlags, [image: string], Context>
   },
   parameters: {
     flags: {
-      from: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'HOST',
-        brief: 'The host whose image of that name to fetch'
-      },
+      from: textFlag('HOST', 'The host whose image of that name to fetch'),
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [imageArgument] }

@@ -13,7 +13,15 @@ import { readSource } from '#client/input/import-source.ts'
 import { findImages, pullImages, type PullPolicy } from '#client/input/lab-images.ts'
 import { readTopology } from '#client/input/topology-file.ts'
 import { issueCertificates } from '#client/lab-folder/certificates.ts'
-import { type JsonFlag, jsonFlag, type LabRootFlag, labRootFlag, pullFlag } from '../base/flags.ts'
+import {
+  type JsonFlag,
+  jsonFlag,
+  type LabRootFlag,
+  labRootFlag,
+  pullFlag,
+  switchFlag,
+  textFlag
+} from '../base/flags.ts'
 import { writeUserFile, writeUserFolder } from '#client/base/user-file.ts'
 
 interface Flags extends JsonFlag, LabRootFlag {
@@ -33,20 +41,14 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
   },
   parameters: {
     flags: {
-      output: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'FILE',
-        brief: `The topology file to write (default: NAME${fileEnding} here)`
-      },
+      output: textFlag('FILE', `The topology file to write (default: NAME${fileEnding} here)`),
       driver: {
         kind: 'enum',
         values: machineDrivers,
         optional: true,
         brief: 'Driver of all entities (default: uml)'
       },
-      force: { kind: 'boolean', optional: true, withNegated: false, brief: 'Overwrite existing files' },
+      force: switchFlag('Overwrite existing files'),
       ...labRootFlag,
       ...pullFlag,
       ...jsonFlag

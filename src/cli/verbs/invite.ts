@@ -7,7 +7,7 @@ import { formatDuration } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { readToken } from '../base/token.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly expires?: number
@@ -54,26 +54,9 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
         optional: true,
         brief: 'Role of the joining host (default: member)'
       },
-      for: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'PEERID',
-        brief: 'Only for the host with the id of `violin join --id`'
-      },
-      cancel: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'TOKEN',
-        brief: 'Cancel this invite'
-      },
-      'without-network-key': {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Omit the network key from the invite'
-      },
+      for: textFlag('PEERID', 'Only for the host with the id of `violin join --id`'),
+      cancel: textFlag('TOKEN', 'Cancel this invite'),
+      'without-network-key': switchFlag('Omit the network key from the invite'),
       ...jsonFlag
     }
   },

@@ -6,7 +6,14 @@ import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { startNewHost } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
-import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from '../base/flags.ts'
+import {
+  viaFlag,
+  jsonFlag,
+  networkKeyOption,
+  type NewHostFlags,
+  newHostFlags,
+  switchFlag
+} from '../base/flags.ts'
 
 interface Flags extends NewHostFlags {
   readonly via?: readonly string[]
@@ -23,12 +30,7 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
     flags: {
       ...newHostFlags,
       ...viaFlag,
-      id: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Only print the id of this host, for `violin invite --for`'
-      },
+      id: switchFlag('Only print the id of this host, for `violin invite --for`'),
       ...jsonFlag
     },
     positional: {

@@ -17,7 +17,7 @@ import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { resolveNic, resolveViolinOrEntity } from '#client/input/names.ts'
 import { readLinkWord } from '#library/link.ts'
-import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { durationFlag, entityArgument, type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
 
 interface ChangeFlags extends JsonFlag {
   readonly timeout: number
@@ -100,12 +100,7 @@ const down: Command<Context> = buildCommand<
   docs: { brief: 'Cut the link of a vNIC' },
   parameters: {
     flags: {
-      carrier: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: "Also remove the carrier of the machine's interface"
-      },
+      carrier: switchFlag("Also remove the carrier of the machine's interface"),
       ...changeFlags
     },
     positional: { kind: 'tuple', parameters: [nicArgument] }

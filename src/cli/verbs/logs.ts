@@ -7,7 +7,7 @@ import { untilInterrupted } from '../base/interruption.ts'
 import { type LogOptions, printDaemonLog } from '../host/daemon-log.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { runSession } from '#client/streams/session.ts'
-import { entityArgument } from '../base/flags.ts'
+import { entityArgument, switchFlag } from '../base/flags.ts'
 
 interface Flags {
   readonly follow?: boolean
@@ -22,7 +22,7 @@ export const logs: Command<Context> = buildCommand<Flags, [target?: string], Con
   },
   parameters: {
     flags: {
-      follow: { kind: 'boolean', optional: true, withNegated: false, brief: 'Print new lines until Ctrl-C' },
+      follow: switchFlag('Print new lines until Ctrl-C'),
       tail: {
         kind: 'parsed',
         parse: parseCount,

@@ -17,7 +17,9 @@ import {
   type JsonFlag,
   jsonFlag,
   nameFlag,
-  networkArgument
+  networkArgument,
+  switchFlag,
+  textFlag
 } from '../base/flags.ts'
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
@@ -66,20 +68,10 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
   },
   parameters: {
     flags: {
-      subnet: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'CIDR',
-        brief: 'Subnet of the private network (default: a free /24 of 10.0.0.0/8)'
-      },
-      approve: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief:
-          'Admit each host by `violin offer NAME/lan --to HOST` (default: every member of the mesh can join, since it came by an invite)'
-      },
+      subnet: textFlag('CIDR', 'Subnet of the private network (default: a free /24 of 10.0.0.0/8)'),
+      approve: switchFlag(
+        'Admit each host by `violin offer NAME/lan --to HOST` (default: every member of the mesh can join, since it came by an invite)'
+      ),
       ipv6: {
         kind: 'boolean',
         optional: true,
@@ -144,13 +136,10 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
         placeholder: 'ADDRESS',
         brief: 'With an invite: address of a member to ask before those of the invite'
       },
-      ip: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'ADDRESS',
-        brief: 'IPv4 address of this host in the private network (default: the next free one)'
-      },
+      ip: textFlag(
+        'ADDRESS',
+        'IPv4 address of this host in the private network (default: the next free one)'
+      ),
       ...optionFlags
     },
     positional: {

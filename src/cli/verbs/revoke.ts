@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { LeftBehind } from '#api/results.ts'
 import { paragraph, printJson, printLine, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, yesFlag, switchFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly yes?: boolean
@@ -19,24 +19,9 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
   },
   parameters: {
     flags: {
-      'and-below': {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Also revoke all hosts that it admitted'
-      },
-      undo: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'End the revocations that this admin signed'
-      },
-      purge: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Also remove what it leaves behind; its VIOLINs end'
-      },
+      'and-below': switchFlag('Also revoke all hosts that it admitted'),
+      undo: switchFlag('End the revocations that this admin signed'),
+      purge: switchFlag('Also remove what it leaves behind; its VIOLINs end'),
       ...yesFlag,
       ...jsonFlag
     },

@@ -14,7 +14,9 @@ import {
   jsonFlag,
   type TopologyFlags,
   topologyFlags,
-  topologySettings
+  topologySettings,
+  switchFlag,
+  textFlag
 } from '../base/flags.ts'
 
 interface Flags extends JsonFlag, TopologyFlags {
@@ -32,15 +34,9 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
   },
   parameters: {
     flags: {
-      output: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'DIR',
-        brief: 'Folder to write (default: NAME.results)'
-      },
-      keep: { kind: 'boolean', optional: true, withNegated: false, brief: 'Keep the VIOLIN running' },
-      force: { kind: 'boolean', optional: true, withNegated: false, brief: 'Replace the folder' },
+      output: textFlag('DIR', 'Folder to write (default: NAME.results)'),
+      keep: switchFlag('Keep the VIOLIN running'),
+      force: switchFlag('Replace the folder'),
       timeout: durationFlag('Longest time until the VIOLIN runs', '120s'),
       ...topologyFlags,
       ...jsonFlag

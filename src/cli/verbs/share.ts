@@ -5,7 +5,7 @@ import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { type JsonFlag, jsonFlag, violinArgument } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, violinArgument, switchFlag, textFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly with?: string
@@ -24,22 +24,12 @@ export const share: Command<Context> = buildCommand<Flags, [name: string], Conte
   },
   parameters: {
     flags: {
-      with: { kind: 'parsed', parse: String, optional: true, placeholder: 'HOST', brief: 'The other host' },
+      with: textFlag('HOST', 'The other host'),
       role: { kind: 'enum', values: shareRoles, optional: true, brief: 'Its new role' },
-      withdraw: { kind: 'boolean', optional: true, withNegated: false, brief: 'End its role' },
-      purge: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'With --withdraw: also remove its devices, offers and routes'
-      },
-      accept: { kind: 'boolean', optional: true, withNegated: false, brief: 'Accept the role of this host' },
-      decline: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Give up the role of this host'
-      },
+      withdraw: switchFlag('End its role'),
+      purge: switchFlag('With --withdraw: also remove its devices, offers and routes'),
+      accept: switchFlag('Accept the role of this host'),
+      decline: switchFlag('Give up the role of this host'),
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [violinArgument] }

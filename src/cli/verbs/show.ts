@@ -29,7 +29,8 @@ import {
   jsonFlag,
   violinArgument,
   type WideFlag,
-  wideFlag
+  wideFlag,
+  switchFlag
 } from '../base/flags.ts'
 
 interface Flags extends JsonFlag, WideFlag {
@@ -49,30 +50,12 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     flags: {
       ...wideFlag('Also show MAC addresses, kinds, standby hosts, all paths and the ids'),
       ...jsonFlag,
-      config: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Print the configuration of FRR, nftables and dnsmasq in its entities, or in NAME/ENTITY'
-      },
-      drops: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Show the frames that its hosts dropped, by reason'
-      },
-      stats: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Show the bytes, frames and drops of each vNIC, vLAN and trunk'
-      },
-      watch: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Print each change of its state until Ctrl-C; with --json one document per line'
-      }
+      config: switchFlag(
+        'Print the configuration of FRR, nftables and dnsmasq in its entities, or in NAME/ENTITY'
+      ),
+      drops: switchFlag('Show the frames that its hosts dropped, by reason'),
+      stats: switchFlag('Show the bytes, frames and drops of each vNIC, vLAN and trunk'),
+      watch: switchFlag('Print each change of its state until Ctrl-C; with --json one document per line')
     },
     positional: { kind: 'tuple', parameters: [violinArgument] }
   },

@@ -10,7 +10,7 @@ import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { entityArgument, type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly ipv6?: boolean
@@ -29,7 +29,7 @@ export const trace: Command<Context> = buildCommand<Flags, [from: string, to: st
   parameters: {
     flags: {
       ...jsonFlag,
-      ipv6: { kind: 'boolean', optional: true, withNegated: false, brief: 'Probe the IPv6 address' },
+      ipv6: switchFlag('Probe the IPv6 address'),
       tcp: {
         kind: 'parsed',
         parse: readPort,

@@ -3,7 +3,7 @@ import type { HostRow } from '#api/results.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly check?: boolean
@@ -17,12 +17,7 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
   },
   parameters: {
     flags: {
-      check: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Only look; the package manager installs releases'
-      },
+      check: switchFlag('Only look; the package manager installs releases'),
       ...jsonFlag
     }
   },
