@@ -24,12 +24,23 @@ export function switchFlag(brief: string): SwitchFlag {
   return { kind: 'boolean', optional: true, withNegated: false, brief }
 }
 
-/** Returns an optional flag with any text as its value. */
-export function textFlag(
-  placeholder: string,
+type TextFlag = Readonly<{
+  kind: 'parsed'
+  parse: (text: string) => string
+  optional: true
+  placeholder: string
   brief: string
-): { kind: 'parsed'; parse: (text: string) => string; optional: true; placeholder: string; brief: string } {
+}>
+type ListFlag = TextFlag & { readonly variadic: true }
+
+/** Returns an optional flag with any text as its value. */
+export function textFlag(placeholder: string, brief: string): TextFlag {
   return { kind: 'parsed', parse: String, optional: true, placeholder, brief }
+}
+
+/** Returns a {@link textFlag} that can be repeated. */
+export function listFlag(placeholder: string, brief: string): ListFlag {
+  return { ...textFlag(placeholder, brief), variadic: true }
 }
 
 export interface JsonFlag {
@@ -127,57 +138,22 @@ export const noTrashFlag: { 'no-trash': SwitchFlag } = { 'no-trash': switchFlag(
 export interface NoTrashFlag {
   readonly 'no-trash'?: boolean
 }
-export const listenFlag = {
-  listen: {
-    kind: 'parsed',
-    parse: (text: string): string => text,
-    optional: true,
-    variadic: true,
-    placeholder: 'MULTIADDR',
-    brief: 'Listen address, such as /ip4/0.0.0.0/tcp/4780'
-  }
-} as const
-export const announceFlag = {
-  announce: {
-    kind: 'parsed',
-    parse: (text: string): string => text,
-    optional: true,
-    variadic: true,
-    placeholder: 'ADDRESS',
-    brief: 'Address at which others reach this host through a NAT, as 203.0.113.5:4780'
-  }
-} as const
-export const viaFlag = {
-  via: {
-    kind: 'parsed',
-    parse: (text: string): string => text,
-    optional: true,
-    variadic: true,
-    placeholder: 'ADDRESS',
-    brief: 'Address of a member to ask before those of the invite'
-  }
-} as const
+export const listenFlag: { listen: ListFlag } = {
+  listen: listFlag('MULTIADDR', 'Listen address, such as /ip4/0.0.0.0/tcp/4780')
+}
+export const announceFlag: { announce: ListFlag } = {
+  announce: listFlag('ADDRESS', 'Address at which others reach this host through a NAT, as 203.0.113.5:4780')
+}
+export const viaFlag: { via: ListFlag } = {
+  via: listFlag('ADDRESS', 'Address of a member to ask before those of the invite')
+}
 
-export const nameFlag = {
-  name: {
-    kind: 'parsed',
-    parse: (text: string): string => text,
-    optional: true,
-    placeholder: 'N',
-    brief: 'Name of the host'
-  }
-} as const
+export const nameFlag: { name: TextFlag } = { name: textFlag('N', 'Name of the host') }
 
 /** The key of a closed network. */
-export const networkKeyFlag = {
-  'network-key': {
-    kind: 'parsed',
-    parse: (text: string): string => text,
-    optional: true,
-    placeholder: 'FILE',
-    brief: 'File with the network key (init: `new` creates one)'
-  }
-} as const
+export const networkKeyFlag: { 'network-key': TextFlag } = {
+  'network-key': textFlag('FILE', 'File with the network key (init: `new` creates one)')
+}
 
 /** Flags of commands that create the identity of this host. */
 export interface NewHostFlags extends JsonFlag {
@@ -305,43 +281,15 @@ export function problemLines(problem: string): readonly Styled[] {
 export interface LabRootFlag {
   readonly labRoot?: string
 }
-export const labRootFlag: {
-  readonly labRoot: {
-    readonly kind: 'parsed'
-    readonly parse: StringConstructor
-    readonly optional: true
-    readonly placeholder: string
-    readonly brief: string
-  }
-} = {
-  labRoot: {
-    kind: 'parsed',
-    parse: String,
-    optional: true,
-    placeholder: 'FOLDER',
-    brief: 'Folder whose files a containerlab file can bind (default: its own)'
-  }
+export const labRootFlag: { labRoot: TextFlag } = {
+  labRoot: textFlag('FOLDER', 'Folder whose files a containerlab file can bind (default: its own)')
 }
 
 export interface ViolinNameFlag {
   readonly name?: string
 }
-export const violinNameFlag: {
-  readonly name: {
-    readonly kind: 'parsed'
-    readonly parse: (text: string) => string
-    readonly optional: true
-    readonly placeholder: string
-    readonly brief: string
-  }
-} = {
-  name: {
-    kind: 'parsed',
-    parse: violinName,
-    optional: true,
-    placeholder: 'NAME',
-    brief: 'Name of the VIOLIN (default: that of the file or lab)'
-  }
+export const violinNameFlag: { name: TextFlag } = {
+  name: { ...textFlag('NAME', 'Name of the VIOLIN (default: that of the file or lab)'), parse: violinName }
 }
 
 function violinName(text: string): string {

@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { pullImage } from '#client/input/pull-container.ts'
-import { type JsonFlag, jsonFlag, textFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, textFlag, listFlag } from '../base/flags.ts'
 
 const builders = ['tiny', 'router', 'host'] as const
 
@@ -38,14 +38,7 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
   parameters: {
     flags: {
       as: textFlag('NAME', 'Name of your own image'),
-      with: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        variadic: true,
-        placeholder: 'PACKAGE',
-        brief: 'A Debian package to add'
-      },
+      with: listFlag('PACKAGE', 'A Debian package to add'),
       copy: {
         kind: 'parsed',
         parse: parseCopy,

@@ -8,7 +8,7 @@ import { runDaemonTask } from '#client/base/program.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { findDaemon } from '../base/setup.ts'
 import { describeExitUse } from '../host/checks.ts'
-import { type JsonFlag, jsonFlag, networkArgument } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, networkArgument, switchFlag } from '../base/flags.ts'
 
 /** Time for which `off` waits for a daemon to notice it. */
 const daemonTimeoutMs = 5_000
@@ -18,7 +18,7 @@ interface UndoFlags extends JsonFlag {
 }
 
 function undoFlags(brief: string) {
-  return { undo: { kind: 'boolean', optional: true, withNegated: false, brief }, ...jsonFlag } as const
+  return { undo: switchFlag(brief), ...jsonFlag } as const
 }
 
 const offer = buildCommand<UndoFlags, [name: string], Context>({

@@ -19,7 +19,8 @@ import {
   nameFlag,
   networkArgument,
   switchFlag,
-  textFlag
+  textFlag,
+  listFlag
 } from '../base/flags.ts'
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
@@ -36,14 +37,7 @@ interface OptionFlags extends JsonFlag {
 
 const optionFlags = {
   name: { ...nameFlag.name, brief: 'Name of this host, if it is in no mesh yet (default: its hostname)' },
-  route: {
-    kind: 'parsed',
-    parse: String,
-    optional: true,
-    variadic: true,
-    placeholder: 'NETWORK',
-    brief: 'Route packets of the others to a subnet of this site, such as 192.168.7.0/24'
-  },
+  route: listFlag('NETWORK', 'Route packets of the others to a subnet of this site, such as 192.168.7.0/24'),
   // The parser finds the negation only of a name in camel case.
   acceptRoutes: {
     kind: 'boolean',
@@ -128,14 +122,7 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
   },
   parameters: {
     flags: {
-      via: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        variadic: true,
-        placeholder: 'ADDRESS',
-        brief: 'With an invite: address of a member to ask before those of the invite'
-      },
+      via: listFlag('ADDRESS', 'With an invite: address of a member to ask before those of the invite'),
       ip: textFlag(
         'ADDRESS',
         'IPv4 address of this host in the private network (default: the next free one)'
