@@ -1,6 +1,7 @@
 /** Extracts measurements from the output of commands: round trips of ping, rates of iperf3, and printed numbers. */
 import type { Point, Series } from '#plot/plot.ts'
 import { type IperfRate, iperfRates } from './iperf.ts'
+import { parseScript } from '#core/base/shell.ts'
 
 /** A line of output. */
 export interface OutputLine {
@@ -50,8 +51,12 @@ export function meansOf(lines: readonly OutputLine[]): Value[] {
 
 /** Returns whether a shell command prints a measurement: it ends with ping or a client of iperf3, and keeps the output. */
 export function isMeasuring(command: string): boolean {
-  const unfiltered = command.replaceAll(/ 2>(?:&1| ?[\w/.-]+)|\| *tee\b[^;&|>\n]*/g, ' ')
-  return /(?:^|[\s;&(/])(?:ping6?|iperf3 (?:[^;&|>\n]* )?(?:-c|--client))\s[^;&|>\n]*\n?$/.test(unfiltered)
+  const commands = parseScript(command)
+  const last = commands.slice(commands.findLastIndex(({ words }) => words[0] !== 'tee'))
+  if (last.some(({ end, redirections }) => end === '&' || redirections.some((one) => /^[1&]?>/.test(one))))
+    return false
+  // Another program can run it, as `timeout` does.
+  return /(?:^|[ /])(?:ping6?|iperf3 (?:.* )?(?:-c|--client)) /.test(last[0]?.words.join(' ') ?? '')
 }
 
 /** Returns the measurements in `lines`. `startedAtMs`: start of each step, because iperf3 prints relative times. */

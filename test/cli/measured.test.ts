@@ -142,7 +142,7 @@ test('a command measures if it ends with ping or a client of iperf3 whose output
 })
 
 test('a command also measures through `tee`, and with its errors redirected', () => {
-  for (const command of ['iperf3 -c b | tee /tmp/x', 'ping b 2>&1', 'ping b 2>/dev/null'])
+  for (const command of ['iperf3 -c b | tee /tmp/x', 'ping b 2>&1', 'ping b 2>/dev/null', 'ping b # a -> b'])
     assert.ok(isMeasuring(command), command)
   for (const command of ['ping b >/dev/null 2>&1', 'ping b | tee x >/dev/null', 'ping b | tee x | wc -l'])
     assert.ok(!isMeasuring(command), command)

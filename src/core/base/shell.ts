@@ -24,3 +24,145 @@ export function splitWords(command: string): string[] {
     )
   )
 }
+
+export interface SimpleCommand {
+  /** The program and its arguments, without quotes. Variables stay as written, and a substitution becomes `$()`. */
+  readonly words: readonly string[]
+  /** The line of its program, counted from 1. */
+  readonly line: number
+  /** Operators of its redirections, such as `2>`. */
+  readonly redirections: readonly string[]
+  /** The operator after it, such as `&&` or a line break. */
+  readonly end: string
+  /** It is inside a condition, a loop, braces, parentheses or a substitution. */
+  readonly isNested: boolean
+}
+
+/** Returns the simple commands of a script in the order of their ends. Accepts any text, in linear time. */
+export function parseScript(script: string): SimpleCommand[] {
+  return new Lexer(`${script}\n`).read()
+}
+
+/** Returns the words of a command without `exec` and `nohup`, and its program without the folder. */
+export function programWords({ words }: Pick<SimpleCommand, 'words'>): string[] {
+  const [path = '', ...rest] = words.slice(words.findIndex((word) => word !== 'exec' && word !== 'nohup'))
+  return [path.replace(/^\/.*\//, ''), ...rest]
+}
+
+const quotedToken = /\\[^]|\$\(|[^\\$"`]+|[^]/y
+const plainToken =
+  /\\[^]|'[^']*'?|\$\{[^}]*\}?|[$<>]\(|\( *\)|\d?(?:<<[<-]?|>>|[<>][&|]?)|&>>?|&&|\|[|&]|;[;&]|[\w./:=+-]+|[^]/y
+/** Reserved words before a command, with their change of the depth. */
+const reserved: ReadonlyMap<string, number> = new Map([
+  ...['if', 'while', 'until', 'for', 'select', 'case', '{'].map((word) => [word, 1] as const),
+  ...['then', 'elif', 'else', 'do', 'function', '!'].map((word) => [word, 0] as const),
+  ...['fi', 'done', 'esac', '}'].map((word) => [word, -1] as const)
+])
+
+/** The unfinished command of a script, or of a part in parentheses or backquotes. */
+class Scope {
+  closer = ''
+  /** `data`: arithmetic or an array. `head`: the words after `for` or `function`. `pattern`: one of `case`. */
+  mode: 'command' | 'data' | 'head' | 'pattern' = 'command'
+  words: string[] = []
+  word: string | null = null
+  line = 0
+  isQuoted = false
+  redirections: string[] = []
+  awaitsTarget = false
+}
+
+class Lexer {
+  readonly #text: string
+  readonly #commands: SimpleCommand[] = []
+  readonly #outer: Scope[] = []
+  /** End markers of the here-documents that begin on the next line. */
+  readonly #markers: string[] = []
+  #scope = new Scope()
+  #at = 0
+  #line = 1
+  #depth = 0
+
+  constructor(text: string) {
+    this.#text = text
+  }
+
+  read(): SimpleCommand[] {
+    while (this.#at < this.#text.length) {
+      const scope = this.#scope
+      const token = this.#next(scope.isQuoted ? quotedToken : plainToken)
+      if (token === '\\\n') continue
+      if (token === '"') scope.isQuoted = !scope.isQuoted
+      if (token === '$(' || (token === '`' && scope.closer !== '`')) this.#open(token)
+      else if (token === '"') this.#append('')
+      else if (scope.isQuoted) this.#append(token.replace(/^\\(?=["\\$`])/, ''))
+      else this.#readPlain(token, scope)
+    }
+    return this.#commands
+  }
+
+  #next(pattern: RegExp): string {
+    pattern.lastIndex = this.#at
+    const token = pattern.exec(this.#text)?.[0] ?? ''
+    this.#at += token.length
+    this.#line += token.split('\n').length - 1
+    return token
+  }
+
+  #readPlain(token: string, scope: Scope): void {
+    if (token === '#' && scope.word === null) this.#next(/[^\n]*/y)
+    else if (/^[<>]?\($/.test(token) && scope.mode !== 'pattern') this.#open(token)
+    else if (/^[ \t\r(]$/.test(token)) this.#endWord(scope)
+    // `()` follows the name of a function.
+    else if (token.startsWith('(')) Object.assign(scope, { words: [], word: null })
+    else if (/^[\d&]?[<>]/.test(token)) {
+      this.#endWord(scope)
+      scope.redirections.push(token)
+      scope.awaitsTarget = true
+    } else if (/^[\n;&|)`]/.test(token)) this.#endCommand(token, scope)
+    else this.#append(token.startsWith("'") ? token.slice(1, -1) : token.replace(/^\\/, ''))
+  }
+
+  #append(text: string): void {
+    const scope = this.#scope
+    if (scope.word === null && scope.words.length === 0) scope.line = this.#line
+    scope.word = (scope.word ?? '') + text
+  }
+
+  #open(token: string): void {
+    const isInData = this.#scope.mode === 'data' || this.#text[this.#at - 2] === '='
+    if (token === '(') this.#endWord(this.#scope)
+    else this.#append('$()')
+    this.#outer.push(this.#scope)
+    this.#scope = new Scope()
+    this.#scope.closer = token === '`' ? token : ')'
+    if (this.#text[this.#at] === '(' || (token === '(' && isInData)) this.#scope.mode = 'data'
+  }
+
+  #endWord(scope: Scope): void {
+    const { word, mode } = scope
+    scope.word = null
+    if (word === null || mode === 'data') return
+    if (scope.awaitsTarget) {
+      if (/^\d?<<-?$/.test(scope.redirections.at(-1) ?? '')) this.#markers.push(word)
+      scope.awaitsTarget = false
+    } else if (mode !== 'command' && word !== (mode === 'head' ? '{' : 'esac')) return
+    else if (scope.words.length === 0 && reserved.has(word)) {
+      this.#depth = Math.max(0, this.#depth + (reserved.get(word) as number))
+      scope.mode = word === 'case' ? 'pattern' : /^(?:for|select|function)$/.test(word) ? 'head' : 'command'
+    } else if (scope.words.length > 0 || !/^\w+\+?=/.test(word)) scope.words.push(word)
+  }
+
+  #endCommand(end: string, scope: Scope): void {
+    this.#endWord(scope)
+    const { words, line, redirections, mode } = scope
+    const isNested = this.#depth + this.#outer.length > 0
+    if (words.length > 0) this.#commands.push({ words, line, redirections, end, isNested })
+    Object.assign(scope, { words: [], redirections: [], awaitsTarget: false })
+    if (mode === 'head' || (mode === 'pattern' && end === ')')) scope.mode = 'command'
+    else if (end === scope.closer) this.#scope = this.#outer.pop() as Scope
+    else if (mode === 'command' && /^;./.test(end)) scope.mode = 'pattern'
+    for (const marker of end === '\n' ? this.#markers.splice(0) : [])
+      while (this.#at < this.#text.length) if (this.#next(/[^\n]*\n/y).trim() === marker) break
+  }
+}

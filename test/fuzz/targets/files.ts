@@ -34,6 +34,7 @@ import { parseScenario } from '#topology/scenario/scenario.ts'
 import { coreImn, coreXml, gns3, zipOf } from '../../topology/import/drawn-samples.ts'
 import { folderOf, graphml } from '../../topology/import/samples.ts'
 import { bytesOf, same, type Target, text } from '../target.ts'
+import { parseScript, quote } from '#core/base/shell.ts'
 
 /** Returns whether a reader accepts a file; checks that an error is one line with the place. */
 function taken(read: () => void): boolean {
@@ -341,6 +342,25 @@ const variables: Target = {
   }
 }
 
+const scripts: Target = {
+  name: 'shell scripts',
+  enters: ['core/base/shell.ts parseScript'],
+  form: 'text',
+  samples: [
+    'n=$((1<<10)); a "$(b `c`)" 2>&1 && d \\\n e # f\ncat <<-E\n\tE\n',
+    "f() { case ${1} in a|b) c 'd';; esac; }\nfor i in 1; do (f) & done\n"
+  ].map(bytesOf),
+  maxBytes: 4_096,
+  weight: 2,
+  decode(bytes) {
+    const script = text(bytes)
+    const [commands, lines] = [parseScript(script), script.split('\n').length]
+    for (const one of commands) assert.ok(one.words.length > 0 && one.line >= 1 && one.line <= lines)
+    assert.deepEqual(parseScript(`a ${quote(script)}`)[0]?.words, ['a', script])
+    return commands.length > 0
+  }
+}
+
 export const files: readonly Target[] = [
   manifests,
   traces,
@@ -354,5 +374,6 @@ export const files: readonly Target[] = [
   publishedPorts,
   texts,
   binds,
-  variables
+  variables,
+  scripts
 ]
