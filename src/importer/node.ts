@@ -2,10 +2,10 @@
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityKind } from '#core/spec/spec.ts'
-import type { Commands } from './startup/commands.ts'
 import type { MissingImages } from './container.ts'
 import type { ForeignFile, ForeignNode } from './foreign.ts'
 import type { Address, Address6 } from './network/subnets.ts'
+import type { Commands } from './startup/line-patterns.ts'
 
 export interface Node {
   readonly foreign: ForeignNode
@@ -25,6 +25,8 @@ export interface Node {
   /** Addresses by the names of vNICs in the lab: from its commands, otherwise from FRR. */
   readonly addresses: ReadonlyMap<string, Address>
   readonly ipv6: ReadonlyMap<string, Address6>
+  /** Also those that line-patterns.ts misses. They give a vLAN no prefix, which would change the images of its machines. */
+  readonly shownIpv6: ReadonlyMap<string, Address6>
   /** FRR configuration for the image of VIOLIN; null: none. */
   readonly frr: ForeignFile | null
   /** All other files. */

@@ -43,12 +43,6 @@ export function parseScript(script: string): SimpleCommand[] {
   return new Lexer(`${script}\n`).read()
 }
 
-/** Returns the words of a command without `exec` and `nohup`, and its program without the folder. */
-export function programWords({ words }: Pick<SimpleCommand, 'words'>): string[] {
-  const [path = '', ...rest] = words.slice(words.findIndex((word) => word !== 'exec' && word !== 'nohup'))
-  return [path.replace(/^\/.*\//, ''), ...rest]
-}
-
 const quotedToken = /\\[^]|\$\(|[^\\$"`]+|[^]/y
 const plainToken =
   /\\[^]|'[^']*'?|\$\{[^}]*\}?|[$<>]\(|\( *\)|\d?(?:<<[<-]?|>>|[<>][&|]?)|&>>?|&&|\|[|&]|;[;&]|[\w./:=+-]+|[^]/y

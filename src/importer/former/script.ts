@@ -3,12 +3,13 @@
  * an unchanged lab restarts none of them (core/layout/inherited.ts). The text must not change. New machines run it only if
  * their lab is too large otherwise.
  */
-import { configuresIpv6, isCommand, plainWords, prefixOf } from '../startup/commands.ts'
+import { prefixOf } from '../startup/commands.ts'
 import type { LabTool } from '../foreign.ts'
 import { macLines } from '../network/mac.ts'
 import type { Node } from '../node.ts'
 import { isStartedByFiles, startCommandOf } from '../services/services.ts'
 import type { Address, Address6 } from '../network/subnets.ts'
+import { configuresIpv6, isCommand, plainWords } from '../startup/line-patterns.ts'
 
 const inBash = '[ -n "$BASH_VERSION" ] || ! command -v bash >/dev/null || exec bash "$0"'
 const forwardIpv6 = 'echo 1 >/proc/sys/net/ipv6/conf/all/forwarding'

@@ -4,14 +4,12 @@ import { defaultDriver, driverTraits, type MachineDriver } from '#core/spec/driv
 import { referenceRemedy } from '#core/spec/image-reference.ts'
 import { formerMaxNics, maxNicsPerEntity } from '#core/spec/spec.ts'
 import { formerMaxLanMtu } from '#core/spec/words.ts'
-import { readCommands } from '../startup/commands.ts'
 import { imageReference, type MissingImages } from '../container.ts'
 import { withDisk } from '../disk.ts'
 import { type ForeignFile, type ForeignNode, type LabTool, Notes } from '../foreign.ts'
 import {
   configOfDaemons,
   findFrr,
-  isFrr,
   isGeneratedFrrFile,
   noteAddedDaemons,
   withChecksum
@@ -21,8 +19,10 @@ import { withInterfaces } from '../startup/ifupdown.ts'
 import { NameAllocator } from '../name-allocator.ts'
 import { portNetwork } from '../network/real-network.ts'
 import { shutdownFile } from './script.ts'
-import { startsService } from '../services/services.ts'
+import { startsFrr } from '../services/services.ts'
 import type { Node, NodeOptions } from '../node.ts'
+import { readCommands } from '../startup/line-patterns.ts'
+import { addressesIn, commandsIn } from '../startup/commands.ts'
 
 /** Reads a node, and adds notes for unsupported parts. */
 export function readNode(
@@ -49,7 +49,7 @@ export function readNode(
     ipv6,
     rest
   } = findFrr({ ...foreign, files }, keepsFiles ? new Notes() : notes, isFormer === true)
-  const startsBare = isFormer !== true && image === null && startsService(foreign.commands, isFrr)
+  const startsBare = isFormer !== true && image === null && startsFrr(foreign.commands)
   const conf = own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
   if (own !== null && tool !== null && !keepsFiles) noteAddedDaemons(foreign, own, notes)
   const kept = keepsFiles
@@ -58,7 +58,9 @@ export function readNode(
         .map(withoutComments)
     : rest
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
-  const commands = readCommands([...withInterfaces(foreign, isFormer), ...(foreign.implied ?? [])], names)
+  const lines = [...withInterfaces(foreign, isFormer), ...(foreign.implied ?? [])]
+  const commands = readCommands(lines, names)
+  const found = addressesIn(isFormer === true ? [] : commandsIn(lines), names)
   const shutdown = isFormer === true ? null : shutdownFile(foreign)
   const name = naming.entityName(foreign.name, 'node')
   const all = [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
@@ -69,8 +71,9 @@ export function readNode(
     image,
     nics,
     commands,
-    addresses: new Map([...addresses, ...commands.addresses]),
+    addresses: new Map([...found.addresses, ...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
+    shownIpv6: found.ipv6,
     frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
     files: withHostsFile(all, foreign, name, tool)
   }

@@ -1,7 +1,6 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
 import { quote } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
-import { configuresIpv6, readCommands } from '../startup/commands.ts'
 import type { ForeignCommand, ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
 import { healthScript, healthTool, hereDocument, toolsFolder } from '../startup/lab-functions.ts'
 import { shutdownPath } from '#core/files/lab-paths.ts'
@@ -10,6 +9,7 @@ import type { Node } from '../node.ts'
 import { withoutAddressRace } from '../services/frr.ts'
 import { type Tools, toolsOf } from '../services/service-tools.ts'
 import type { Address, Address6 } from '../network/subnets.ts'
+import { configuresIpv6, readCommands } from '../startup/line-patterns.ts'
 
 const containerBusybox = '/usr/lib/violin/busybox'
 const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'

@@ -1,6 +1,5 @@
 /** Gives a node with an image of VIOLIN `systemctl`, `service`, `ifup` and /etc/init.d, as far as its commands need them. */
 import { quote } from '#core/base/shell.ts'
-import { isCommand, parseCommand, plainWords, simpleCommands } from '../startup/commands.ts'
 import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
 import { frrServices, frrSourcesOf, isFrr } from './frr.ts'
 import { frrTool, frrToolLines } from './frr-tool.ts'
@@ -8,6 +7,8 @@ import { dhcpInterfaces, noteIgnoredOptions, unchangedCheck, withInterfaces } fr
 import type { Node } from '../node.ts'
 import { startsServicesLater, isStartedByFiles, startCommandOf } from './services.ts'
 import { toolsFolder } from '../startup/lab-functions.ts'
+import { isCommand, parseCommand, plainWords, simpleCommands } from '../startup/line-patterns.ts'
+import { servicesIn } from '../startup/commands.ts'
 
 /** Programs by their names or paths in the lab, each with the lines of a shell script. */
 export type Tools = ReadonlyMap<string, readonly string[]>
@@ -27,10 +28,12 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
       const isStopped = previous === call.replace(/\bstart\b/, 'stop')
       if (isStopped) calls.set(previous, start.endsWith(frrTool) ? `${start} stop` : ':')
       calls.set(call, start.endsWith(frrTool) && /\brestart\b/.test(call) ? `${start} restart` : start)
-    } else if (service !== null)
-      notes.add(command.place, 'services', `${service} is not started: no image has such a service`)
+    }
     previous = call
   }
+  for (const { service, place } of servicesIn(foreign.commands))
+    if (startOf(node, tool, service) === null)
+      notes.add(place, 'services', `${service} is not started: no image has such a service`)
   const tools = new Map<string, readonly string[]>()
   if (startsServicesLater(node, tool)) {
     if (node.frr !== null) tools.set(frrTool, frrToolLines(node.frr.data, frrSourcesOf(node.foreign)))

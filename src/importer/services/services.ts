@@ -1,9 +1,10 @@
 /** Services and programs of imported labs that the image `router` contains and `tiny` lacks. */
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
-import { parseCommand, simpleCommands } from '../startup/commands.ts'
 import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
 import { isFrr } from './frr.ts'
 import type { Node, NodeOptions } from '../node.ts'
+import { parseCommand, simpleCommands } from '../startup/line-patterns.ts'
+import { servicesIn } from '../startup/commands.ts'
 
 /** Start commands of services, by the names of their units in labs. */
 const services: ReadonlyMap<string, string> = new Map([
@@ -16,7 +17,7 @@ const programs = [
   ...['bash', 'bridge', 'conntrack', 'curl', 'dig', 'dnsmasq', 'ethtool', 'ip6?tables(?:-save|-restore)?'],
   ...['iperf3?', 'mtr', 'nft', 'radvd', 'smcroute(?:d|ctl)?', 'socat', 'ss', 'tcpdump', 'vtysh']
 ]
-/** Matches a line that runs one of these programs, alone or after another command. */
+/** Matches a line that runs one of these programs, alone or after another command. Fixed, as in line-patterns.ts. */
 const usesProgram = new RegExp(
   `(?:^|[;&|(\`]|\\b(?:then|do|else|exec|nohup|sudo)\\s)\\s*(?:/[\\w/]+/)?(?:${programs.join('|')})(?=[\\s;&|)]|$)`
 )
@@ -68,21 +69,18 @@ export function isBashScript(script: string): boolean {
   return bashShebang.test(script)
 }
 
-/** Returns whether one of the commands starts a service for which `isWanted` holds. */
-export function startsService(
-  commands: readonly ForeignCommand[],
-  isWanted: (service: string) => boolean
-): boolean {
+/** Returns whether one of the commands starts FRR. */
+export function startsFrr(commands: readonly ForeignCommand[]): boolean {
   return commands.flatMap(simpleCommands).some(({ text }) => {
     const parsed = parseCommand(text)
-    return parsed.kind === 'service' && isWanted(parsed.service)
+    return parsed.kind === 'service' && isFrr(parsed.service)
   })
 }
 
 /** Adds a note if a node starts the Apache of its own image in a namespace, where it fails without naming a remedy. */
 export function noteRootOnly({ name, image, foreign }: Node, { driver }: NodeOptions, notes: Notes): void {
   if (image === null || driver !== 'netns') return
-  const start = foreign.commands.find((command) => startsService([command], (one) => one === 'apache2'))
+  const start = servicesIn(foreign.commands).find(({ service }) => service === 'apache2')
   const text = `Apache refuses to run as root, the only user of ${name}; use --driver uml`
   if (start !== undefined) notes.add(start.place, 'services', text)
 }

@@ -1,46 +1,19 @@
 /** Notes the programs of a lab that the images of VIOLIN lack. Other missing programs are reported when they fail. */
 import type { LabTool, Notes } from '../foreign.ts'
 import type { Node } from '../node.ts'
-import { readCommands } from '../startup/commands.ts'
 import { noteMissingNetmasks } from '../startup/ifupdown.ts'
 import { calledScripts } from './services.ts'
+import { commandsIn } from '../startup/commands.ts'
 
 /** Programs of usual lab images. */
 const programs = [
-  ...[
-    'apk',
-    'apt',
-    'apt-get',
-    'yum',
-    'dnf',
-    'pip3?',
-    'python[23]?',
-    'perl',
-    'java',
-    'node',
-    'gcc',
-    'make',
-    'git'
-  ],
-  ...['apache2(?:ctl)?', 'a2en(?:mod|site)', 'nginx', 'lighttpd', 'haproxy', 'squid', 'named', 'unbound'],
-  ...['dhclient', 'dhcpd', 'dhcrelay', 'dhcpcd', 'birdc?6?', 'gobgpd?', 'exabgp', 'keepalived', 'lldpd'],
-  ...[
-    'ovs-[a-z]+',
-    'simple_switch\\w*',
-    'wg',
-    'wg-quick',
-    'openvpn',
-    'ipsec',
-    'swanctl',
-    'ipset',
-    'ifreload'
-  ],
-  ...['sshd?', 'ssh-keygen', 'openssl', 'sudo', 'tshark', 'nmap', 'hping3', 'scapy', 'jq', 'mgen', 'vsftpd']
+  'apk|apt|apt-get|yum|dnf|pip3?|python[23]?|perl|java|node|gcc|make|git',
+  'apache2(?:ctl)?|a2en(?:mod|site)|nginx|lighttpd|haproxy|squid|named|unbound',
+  'dhclient|dhcpd|dhcrelay|dhcpcd|birdc?6?|gobgpd?|exabgp|keepalived|lldpd',
+  'ovs-[a-z]+|simple_switch\\w*|wg|wg-quick|openvpn|ipsec|swanctl|ipset|ifreload',
+  'sshd?|ssh-keygen|openssl|sudo|tshark|nmap|hping3|scapy|jq|mgen|vsftpd'
 ]
-/** Matches these programs alone, or after another command. */
-const missingProgram = new RegExp(
-  String.raw`(?:^|[;&|(]|\b(?:then|do|else|exec|nohup)\s)\s*(?:/[\w/]+/)?(${programs.join('|')})(?=[\s;&|)]|$)`
-)
+const missingProgram = new RegExp(`^(?:${programs.join('|')})$`)
 
 /** Matches no command, or one that only keeps a container running. */
 const idleCommand =
@@ -66,15 +39,18 @@ export function noteMissingPrograms(node: Node, tool: LabTool | null, notes: Not
       : "import the lab's own image: violin image import FILE"
   const known = new Set(files.map(({ path }) => path.slice(path.lastIndexOf('/') + 1)))
   // A script that a command runs reports only the status of its last line.
-  const called = calledScripts(node).flatMap((script) => readCommands(script, new Set()).lines)
-  if (called.some(({ text }) => /^[^#]*\bifup\s/.test(text.slice(0, 300))))
-    noteMissingNetmasks(foreign, notes)
-  for (const { text, place, isInHereDoc } of [...commands.lines, ...called]) {
-    const program = isInHereDoc
-      ? undefined
-      : missingProgram.exec(text.slice(0, 300).replace(/#.*|["'].*/, ''))?.[1]
-    if (program === undefined || known.has(program)) continue
+  const called = calledScripts(node).flatMap(commandsIn)
+  if (called.some((one) => programOf(one.words) === 'ifup')) noteMissingNetmasks(foreign, notes)
+  for (const { words, place } of [...commandsIn(commands.lines), ...called]) {
+    const program = programOf(words)
+    if (!missingProgram.test(program) || known.has(program)) continue
     known.add(program)
     notes.add(place, 'programs', `${name} runs ${program}, which the images of VIOLIN lack; ${remedy}`)
   }
+}
+
+/** Returns the name of the program that a command runs. */
+function programOf(words: readonly string[]): string {
+  const path = words.find((word) => word !== 'exec' && word !== 'nohup') ?? ''
+  return path.slice(0, 300).replace(/^\/[\w/]+\//, '')
 }

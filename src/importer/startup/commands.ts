@@ -1,9 +1,10 @@
-/** Reads addresses and services from the start-up commands of a node, one per line. */
+/** Reads addresses and services from the start-up commands of a node. */
+import { parseScript, quote, type SimpleCommand } from '#core/base/shell.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
-import type { ForeignCommand } from '../foreign.ts'
+import type { ForeignCommand, Place } from '../foreign.ts'
 import { type Address, type Address6, parseAddress, parseAddress6 } from '../network/subnets.ts'
 
-/** Meaning of a line. */
+/** Meaning of a command. */
 export type ParsedCommand =
   | { readonly kind: 'address'; readonly nic: string; readonly address: Address }
   | { readonly kind: 'ipv6'; readonly nic: string; readonly address: Address6 }
@@ -13,25 +14,59 @@ export type ParsedCommand =
 
 const other: ParsedCommand = { kind: 'other' }
 
-/**
- * Returns the meaning of one line of a start-up script. Supports only simple commands without pipes, quotes and
- * variables.
- */
-export function parseCommand(line: string): ParsedCommand {
-  const [name = '', ...rest] = plainWords(line)
+export interface PlacedCommand extends SimpleCommand {
+  readonly place: Place
+}
+
+/** Returns the simple commands of a node. The lines of one file are one script; other lines stand alone. */
+export function commandsIn(lines: readonly ForeignCommand[]): PlacedCommand[] {
+  const scripts = Map.groupBy(lines, (line) => (line.role === undefined ? line.place.file : line))
+  return [...scripts.values()].flatMap((script) => {
+    const text = script.map((line) => line.words?.map(quote).join(' ') ?? line.text).join('\n')
+    const { place } = script.at(-1) as ForeignCommand
+    return parseScript(text).map((one) => ({ ...one, place: script[one.line - 1]?.place ?? place }))
+  })
+}
+
+/** The first address of each vNIC, by its name in the lab. */
+export interface NicAddresses {
+  readonly addresses: ReadonlyMap<string, Address>
+  readonly ipv6: ReadonlyMap<string, Address6>
+}
+
+/** Returns the addresses that commands set on `nics` without a condition. */
+export function addressesIn(commands: readonly SimpleCommand[], nics: ReadonlySet<string>): NicAddresses {
+  const [addresses, ipv6] = [new Map<string, Address>(), new Map<string, Address6>()]
+  let isConditional = false
+  for (const { words, end, isNested } of commands) {
+    const parsed = isNested || isConditional ? other : meaningOf(words)
+    if ('nic' in parsed && nics.has(parsed.nic)) {
+      if (parsed.kind === 'address' && !addresses.has(parsed.nic)) addresses.set(parsed.nic, parsed.address)
+      if (parsed.kind === 'ipv6' && !ipv6.has(parsed.nic)) ipv6.set(parsed.nic, parsed.address)
+    }
+    // Before `&&`, these programs are steps and not tests.
+    const isStep: boolean = !isConditional && /\b(?:ip|ifconfig|sysctl|sleep)$/.test(words[0] ?? '')
+    isConditional = end === '||' || (end === '&&' && !isStep)
+  }
+  return { addresses, ipv6 }
+}
+
+/** Returns the meaning of a simple command. That of a command with variables is not known. */
+export function meaningOf([path = '', ...rest]: readonly string[]): ParsedCommand {
+  if (!rest.every((word) => /^[\w./:@+-]{1,1000}$/.test(word))) return other
+  const name = path.replace(/^\/(?:usr\/)?s?bin\//, '')
   if (name === 'ip') return parseIp(rest)
   if (name === 'ifconfig') return parseIfconfig(rest)
   const started = serviceStarted(name, rest)
   return started === null ? other : { kind: 'service', service: started.replace(/\.service$/, '') }
 }
 
-/** Returns the words of a simple command, without the folder of its program; none for any other line. */
-export function plainWords(line: string): string[] {
-  if (line.length > 1_000 || !/^[\w\s./:@+-]+$/.test(line)) return []
-  return line
-    .trim()
-    .replace(/^\/(?:usr\/)?s?bin\//, '')
-    .split(/\s+/)
+/** Returns the services that the lines of a node start. */
+export function servicesIn(lines: readonly ForeignCommand[]): { service: string; place: Place }[] {
+  return commandsIn(lines).flatMap(({ words, place }) => {
+    const parsed = meaningOf(words)
+    return parsed.kind === 'service' ? [{ service: parsed.service, place }] : []
+  })
 }
 
 function parseIp(words: readonly string[]): ParsedCommand {
@@ -94,61 +129,4 @@ function serviceStarted(program: string, words: readonly string[]): string | nul
   if (program === 'service') return verb.test(words[1] ?? '') ? (words[0] ?? null) : null
   if (program === 'systemctl') return verb.test(words[0] ?? '') ? (words[1] ?? null) : null
   return null
-}
-
-export interface Line extends ForeignCommand {
-  readonly parsed: ParsedCommand
-  readonly isInHereDoc: boolean
-  /** The address of {@link Commands} that the line sets. */
-  readonly address: Address | Address6 | null
-}
-
-/** The commands of a node, and the addresses that they set. */
-export interface Commands {
-  /** First address of each vNIC, by its name in the lab. */
-  readonly addresses: ReadonlyMap<string, Address>
-  readonly ipv6: ReadonlyMap<string, Address6>
-  readonly lines: readonly Line[]
-}
-
-/** Reads the start-up commands of a node. `nics` are its vNICs by their names in the lab. */
-export function readCommands(commands: readonly ForeignCommand[], nics: ReadonlySet<string>): Commands {
-  const addresses = new Map<string, Address>()
-  const ipv6 = new Map<string, Address6>()
-  /** End marker of the current here-document (`<< EOF`); null: none. */
-  let hereDocEnd: string | null = null
-  const lines = commands.map((command): Line => {
-    const { text } = command
-    const isInHereDoc = hereDocEnd !== null
-    if (hereDocEnd === null) hereDocEnd = /<<-?\s*["'\\]?(\w+)/.exec(text)?.[1] ?? null
-    else if (text.trim() === hereDocEnd) hereDocEnd = null
-    const parsed = isInHereDoc ? other : parseCommand(text)
-    const line = { ...command, parsed, isInHereDoc, address: null }
-    // An indented line may be conditional.
-    if (!('nic' in parsed) || /^\s/.test(text) || !nics.has(parsed.nic)) return line
-    if ((parsed.kind === 'address' ? addresses : ipv6).has(parsed.nic)) return line
-    if (parsed.kind === 'address') addresses.set(parsed.nic, parsed.address)
-    else ipv6.set(parsed.nic, parsed.address)
-    return { ...line, address: parsed.address }
-  })
-  return { addresses, ipv6, lines }
-}
-
-/** Returns whether a command configures IPv6. */
-export function configuresIpv6(line: string): boolean {
-  return (
-    isCommand(line) && /\s-6\s|inet6|\bipv6\b|\s[\da-fA-F]{0,4}:[\da-fA-F:]*:[\da-fA-F]{0,4}\/\d/.test(line)
-  )
-}
-
-/** Returns whether a line contains a command; false for empty lines, comments and `:`. */
-export function isCommand(line: string): boolean {
-  return /^\s*[^\s#:]/.test(line)
-}
-
-/** Splits a line of a script at `;` and `&&`, and removes its comment. Lines with quotes stay whole. */
-export function simpleCommands(command: ForeignCommand): ForeignCommand[] {
-  const line = command.text.replace(/(?:^|\s)#.*/, '')
-  if (command.words !== undefined || /["']/.test(line)) return [command]
-  return line.split(/;|&&/).flatMap((text) => (text.trim() === '' ? [] : [{ ...command, text }]))
 }

@@ -1,9 +1,10 @@
 /** Converts /etc/network/interfaces (interfaces(5)) to the commands with which `ifup` configures the interfaces. */
 import { hash } from 'node:crypto'
 import { contentAt } from '#core/spec/line-ends.ts'
-import { parseCommand, prefixOf } from './commands.ts'
+import { prefixOf } from './commands.ts'
 import type { ForeignCommand, ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
 import { parseMac } from '../network/mac.ts'
+import { parseCommand } from './line-patterns.ts'
 
 const interfacesPath = '/etc/network/interfaces'
 /** Words that begin a part of the file. */

@@ -6,7 +6,6 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
-import { parseCommand } from '#importer/startup/commands.ts'
 import { imagesOf, type MissingImages } from '#importer/container.ts'
 import { readContainerlab } from '#importer/formats/containerlab/containerlab.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
@@ -20,6 +19,7 @@ import { readerOf } from '#topology/files.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { coreImn, coreXml, gns3 } from './drawn-samples.ts'
 import { containerlab, containerlabFiles, folderOf, graphml, kathara } from './samples.ts'
+import { parseCommand } from '#importer/startup/line-patterns.ts'
 
 /** What our own language and its addresses make of a lab; a refusal of the lab is an answer, too. */
 function outcome(read: (notes: Notes) => ForeignLab): 'taken' | 'refused' {

@@ -1,11 +1,11 @@
 /** The management network of a containerlab file: `eth0` of every node, with its address and the default route. */
 import { formatIpv4, hostRange, parseSubnet, type Subnet } from '#core/ip/ipv4.ts'
 import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
-import { configuresIpv6 } from '../../startup/commands.ts'
 import type { ForeignCommand } from '../../foreign.ts'
 import { portNetwork } from '../../network/real-network.ts'
 import type { ContainerlabFile } from './file.ts'
 import type { LinkedNode } from './links.ts'
+import { configuresIpv6 } from '../../startup/line-patterns.ts'
 
 const nic = 'eth0'
 const defaultSubnets = { ipv4: '172.20.20.0/24', ipv6: '3fff:172:20:20::/64' } as const
