@@ -10,9 +10,6 @@ import { overview } from './overview.ts'
 import { helpCommandFor } from './base/usage-errors.ts'
 import { paragraph, print, report } from '#terminal/print.ts'
 
-/** Arguments that print the overview. */
-const overviewArguments: ReadonlySet<string> = new Set(['help', '--help', '-h', '--help-all', '-H'])
-
 /** Exits without an error when the reader of a pipe has closed it (`violin list | head -1`). */
 function exitOnClosedPipe(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EPIPE') throw error
@@ -28,8 +25,9 @@ async function main(args: readonly string[]): Promise<number> {
     const standard = standardArguments(options.args)
     const [verb, ...others] = standard
     const app = await buildApp((error) => (process.exitCode = reportError(error, debug)), verb)
-    if (verb === undefined || (overviewArguments.has(verb) && others.length === 0)) {
-      print(overview(app))
+    const commands = overview(app, standard)
+    if (commands !== null) {
+      print(commands)
       return 0
     }
     if (verb === '__complete') {

@@ -1,86 +1,58 @@
-/** The output of `violin` without arguments: all commands, in the order in which people need them. */
+/** The lists of commands in `violin help`: those of daily work, of one topic, or all. */
 import type { Application } from '@stricli/core'
 import { emphasis, line, lines, styled, type Styled } from '#terminal/print.ts'
 import type { Context } from './base/context.ts'
 
-const groups: readonly { readonly title: string; readonly verbs: readonly string[] }[] = [
-  { title: 'First steps', verbs: ['up', 'status', 'logs', 'down'] },
-  {
-    title: 'This host',
-    verbs: [
-      'doctor',
-      'init',
-      'join',
-      'daemon',
-      'settings',
-      'hosts',
-      'ping',
-      'events',
-      'image',
-      'kernel',
-      'upgrade',
-      'backup',
-      'restore',
-      'drain',
-      'leave',
-      'rename',
-      'rejoin',
-      'bugreport'
-    ]
-  },
-  { title: 'Private networks of hosts', verbs: ['network'] },
-  { title: 'Members', verbs: ['invite', 'admin', 'revoke', 'refuse'] },
-  {
-    title: 'VIOLINs',
-    verbs: [
-      'import',
-      'plan',
-      'apply',
-      'list',
-      'show',
-      'ui',
-      'top',
-      'graph',
-      'wait',
-      'check',
-      'migrate',
-      'nic',
-      'stop',
-      'start',
-      'restart',
-      'reset',
-      'checkpoint',
-      'rollback',
-      'link',
-      'save',
-      'share',
-      'delete',
-      'trash'
-    ]
-  },
-  { title: 'Experiments', verbs: ['run', 'bridge'] },
-  { title: 'Teaching', verbs: ['class'] },
-  { title: 'Entities', verbs: ['exec', 'console', 'cp', 'capture', 'trace'] },
-  { title: 'Real hosts and networks', verbs: ['attach', 'detach', 'offer', 'jetway'] },
-  { title: 'To try', verbs: ['demo', 'lab'] }
-]
+const dailyVerbs = 'up down status show exec console logs cp link capture ui doctor'
 
-const intro = `violin: virtual internetworks on a mesh of ordinary hosts
+/** No topic has the name of a command, because `violin help` takes both. */
+const topics: ReadonlyMap<string, readonly [title: string, verbs: string]> = new Map([
+  ['violins', ['Create and remove VIOLINs', 'up down plan import list wait save share trash apply delete']],
+  [
+    'machines',
+    ['Use machines', 'exec console cp link nic stop start restart reset migrate checkpoint rollback']
+  ],
+  ['observing', ['See what happens', 'status show ui logs events top graph capture trace check']],
+  [
+    'setup',
+    ['Set up this host', 'doctor init daemon settings image kernel upgrade backup restore bugreport']
+  ],
+  [
+    'mesh',
+    [
+      'Work with several hosts',
+      'invite join hosts ping admin revoke refuse drain leave rename rejoin demo lab'
+    ]
+  ],
+  ['networks', ['Connect real hosts and networks', 'network attach detach offer jetway']],
+  ['experiments', ['Experiments and programs', 'run bridge']],
+  ['teaching', ['Teaching', 'class']]
+])
 
-`
+const intro = 'violin: virtual internetworks on a mesh of ordinary hosts\n\n'
 const outro = `
+More: violin help COMMAND, violin help TOPIC, violin --help --all
+Topics: ${[...topics.keys()].join(' ')}
+
 Every command takes --help, --dir DIR (the host's folder; else $VIOLIN_DIR) and
 --debug; most take --json.
 Start with: violin up FILE
 `
 
-/** Returns the overview, styled if standard output is a terminal. */
-export function overview(app: Application<Context>): Styled {
+/** Returns the list of commands that the arguments ask for; null: they ask for none. */
+export function overview(app: Application<Context>, args: readonly string[]): Styled | null {
   const root = app.root as Exclude<typeof app.root, { readonly parameters: unknown }>
-  const briefs = new Map(root.getAllEntries().map(({ name, target }) => [name.original, target.brief]))
-  const rows = groups.flatMap(({ title, verbs }) => [
-    line(emphasis('bold', title)),
-    ...verbs.map((verb) => line(`  ${verb.padEnd(11)}${briefs.get(verb) ?? ''}`))
-  ])
-  return styled(lines(intro), ...rows, lines(outro))
+  const section = ([title, verbs]: readonly [string, string]): Styled =>
+    styled(
+      line(emphasis('bold', title)),
+      ...verbs
+        .split(' ')
+        .map((verb) => line(`  ${verb.padEnd(11)}${root.getRoutingTargetForInput(verb)?.brief}`))
+    )
+  const rest = args.filter((arg) => !['help', '--help', '-h'].includes(arg))
+  if (rest.length === 0) return styled(lines(intro), section(['Daily work', dailyVerbs]), lines(outro))
+  if (['--all', '--help-all', '-H'].includes(rest.join(' ')))
+    return styled(lines(intro), ...Array.from(topics.values(), section), lines(outro))
+  const topic = rest.length < args.length ? topics.get(rest.join(' ')) : undefined
+  return topic === undefined ? null : section(topic)
 }

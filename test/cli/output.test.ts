@@ -157,11 +157,10 @@ describe('the output', () => {
     assert.match(stdout, /^remove +entity +a +princeton +not in the file\n1 unchanged\n$/m)
   })
 
-  it('without arguments is an overview of all commands', async () => {
+  it('without arguments is an overview of the daily commands', async () => {
     const { stdout, status } = await runViolin([])
     assert.equal(status, 0)
-    for (const verb of ['init', 'join', 'apply', 'exec', 'demo', 'lab'])
-      assert.match(stdout, new RegExp(`^  ${verb} `, 'm'))
+    for (const verb of ['up', 'down', 'exec']) assert.match(stdout, new RegExp(`^  ${verb} `, 'm'))
     assert.equal((await runViolin(['--help'])).stdout, stdout)
   })
 
