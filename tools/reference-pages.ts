@@ -116,7 +116,7 @@ Flags and experiments take the same forms.
 `
 
 const variablesSection = `## Variables
-\`vars:\` declares variables with their defaults, and \`--set\` of \`apply\` and \`plan\` changes them:
+\`vars:\` declares variables with their defaults, and \`--set\` of \`up\` and \`plan\` changes them:
 
 \`\`\`yaml
 name: load-\${site}
@@ -128,11 +128,11 @@ hosts:
 \`\`\`
 
 \`\`\`console
-$ violin apply load.violin.yaml --set clients=10 --set delay=50ms
+$ violin up load.violin.yaml --set clients=10 --set delay=50ms
 \`\`\`
 
 Variables are replaced in all values of the file, but not in its keys, in \`vars:\` or in the files that it names. Any other
-\`\${…}\` stays as it is, such as \`\${HOME}\` in \`env:\`. Each \`apply\` begins with the defaults. Inside \`{ }\`, YAML needs quotes
+\`\${…}\` stays as it is, such as \`\${HOME}\` in \`env:\`. Each \`up\` begins with the defaults. Inside \`{ }\`, YAML needs quotes
 around \`\${…}\`.
 `
 
@@ -148,8 +148,8 @@ hosts:
 \`include:\` adds the entries of other topology files. An entry of this file replaces one with the same name. Paths in an included
 file are relative to that file.
 
-\`after:\` lists entities that must run, with their scripts finished, before \`apply\` starts this one. Until then it is \`pending\`,
-also while one of them has failed; \`violin start\` ends its wait. The daemon on which you ran \`apply\` starts it, even if the command
+\`after:\` lists entities that must run, with their scripts finished, before \`up\` starts this one. Until then it is \`pending\`,
+also while one of them has failed; \`violin start\` ends its wait. The daemon on which you ran \`up\` starts it, even if the command
 has ended or that daemon has restarted. The order does not apply when hosts restart entities or take them over.
 `
 

@@ -70,7 +70,7 @@ export async function readClass(dir: string, name: string): Promise<Class> {
     new ViolinError(
       'store-damaged',
       `${file} cannot be read: ${why}`,
-      'restore the file, or remove it and delete the copies with `violin delete`'
+      'restore the file, or remove it and delete the copies with `violin down`'
     )
   const text = await readFile(file, 'utf8').catch((error: unknown) => {
     throw damaged(reasonOf(error))

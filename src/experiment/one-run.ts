@@ -48,7 +48,7 @@ export async function runExperiment(
     throw new ViolinError(
       'name-taken',
       `${topology.name} already exists`,
-      `delete it first: violin delete ${topology.name}`
+      `delete it first: violin down ${topology.name}`
     )
   const lifecycle = new Lifecycle({ service, isCopy: true })
   const startedAt = new Date().toISOString()

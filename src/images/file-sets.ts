@@ -171,9 +171,5 @@ function readIndex(path: string): FileIndex {
 }
 
 function missingContent(): ViolinError {
-  return new ViolinError(
-    'refused',
-    'this host lacks files of the topology',
-    'run `violin apply` with its file'
-  )
+  return new ViolinError('refused', 'this host lacks files of the topology', 'run `violin up` with its file')
 }

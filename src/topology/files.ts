@@ -269,7 +269,7 @@ export class LocalFiles {
     const file = this.#load(local, at, withUnixLines)
     this.#checkScriptSize(file, local, at)
     if (file.stored !== undefined)
-      throw this.#source.errorAt(at, `${local} cannot become a script here`, 'use `violin apply`')
+      throw this.#source.errorAt(at, `${local} cannot become a script here`, 'use `violin up`')
     const run = this.#decode(file.data, local, at)
     return file.original === null ? { run } : { run, original: new TextDecoder().decode(file.original) }
   }

@@ -147,7 +147,7 @@ const settings = {
     .exactOptional()
     .meta({
       description:
-        'A command, a script beside the topology file, or its text, run once inside. Output lines that begin with `violin: ` are warnings of `apply`'
+        'A command, a script beside the topology file, or its text, run once inside. Output lines that begin with `violin: ` are warnings of `up`'
     }),
   ...wordSchemas(placementWords, hasDefault),
   env: z

@@ -60,11 +60,7 @@ export function createMemoryService(): MemoryService {
   const find = (name: string): Topology => {
     const topology = violins.get(name) ?? [...violins.values()].find((one) => idOf(one.name) === name)
     if (topology !== undefined) return topology
-    throw new ViolinError(
-      'unknown-violin',
-      `this host knows no VIOLIN ${name}`,
-      'create one: violin apply FILE'
-    )
+    throw new ViolinError('unknown-violin', `this host knows no VIOLIN ${name}`, 'create one: violin up FILE')
   }
 
   const service: Service = {

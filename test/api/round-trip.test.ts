@@ -121,7 +121,7 @@ describe('the API on its socket', () => {
       name: 'ViolinError',
       code: 'unknown-violin',
       message: 'this host knows no VIOLIN nope',
-      remedy: 'create one: violin apply FILE'
+      remedy: 'create one: violin up FILE'
     })
   })
 

@@ -70,11 +70,11 @@ describe('a habit that works', () => {
 
 describe('a wrong command names a line that works', () => {
   for (const [line, right, effect] of [
-    ['deploy -t lab.yaml --reconfigure', 'apply lab.yaml', /lab runs/],
-    ['lstart --noterminals', 'apply', /net runs/],
+    ['deploy -t lab.yaml --reconfigure', 'up lab.yaml', /lab runs/],
+    ['lstart --noterminals', 'up', /net runs/],
     ['apply -f lab.yaml --dry-run=client', 'plan lab.yaml', /nothing to change/],
     ['destroy -t lab.clab.yml --cleanup', 'down lab.clab.yml', /lab is gone/],
-    ['rm -f lab', 'delete lab --yes', /lab is gone/],
+    ['rm -f lab', 'down lab --yes', /lab is gone/],
     ['ps -a', 'list', /^NAME /],
     ['inspect --name lab --format json', 'show lab --json', /^{"name":"lab"/],
     ['get pods -n lab -o wide', 'show lab --wide', /\nowner key /],
@@ -120,7 +120,7 @@ describe('a suggestion', async () => {
       'compose -f lab.yaml up -d': 'up lab.yaml',
       'down -v --remove-orphans': 'down',
       'log -f web': 'logs web -f',
-      'lstart -d my-lab': 'apply my-lab',
+      'lstart -d my-lab': 'up my-lab',
       "exec -t lab.yaml --cmd 'ip a'": 'exec NAME/ENTITY -- ip a',
       'connect web': 'console web',
       'describe pod web -n lab': 'show lab/web',

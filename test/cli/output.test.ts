@@ -316,7 +316,7 @@ describe('with --json a command prints one document', () => {
     refused(
       await bench.violin(['show', 'nope', '--json']),
       1,
-      'this host knows no VIOLIN nope; create one: violin apply FILE'
+      'this host knows no VIOLIN nope; create one: violin up FILE'
     )
   })
 })
@@ -326,7 +326,7 @@ describe('an error', () => {
     refused(
       await bench.violin(['show', 'nope']),
       1,
-      'this host knows no VIOLIN nope; create one: violin apply FILE'
+      'this host knows no VIOLIN nope; create one: violin up FILE'
     )
     refused(await bench.violin(['wait', 'net', '--for', 'gone', '--timeout', '1s']), 1, /not gone after 1 s/)
   })

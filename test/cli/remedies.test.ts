@@ -52,3 +52,8 @@ test('each command in a message has only existing flags, and all that it needs',
     []
   )
 })
+
+test('messages advise `up` and `down`, not their twins', () => {
+  for (const file of globSync(join(import.meta.dirname, '../../src/**/*.{ts,tsx}')))
+    assert.doesNotMatch(readFileSync(file, 'utf8'), /violin (?:apply|delete)\b/, file)
+})

@@ -227,7 +227,7 @@ test('an unknown name is reported with each known VIOLIN once, without deleted o
   const one = oneLan('one', ['princeton'])
   await collect(owner.changes.apply(one, true, 20_000))
   await collect(owner.changes.delete('one', 20_000))
-  knows(owner, 'create one: violin apply FILE')
+  knows(owner, 'create one: violin up FILE')
   await collect(owner.changes.apply(oneLan('two', ['princeton']), true, 20_000))
   await collect(owner.changes.apply(one, true, 20_000))
   await collect(other.changes.apply(oneLan('one', ['princeton', 'purdue']), true, 20_000))

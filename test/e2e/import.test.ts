@@ -422,7 +422,7 @@ test('/shared goes with a moved lab and a moved machine, and not to the lab of a
   await apply(first, ...options)
   renameSync(first, moved)
   await inside(home, 'roam/a', 'touch', '/shared/one')
-  assert.match((await home.runViolin(['down', 'roam'])).stderr, /is gone; if you moved it: violin apply/)
+  assert.match((await home.runViolin(['down', 'roam'])).stderr, /is gone; if you moved it: violin up/)
   await apply(moved, ...options)
   await apply(second, ...options)
   const copier = workload(home).filter((pid) => argumentsOf(pid).at(-1) === second)

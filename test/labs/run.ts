@@ -138,8 +138,7 @@ async function checkSharedFolders(
   notes: string[]
 ): Promise<void> {
   for (const note of notes.slice()) {
-    const [, inside = '', source] =
-      / (\S+) is a copy of (.+) on each host; only `violin apply`/.exec(note) ?? []
+    const [, inside = '', source] = / (\S+) is a copy of (.+) on each host; only `violin up`/.exec(note) ?? []
     if (source === undefined) continue
     mkdirSync(join(lab, source), { recursive: true })
     writeFileSync(join(lab, source, 'probe'), '')

@@ -12,9 +12,8 @@ export const objectKinds: RegExp = /^(?:all|pods?|po|deploy|deployments?|namespa
 /** Our command for the first words of a foreign one. Of two, the first is for a line without an argument. */
 export const foreignVerbs: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
-    'deploy|dep|create|lstart': ['apply'],
-    'destroy|des|lclean': ['down'],
-    'rm|remove|del': ['delete'],
+    'deploy|dep|create|lstart': ['up'],
+    'destroy|des|lclean|rm|remove|del': ['down'],
     info: ['status'],
     'redeploy|lrestart|reboot': ['restart'],
     'kill|shutdown|halt': ['stop'],

@@ -37,7 +37,7 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
   docs: {
     brief: 'Convert a lab of another tool',
     fullDescription:
-      'Writes a topology file. SOURCE is a Kathará lab (a folder with lab.conf), a containerlab file (*.clab.yml), a GNS3 project (*.gns3, *.gns3project), a CORE scenario (*.xml, *.imn) or a GraphML file. What VIOLIN does not support is listed by kind, and completely with --json. `violin apply SOURCE` imports and runs a lab in one step.'
+      'Writes a topology file. SOURCE is a Kathará lab (a folder with lab.conf), a containerlab file (*.clab.yml), a GNS3 project (*.gns3, *.gns3project), a CORE scenario (*.xml, *.imn) or a GraphML file. What VIOLIN does not support is listed by kind, and completely with --json. `violin up SOURCE` imports and runs a lab in one step.'
   },
   parameters: {
     flags: {

@@ -63,12 +63,12 @@ export const exportNetwork: Command<Context> = buildCommand<Record<never, never>
   docs: {
     brief: 'Print the file of a private network, to edit its access rules',
     fullDescription:
-      'The file lists no members and no devices: `violin apply FILE` keeps them, with their addresses and routes.'
+      'The file lists no members and no devices: `violin up FILE` keeps them, with their addresses and routes.'
   },
   parameters: { flags: {}, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func(_, name) {
     const topology = await this.service.topology({ name })
-    print(lines(writeTopologyText(topology, `${topology.name}: change it with \`violin apply\``).yaml))
+    print(lines(writeTopologyText(topology, `${topology.name}: change it with \`violin up\``).yaml))
   }
 })
 

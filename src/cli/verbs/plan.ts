@@ -27,7 +27,7 @@ export const plan: Command<Context> = buildCommand<
   [file?: string],
   Context
 >({
-  docs: { brief: 'Show what `apply` would change, and why' },
+  docs: { brief: 'Show what `up` would change, and why' },
   parameters: {
     flags: { ...updateFlag, ...topologyFlags, ...localFlag, ...violinNameFlag, ...labRootFlag, ...jsonFlag },
     positional: fileArgument
@@ -48,7 +48,7 @@ export const plan: Command<Context> = buildCommand<
     }
     const clash = describeClash(planned)
     if (json !== true && clash !== null)
-      reportLine(printable(`${clash}; at a terminal, \`apply\` asks before it replaces it`))
+      reportLine(printable(`${clash}; at a terminal, \`up\` asks before it replaces it`))
     const { refused } = planned
     if (refused !== undefined) throw new ViolinError('refused', refused.message, refused.remedy)
   }

@@ -45,7 +45,7 @@ export const save: Command<Context> = buildCommand<
   docs: {
     brief: 'Write changes inside entities back to the topology',
     fullDescription:
-      'Writes files that changed inside running entities back to the files of the topology, so that the next `apply` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored. For a lab of another tool, saves its shared folders in the folder of the lab.'
+      'Writes files that changed inside running entities back to the files of the topology, so that the next `up` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored. For a lab of another tool, saves its shared folders in the folder of the lab.'
   },
   parameters: {
     flags: {
@@ -55,7 +55,7 @@ export const save: Command<Context> = buildCommand<
         kind: 'boolean',
         optional: true,
         withNegated: false,
-        brief: 'Use a topology with another name, as after `apply --name`'
+        brief: 'Use a topology with another name, as after `up --name`'
       }
     },
     positional: {
@@ -92,7 +92,7 @@ export const save: Command<Context> = buildCommand<
       throw new ViolinError(
         'refused',
         `${file} describes ${topology.name}, not ${running}`,
-        'choose its folder, repeat the --set of `apply`, or add --force if you applied this file with --name'
+        'choose its folder, repeat the --set of `up`, or add --force if you applied this file with --name'
       )
     const isRunning = (entity: string): boolean =>
       entities.some(

@@ -141,11 +141,7 @@ export async function readTopology(
   const { lab, folder = '.', notes } = opened
   if (issuesCertificates) issueCertificates(lab, folder, notes)
   else if (lab.certificates !== undefined && followLab === undefined)
-    notes.add(
-      lab.certificates.place,
-      'settings',
-      'only `violin apply` and `violin import` issue certificates'
-    )
+    notes.add(lab.certificates.place, 'settings', 'only `violin up` and `violin import` issue certificates')
   reportNotes(notes)
   const parsed = {
     ...(await parse(converted)),
@@ -397,7 +393,7 @@ function readText(path: string): string {
 }
 
 /** Returns the only `*.violin.yaml` of a folder. `command` takes such a file. Throws ViolinError `usage`. */
-export function findTopologyFile(folder: string, command: string = 'violin apply'): string {
+export function findTopologyFile(folder: string, command: string = 'violin up'): string {
   const found = existsSync(folder) ? topologyFilesIn(folder) : []
   const [only] = found
   if (only !== undefined && found.length === 1) return join(folder, only)

@@ -188,7 +188,7 @@ export class RunningLab {
     const saved = { files: [] as SavedFolders['files'][number][], skipped: [] as string[], isComplete: true }
     if (folders.length === 0) return saved
     if (!existsSync(lab)) {
-      const remedy = `if you moved it: violin apply NEW-PLACE --name ${this.#topology?.name} --yes`
+      const remedy = `if you moved it: violin up NEW-PLACE --name ${this.#topology?.name} --yes`
       return { files: [], skipped: [printable(`${lab} is gone; ${remedy}`, 1_000)], isComplete: false }
     }
     const sync = repeated ?? new FolderSync(this.#service, lab, true)

@@ -32,7 +32,7 @@ export function planNotes(
     }),
     ...inherited.map(({ entity: { name }, words }) => ({
       name,
-      text: `kept from an earlier release: ${words.join(', ')}; \`violin apply --update\` renews these, which can restart the machine`
+      text: `kept from an earlier release: ${words.join(', ')}; \`violin up --update\` renews these, which can restart the machine`
     }))
   ])
 }

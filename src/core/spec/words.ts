@@ -358,7 +358,7 @@ export const placementWords: Words<PlacementWords> = {
     hasDefault: true,
     format: null
   },
-  after: { type: names, brief: 'Entities that must run before `apply` starts this one', format: null },
+  after: { type: names, brief: 'Entities that must run before `up` starts this one', format: null },
   near: {
     type: names,
     brief: 'Entities beside which it runs: on their host if it fits there, else close to it',

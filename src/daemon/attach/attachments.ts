@@ -272,7 +272,7 @@ export class Attachments {
         throw new ViolinError(
           'unknown-violin',
           error.message,
-          `another owner must offer the vLAN first: ${offer}; create your own VIOLIN with \`violin apply FILE\``
+          `another owner must offer the vLAN first: ${offer}; create your own VIOLIN with \`violin up FILE\``
         )
       throw new ViolinError(
         'not-owner',

@@ -208,7 +208,7 @@ export class Networks {
       }
     const rest =
       isMine && others.length > 0
-        ? `; ${others.length} other members keep it until \`violin delete ${name}\``
+        ? `; ${others.length} other members keep it until \`violin down ${name}\``
         : ''
     yield { kind: 'done', text: `this host left the private network ${violin.name}${rest}` }
   }

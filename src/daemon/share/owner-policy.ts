@@ -84,7 +84,7 @@ export async function blockOwner(
     throw new ViolinError(
       'refused',
       `${request.owner} belongs to the owner of this host, which it cannot block`,
-      'delete a VIOLIN with `violin delete`, or leave the mesh with `violin leave`'
+      'delete a VIOLIN with `violin down`, or leave the mesh with `violin leave`'
     )
   if (request.everywhere) return revokeOwner(parts, owner)
   await parts.settings.block(owner.ref)

@@ -148,7 +148,7 @@ export class Sharing {
       throw new ViolinError(
         'refused',
         `this host has the key that created ${violin.name}, and stays its owner`,
-        `write NAME@OWNER for the VIOLIN of another host, or delete this one: violin delete ${violin.name}`
+        `write NAME@OWNER for the VIOLIN of another host, or delete this one: violin down ${violin.name}`
       )
     if (accepts) violins.assertRole(violin, 'viewer')
     if (grant?.role == null) return yield { kind: 'done', text: `this host has no role in ${fullName}` }

@@ -119,7 +119,7 @@ export class Violins {
     throw new ViolinError(
       'unknown-violin',
       `this host knows no VIOLIN ${nameOrId}`,
-      knownNames.length === 0 ? 'create one: violin apply FILE' : `choose one of ${knownNames.join(', ')}`
+      knownNames.length === 0 ? 'create one: violin up FILE' : `choose one of ${knownNames.join(', ')}`
     )
   }
 

@@ -11,7 +11,7 @@ export function noteSharedFolders(nodes: readonly ForeignNode[], isInSync: boole
     if (first === undefined || (isInSync && takesChanges(source))) continue
     const copy = `${first.path} is a copy of ${source.slice(0, 200)} on each host`
     const how = takesChanges(source)
-      ? "only `violin apply` with the lab's path keeps them in sync"
+      ? "only `violin up` with the lab's path keeps them in sync"
       : 'changes never reach a folder that is hidden or outside the lab'
     notes.add(first.place, 'files', `${copy}; ${how}`)
   }

@@ -169,7 +169,7 @@ async function parseText(editor: Editor, edit: EditRequest): Promise<Topology> {
 
 async function accessOf({ service, file }: Editor, { violin, stamp }: EditRequest): Promise<FileAccess> {
   if (file !== undefined && stamp !== undefined) return file.access()
-  const missing = 'this VIOLIN has no such file; `violin apply` adds files'
+  const missing = 'this VIOLIN has no such file; `violin up` adds files'
   if (violin === '') return readerOf(new Map(), missing)
   const topology = await service.topology({ name: violin })
   const reader = readerOf(writeTopologyText(topology, '').files, missing)

@@ -213,7 +213,7 @@ true
       /^labs\/shop\/lab.conf:8: an image of VIOLIN replaces kathara\/quagga: no registry; import it$/,
       /^labs\/shop\/lab.conf:18: is not a valid line of lab.conf: "what is this"/,
       /^labs\/shop\/lab.dep:1: lab.conf has no device pc9$/,
-      /^labs\/shop\/shared:0: \/shared is a copy of shared on each host; only `violin apply` /
+      /^labs\/shop\/shared:0: \/shared is a copy of shared on each host; only `violin up` /
     ])
   })
 

@@ -111,7 +111,7 @@ export const accessWords: Words<Access> = {
   },
   tests: {
     type: list({ kind: 'map', words: accessTestWords } as const, accessLimits.tests),
-    brief: '`plan` and `apply` refuse rules that fail one of these',
+    brief: '`plan` and `up` refuse rules that fail one of these',
     format
   },
   vswitch: {
