@@ -12,6 +12,7 @@ import { withTrashNotice } from '#client/base/trash-notice.ts'
 import { describeAction, runStep } from './actions.ts'
 import { isMeasuring, type Value } from './measured.ts'
 import { maxMeasuredLines, resultNames, type Results } from './results.ts'
+import { counted } from '#core/base/list-first.ts'
 
 /** Timeout for deleting the VIOLIN afterwards. */
 const deleteTimeoutMs = 60_000
@@ -58,7 +59,7 @@ export async function runExperiment(
     const environment = await environmentOf(service, scenario, startedAt, again)
     await results.writeFile(resultNames.environment, `${JSON.stringify(environment, null, 2)}\n`)
     const failed = signal.aborted ? [] : await runSteps(service, scenario, results, signal)
-    const about = `Run on ${startedAt}, seed ${scenario.seed}, VIOLIN ${environment.violin}, ${environment.hosts.length} hosts.`
+    const about = `Run on ${startedAt}, seed ${scenario.seed}, VIOLIN ${environment.violin}, ${counted(environment.hosts.length, 'host')}.`
     await results.close(scenario.name, about, scenario.steps)
     if (signal.aborted)
       throw new ViolinError(

@@ -237,7 +237,7 @@ export function createMemoryService(): MemoryService {
       const { name } = find(given)
       violins.delete(name)
       gone.add(name)
-      yield { kind: 'step', text: 'the deletion is signed and stored' } satisfies Progress
+      yield { kind: 'step', text: 'the deletion is stored' } satisfies Progress
       yield { kind: 'done', text: `${name} is gone` } satisfies Progress
     },
     migrate: async ({ violin, lan, to }) => {

@@ -16,7 +16,7 @@ describe('a destructive command', () => {
   it('runs without confirmation if there is no terminal', async () => {
     await bench.violin(['apply', '-'], { input: topology.replace('name: net', 'name: doomed') })
     const { status, stderr } = await bench.violin(['delete', 'doomed'])
-    assert.deepEqual([status, stderr], [0, '✔ the deletion is signed and stored\n✔ doomed is gone\n'])
+    assert.deepEqual([status, stderr], [0, '✔ the deletion is stored\n✔ doomed is gone\n'])
     assert.deepEqual(json(await bench.violin(['wait', 'doomed', '--for', 'gone', '--json'])), {
       state: 'gone'
     })

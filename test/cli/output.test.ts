@@ -95,6 +95,13 @@ describe('the output', () => {
     assert.match(wide.stdout, /^b +host +- +eth0 +02:00:00:00:00:01$/m)
   })
 
+  it('of show has no signature, standby or term with one host, unless it is wide', async (t) => {
+    const show = await bench.service.show({ name: 'net' })
+    t.mock.method(bench.service, 'show', async () => ({ ...show, hosts: ['princeton'] }))
+    assert.doesNotMatch((await bench.violin(['show', 'net'])).stdout, /signed|standby|term/i)
+    assert.match((await bench.violin(['show', 'net', '--wide'])).stdout, /STANDBY +TERM[^]*signed/)
+  })
+
   it('of show --config is the configuration of all entities or of one', async () => {
     const { stdout } = await bench.violin(['show', 'net', '--config'])
     assert.equal(stdout, '# a: /etc/frr/frr.conf\nhostname a\n\n# a: start script\nvtysh -b\n')

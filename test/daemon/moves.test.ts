@@ -29,7 +29,7 @@ function makeUnresponsive({ slices }: TestHost): void {
 /** Reads a stream until a version was signed; returns the rest of it. */
 async function untilSigned(rows: AsyncIterable<Progress>): Promise<{ readonly ended: Promise<Progress[]> }> {
   const iterator = rows[Symbol.asyncIterator]()
-  assert.match(JSON.stringify((await iterator.next()).value), /is signed and stored/)
+  assert.match(JSON.stringify((await iterator.next()).value), /is stored/)
   const ended = collect({ [Symbol.asyncIterator]: () => iterator })
   ended.catch(() => undefined)
   return { ended }

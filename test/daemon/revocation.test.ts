@@ -255,7 +255,7 @@ test('`show` and `delete` name a revoked host and the reason for its missing ent
     'text' in row && row.kind !== 'waiting' ? [row.text] : []
   )
   assert.deepEqual(progress, [
-    'the deletion is signed and stored',
+    'the deletion is stored',
     'purdue does not get the version: it was revoked',
     'net is gone'
   ])

@@ -127,6 +127,17 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     ])
   })
 
+  it('names no standby and no term with one host', async (t) => {
+    const { page } = await open()
+    t.after(() => daemon.change(campus))
+    daemon.change({ ...campus, hosts: ['purdue'] })
+    await page.waitForSelector('.panel >> text=1 host.')
+    assert.doesNotMatch(await page.innerText('.panel'), /standby/i)
+    await page.click('.panel >> text=office')
+    await page.waitForSelector('.panel h2 >> text=office')
+    assert.doesNotMatch(await page.innerText('.panel'), /standby|term/i)
+  })
+
   it('finds an entity and opens its console by keyboard alone', async () => {
     const { page, errors } = await open()
     // The session opens only after the first keys, as on a busy host.

@@ -8,6 +8,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { readToken } from '../base/token.ts'
 import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../base/flags.ts'
+import { counted } from '#core/base/list-first.ts'
 
 interface Flags extends JsonFlag {
   readonly expires?: number
@@ -91,7 +92,7 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
       if (rows <= (process.stdout.rows || rows)) report(lines(`${picture}\n`))
       else reportLine(`a window of ${rows} lines also shows a QR code`)
     })
-    const hosts = uses === 1 ? '1 host' : `${uses} hosts`
+    const hosts = counted(uses, 'host')
     if (flags.ephemeral !== undefined)
       reportLine(
         `each host leaves ${formatDuration(flags.ephemeral)} after it went off, or after the invite expired`

@@ -159,6 +159,9 @@ function statsText({ nics, lans, trunks }: Stats): Styled {
 function showText(show: Show, wide: boolean): Styled {
   const { name, id, owner, ownerKey, version, expiresAt, hosts } = show
   const colour = show.state === 'running' ? 'green' : show.state === 'degraded' ? 'red' : 'yellow'
+  const isBrief = hosts.length === 1 && !wide
+  const end = endDay(expiresAt) ?? (isBrief ? null : 'it is deleted')
+  const validity = end === null ? '' : `, ${isBrief ? 'valid' : 'signed'} until ${end}`
   const isElsewhere = show.lans.length === 0 && show.entities.length === 0
   return styled(
     line(emphasis('bold', name), ' is ', emphasis(colour, show.state)),
@@ -172,14 +175,14 @@ function showText(show: Show, wide: boolean): Styled {
           entityTable(show),
           ...(wide ? [line(), machineTable(show)] : []),
           line(),
-          lanTable(show),
+          lanTable(show, isBrief && show.state !== 'degraded'),
           ...jetwayTable(show),
           ...pathTable(show, wide),
           line()
         ]),
     ...reasonsOf(show).map((reason) => paragraph(reason, process.stdout)),
     ...(show.restrictions ?? []).flatMap(problemLines),
-    line(`version ${version}, owned by ${owner}, signed until ${endDay(expiresAt) ?? 'it is deleted'}`),
+    line(`version ${version}, owned by ${owner}${validity}`),
     ...roleLines(show),
     ...(wide ? [line(`id ${id}`), line(`owner key ${ownerKey}`)] : [])
   )
@@ -257,16 +260,14 @@ function machineTable({ entities }: Show): Styled {
   return table(['entity', 'kind', 'standby', 'nic', 'mac'], rows)
 }
 
-function lanTable({ lans }: Show): Styled {
+function lanTable({ lans }: Show, isBrief: boolean): Styled {
   const rows = lans.map(({ name, subnet, ipv6, vswitch, ports }) => [
     name,
     [subnet ?? [], ipv6 ?? []].flat().join(' '),
-    vswitch.active,
-    vswitch.standby,
-    vswitch.term,
+    ...(isBrief ? [] : [vswitch.active, vswitch.standby, vswitch.term]),
     ports.length
   ])
-  return table(['vlan', 'subnet', 'vswitch', 'standby', 'term', 'ports'], rows)
+  return table(['vlan', 'subnet', ...(isBrief ? [] : ['vswitch', 'standby', 'term']), 'ports'], rows)
 }
 
 function jetwayTable({ jetways }: Show): readonly Styled[] {

@@ -4,6 +4,7 @@ import { line, print, printJson, styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
+import { counted } from '#core/base/list-first.ts'
 
 interface Flags extends JsonFlag {
   readonly check?: boolean
@@ -42,7 +43,7 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
         line(
           outdated === 0
             ? 'All hosts run the same release.'
-            : `${outdated} of ${hosts.length} hosts run an older release.`
+            : `${outdated} of ${counted(hosts.length, 'host')} run an older release.`
         )
       )
     )

@@ -166,7 +166,7 @@ export class Attachments {
       const version = await offers.addGuest(violins.find(id), guest)
       isAdded = true
       unlisten = this.#onRemoved(id, entity, version, () => removed.abort())
-      yield { kind: 'step', text: `version ${version} is signed and stored` }
+      yield { kind: 'step', text: `version ${version} is stored` }
       const ends = AbortSignal.any([closing.signal, removed.signal])
       const attached = await this.waitAttached(id, entity, ends)
       if (attached !== null) {
@@ -236,7 +236,7 @@ export class Attachments {
       )
     assertHasDriver(host, driver)
     const version = await this.#parts.offers.addGuest(violin, { ...guestOf(request), name: vhost, driver })
-    yield { kind: 'step', text: `version ${version} is signed and stored` }
+    yield { kind: 'step', text: `version ${version} is stored` }
     const signal = AbortSignal.timeout(vhostTimeoutMs)
     for await (const latest of statuses.follow([host.identity.id], violin.id, signal)) {
       const now = this.#entityOf(violin.id, vhost)

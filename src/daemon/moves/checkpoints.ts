@@ -156,7 +156,7 @@ export class Checkpoints {
       assertWhole(now)
       return withRollback(now.spec, now.runs, checkpoint, id)
     })
-    yield { kind: 'step', text: `version ${signed.version} is signed and stored` }
+    yield { kind: 'step', text: `version ${signed.version} is stored` }
     yield* afterCommit('the rollback', violin, this.#restore(hosts, signed, deadline, timeoutMs))
     yield* this.#gaps(violin, checkpoint, 'started', 'did not restore')
     yield { kind: 'done', text: `${violin.name} has returned to the checkpoint ${checkpoint.name}` }

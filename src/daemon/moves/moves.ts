@@ -62,7 +62,7 @@ export class Moves {
       return withMove(spec, entityName, target.id, hostWithFiles(runs, entity))
     })
     yield* this.#warnOfSharedFolders(before, entityName, target.id)
-    yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
+    yield { kind: 'step', text: `version ${violin.version} is stored` }
     yield* changes.distribute(violin)
     const where = peers.nameOf(target.id)
     const moved = entityOf(violin.spec as Spec, entityName)

@@ -124,7 +124,7 @@ export class RunningViolins {
     this.#eventLog.add(
       'vswitch',
       this.subject(violin),
-      `${this.#hostName(status.active)} is the active vSwitch of ${status.lan} (term ${status.term})`
+      `${this.#hostName(status.active)} is the active vSwitch of ${status.lan}${status.term === 1 ? '' : ` (term ${status.term})`}`
     )
   }
 

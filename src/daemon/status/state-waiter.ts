@@ -1,5 +1,5 @@
 /** Waits until hosts have applied a VIOLIN's record, and reports the reasons for a delay. */
-import { listFirst } from '#core/base/list-first.ts'
+import { listFirst, counted } from '#core/base/list-first.ts'
 import { expectedEntities } from '#core/layout/doors.ts'
 import { differsOnlyInWaiting, startGroups, waitingIn } from '#core/layout/start-order.ts'
 import { findByName } from '#core/base/find-by-name.ts'
@@ -135,7 +135,10 @@ export class StateWaiter {
     }
     const count = all.length - missing.length
     if (count > 0)
-      yield { kind: 'step', text: `the access rules are in force on ${count} of ${all.length} hosts` }
+      yield {
+        kind: 'step',
+        text: `the access rules are in force on ${count} of ${counted(all.length, 'host')}`
+      }
     const names = listFirst(
       missing.map((host) => peers.nameOf(host)),
       maxNamed
@@ -163,7 +166,7 @@ export class StateWaiter {
         const names = runningHosts.map((host) => this.#parts.peers.nameOf(host)).join(', ')
         yield {
           kind: 'waiting',
-          text: `stopping ${violin.name} on ${runningHosts.length} of ${hosts.length} hosts: ${names}`
+          text: `stopping ${violin.name} on ${names}`
         }
         continue
       }

@@ -156,7 +156,7 @@ export class ViolinEditor {
     const unchanged =
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
     const retries = unchanged && !isDeepEqual(withoutWaiting(violin.spec as Spec), planned.spec)
-    const outcome = violin === planned.existing ? 'is unchanged' : 'is signed and stored'
+    const outcome = violin === planned.existing ? 'is unchanged' : 'is stored'
     const text = `version ${violin.version} ${outcome}${retries ? '; failed entities are retried' : ''}`
     yield { kind: 'step', text }
     const unable = withoutMulticast6(planned.spec)
@@ -391,7 +391,7 @@ export class ViolinEditor {
       await this.#checks.update(end.id, undefined)
       return { violin, deletionHolders, end }
     })
-    yield { kind: 'step', text: 'the deletion is signed and stored' }
+    yield { kind: 'step', text: 'the deletion is stored' }
     const names = deletionHolders.map((host) => this.#parts.peers.nameOf(host)).join(', ')
     const noHolders = `no other member can pass on the deletion; stop it there with \`violin refuse ${violin.name}\``
     yield* this.distribute(

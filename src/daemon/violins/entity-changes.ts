@@ -118,7 +118,7 @@ export class EntityChanges {
       return changed
     })
     yield* warnings
-    yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
+    yield { kind: 'step', text: `version ${violin.version} is stored` }
     yield* changes.distribute(violin)
     const hosts = namedHosts(violin.spec as Spec)
     const nic = added?.name ?? (removed as string)

@@ -39,7 +39,7 @@ export class Jetways {
     const { changes } = this.#parts
     const deadline = AbortSignal.timeout(timeoutMs)
     const violin = await changes.change(name, (spec) => withJetway(spec, name, jetway, open))
-    yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
+    yield { kind: 'step', text: `version ${violin.version} is stored` }
     yield* changes.distribute(violin)
     try {
       yield* await this.#waitUntil(violin, jetway, open, deadline)

@@ -4,6 +4,7 @@ import { describeLink, isCut } from '#picture/conditions.ts'
 import { healthOf } from '#picture/summary.ts'
 import { Icon, stateIcon } from '../base/icons.tsx'
 import { Go, type PanelProps } from './parts.tsx'
+import { counted } from '#core/base/list-first.ts'
 
 export function Overview({ show, select }: PanelProps): VNode {
   const { name, entities, lans, hosts, owner } = show
@@ -11,7 +12,7 @@ export function Overview({ show, select }: PanelProps): VNode {
   return (
     <>
       <h2>{name}</h2>
-      <p>{`${entities.length} entities, ${lans.length} vLANs, ${hosts.length} hosts. Owner: ${owner}.`}</p>
+      <p>{`${counted(entities.length, 'entity', 'entities')}, ${counted(lans.length, 'vLAN')}, ${counted(hosts.length, 'host')}. Owner: ${owner}.`}</p>
       <ul class="ill">
         {impaired.map((entity) => (
           <li key={entity.name} class={healthOf(entity)}>
@@ -25,8 +26,8 @@ export function Overview({ show, select }: PanelProps): VNode {
         <thead>
           <tr>
             <th>vLAN</th>
-            <th>vSwitch</th>
-            <th>Standby</th>
+            <th>{hosts.length > 1 ? 'vSwitch' : 'Host'}</th>
+            {hosts.length > 1 && <th>Standby</th>}
           </tr>
         </thead>
         <tbody>
@@ -42,7 +43,7 @@ export function Overview({ show, select }: PanelProps): VNode {
                   <Go kind="host" name={lan.vswitch.active} select={select} />
                 )}
               </td>
-              <td>{lan.vswitch.standby ?? '-'}</td>
+              {hosts.length > 1 && <td>{lan.vswitch.standby ?? '-'}</td>}
             </tr>
           ))}
         </tbody>

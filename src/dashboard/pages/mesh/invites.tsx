@@ -3,9 +3,10 @@ import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import type { InviteRow } from '#api/results.ts'
 import { maxSlots } from '#core/admission/link.ts'
+import { counted } from '#core/base/list-first.ts'
 import { ask } from '../../state/api.ts'
-import { counted, Head, Problem, useFirstRows } from './parts.tsx'
 import { usePolled } from '../../state/polled.ts'
+import { Head, Problem, useFirstRows } from './parts.tsx'
 
 const validities = { '1 hour': 1, '24 hours': 24, '7 days': 7 * 24, '30 days': 30 * 24 } as const
 const hourMs = 3_600_000

@@ -2,11 +2,12 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { NetworkMember, NetworkRow } from '#api/results.ts'
+import { counted } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
 import { describePath } from '#picture/path.ts'
 import { ask } from '../../state/api.ts'
-import { counted, formatRtt, Head, Problem, useFirstRows } from './parts.tsx'
 import { usePolled } from '../../state/polled.ts'
+import { formatRtt, Head, Problem, useFirstRows } from './parts.tsx'
 
 /** Both requests cause messages to other members. */
 const everyMs = 15_000

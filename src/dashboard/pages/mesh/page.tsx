@@ -1,13 +1,14 @@
 /** The page of the mesh: its members, invites and private networks. */
 import type { VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
+import { counted } from '#core/base/list-first.ts'
 import { PageHeader } from '../../components/header.tsx'
 import { ask } from '../../state/api.ts'
+import { usePolled } from '../../state/polled.ts'
 import { Invites } from './invites.tsx'
 import { Members } from './members.tsx'
 import { Networks } from './networks.tsx'
-import { counted, Problem } from './parts.tsx'
-import { usePolled } from '../../state/polled.ts'
+import { Problem } from './parts.tsx'
 
 export function MeshPage(): VNode {
   const { value: hosts, problem, refresh } = usePolled(() => ask('hosts', {}))

@@ -41,7 +41,3 @@ export function Head({ names }: { readonly names: readonly string[] }): VNode {
 export function formatRtt(rttMs: number | null): string {
   return rttMs === null ? '' : `${rttMs.toFixed(rttMs < 10 ? 1 : 0)} ms`
 }
-
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
-}
