@@ -171,7 +171,7 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
       /out cannot run on mine, which cannot create network devices, because its daemon does not run as root; /
     )
     assert.match(
-      await run('doctor'),
+      await run('doctor', '--all'),
       /✔ uml driver: a machine booted.*\n.*qemu driver.*\n! netns driver: .* root/
     )
     await run('delete', 'net', '--yes')

@@ -322,7 +322,7 @@ test('reports a firewall that drops the traffic of a jetway, with the remedy', a
     void succeeded(await h2.run(['nft', commands.join('; ')]))
   const state = (): Promise<ShowJetway> => jetwayOf('beside', 'out')
   const doctor = async (): Promise<string> => {
-    const { stdout } = await h2.runViolin(['doctor'])
+    const { stdout } = await h2.runViolin(['doctor', '--all'])
     return /^\S+ jetways: .*$/m.exec(stdout)?.[0] ?? stdout
   }
   await allow('--bridge', 'br0')

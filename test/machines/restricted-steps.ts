@@ -118,7 +118,7 @@ apparmor_parser --remove unprivileged_userns; apparmor_parser --replace bwrap-us
     assert.equal(await machine.run('/opt/clone/bin/setup-host'), '')
     const output = await succeed(
       machine,
-      'bin/setup-host; bin/violin settings set netns true; bin/violin doctor'
+      'bin/setup-host; bin/violin settings set netns true; bin/violin doctor --all'
     )
     assert.match(output, /✔ vLAN/)
     assert.equal((await machine.attempt('dmesg | grep \'DENIED.*profile="violin"\'')).output, '')

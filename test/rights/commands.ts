@@ -147,7 +147,7 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     ...bundled('settings set keptMiB 100', 'settings unset keptMiB'),
     ...plain('network list', 'image list', 'jetway forbid actor'),
     ['bugreport', ({ actor }) => actor.violin('bugreport', resolve('report')).then(() => rm('report'))],
-    atTerminal('doctor', /daemon/, ''),
+    atTerminal('doctor', /need no action/, ''),
     atTerminal('ui', /Ctrl-C ends/, ctrlC),
     ['bridge', async ({ actor }) => succeeded(await actor.runViolin(['bridge'], { input: '' }))]
   ]

@@ -25,6 +25,16 @@ export async function daemonChecks(context: Context, rows: readonly HostRow[]): 
   ]
 }
 
+/** Returns the checks that need action, and one that counts the others. The root key matters only with a second host. */
+export function summarize(checks: readonly Check[], hosts: number): Check[] {
+  const needsAction = ({ name, ok, remedy }: Check): boolean =>
+    !ok || (remedy !== '' && (name !== 'root key' || hosts > 1))
+  const others = checks.filter((check) => !needsAction(check))
+  const limits = others.filter(({ limited }) => limited === true).length
+  const name = `${others.length} checks need no action${limits === 0 ? '' : `, ${limits} with a limitation`}`
+  return [...checks.filter(needsAction), { name, ok: true, detail: 'see `violin doctor --all`', remedy: '' }]
+}
+
 export function printCheck(check: Check): void {
   const [first, ...rest] = wrap(`${check.name}: ${check.detail}`, columnsOf(process.stdout) - 2)
   printLine(markOf(check), ` ${first}`)

@@ -7,7 +7,7 @@ import type { Check } from '#api/tasks.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { describeBuild } from '../base/build.ts'
 import { version } from '#client/base/version.ts'
-import { daemonChecks, printCheck } from '../host/checks.ts'
+import { daemonChecks, printCheck, summarize } from '../host/checks.ts'
 import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
 
 /** Exit status of a program that SIGINT ends. */
@@ -15,6 +15,7 @@ const interruptedStatus = 130
 
 interface Flags extends JsonFlag {
   readonly network?: boolean
+  readonly all?: boolean
   readonly full?: boolean
 }
 
@@ -22,10 +23,11 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
     brief: 'Check this host and print commands that fix problems',
     fullDescription:
-      'Boots a test machine of each driver, and removes it. ✔ worked, ! marks a limitation, and ✘ failed: the exit status is then 1.'
+      'Boots a test machine of each driver, and removes it. Prints what needs action. ✔ worked, ! marks a limitation, and ✘ failed: the exit status is then 1.'
   },
   parameters: {
     flags: {
+      all: switchFlag('Also print the checks that need no action'),
       network: switchFlag(
         'Ask members how they reach this host: kind of NAT, what works, which port to open'
       ),
@@ -33,14 +35,15 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
       ...jsonFlag
     }
   },
-  async func({ json, network, full = false }) {
+  async func({ json, all, network, full = false }) {
     if (network === true) return printChecks(await this.service.checkNetwork({}), json === true)
     const machine = await machineChecks(this.dir, full)
     if (machine === null) return void (process.exitCode = interruptedStatus)
     // Without a daemon only the machine can be checked.
     const rows = await this.service.hosts({}).catch(() => [])
     const release = { name: 'version', ok: true, detail: `${version}, ${describeBuild()}`, remedy: '' }
-    printChecks([release, ...machine, ...(await daemonChecks(this, rows))], json === true)
+    const checks = [release, ...machine, ...(await daemonChecks(this, rows))]
+    printChecks(json === true || all === true ? checks : summarize(checks, rows.length), json === true)
   }
 })
 
