@@ -12,6 +12,31 @@ import { noAddress, noGateway, type TopologyLan } from '#core/spec/spec.ts'
 import type { PlacedEntity } from './entities.ts'
 import type { Path, Source } from './yaml/source.ts'
 
+/** Removes the prefix lengths from the addresses of an entity. Throws `topology-invalid` for one that its vLAN lacks. */
+export function withoutPrefixes(
+  source: Source,
+  lans: readonly TopologyLan[],
+  placed: PlacedEntity
+): PlacedEntity {
+  const nics = placed.entity.nics.map((nic, index) => {
+    const plain = { ...nic }
+    for (const word of ['ip', 'ipv6'] as const) {
+      const [text, address, length] = /^([\da-f.:]+)(\/\d+)$/i.exec(nic[word] ?? '') ?? []
+      if (address === undefined || length === undefined) continue
+      const network = findByName(lans, nic.lan)?.[word === 'ip' ? 'subnet' : word]
+      if (network?.endsWith(length) === false)
+        throw source.errorAt(
+          [...(placed.nicPaths[index] as Path), word],
+          `${text} has another prefix length than ${network} (${nic.lan})`,
+          `write ${address}, or change the vLAN`
+        )
+      plain[word] = address
+    }
+    return plain
+  })
+  return { ...placed, entity: { ...placed.entity, nics } }
+}
+
 /** Throws ViolinError `topology-invalid` for an address outside its vLAN or in use. */
 export function checkAddresses(
   source: Source,
@@ -45,11 +70,7 @@ export function checkAddresses(
 function checkIpv4(source: Source, path: Path, text: string, lan: TopologyLan): number {
   const address = parseIpv4(text)
   if (address === null)
-    throw source.errorAt(
-      path,
-      `${text} is not an IPv4 address`,
-      'write it as 192.168.1.7, without a prefix length'
-    )
+    throw source.errorAt(path, `${text} is not an IPv4 address`, 'write it as 192.168.1.7')
   const subnet = parseSubnet(lan.subnet ?? '')
   if (subnet === null) throw source.errorAt(path, `${lan.name} has no IPv4 network`, 'add `subnet:` to it')
   if (!isHostAddress(subnet, address))
@@ -63,12 +84,7 @@ function checkIpv4(source: Source, path: Path, text: string, lan: TopologyLan): 
 
 function checkIpv6(source: Source, path: Path, text: string, lan: TopologyLan): bigint {
   const address = parseIpv6(text)
-  if (address === null)
-    throw source.errorAt(
-      path,
-      `${text} is not an IPv6 address`,
-      'write it as fd00:1::7, without a prefix length'
-    )
+  if (address === null) throw source.errorAt(path, `${text} is not an IPv6 address`, 'write it as fd00:1::7')
   const subnet = parseSubnet6(lan.ipv6 ?? '')
   if (subnet === null) throw source.errorAt(path, `${lan.name} has no IPv6 network`, 'add `ipv6:` to it')
   if (!isHostAddress6(subnet, address))

@@ -10,7 +10,7 @@ import { imageNameOf } from '#core/spec/image-reference.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { Topology, TopologyLan } from '#core/spec/spec.ts'
 import { type LanWords, lanWords, violinWords } from '#core/spec/words.ts'
-import { checkAddresses, checkGateways } from './addresses.ts'
+import { checkAddresses, checkGateways, withoutPrefixes } from './addresses.ts'
 import { readChecks } from './checks/read.ts'
 import { checkCables, expandLinks } from './links/cables.ts'
 import { type PlacedEntity, readEntities } from './entities.ts'
@@ -59,7 +59,9 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   const problem = sizeProblem({ lans, entities: copies.map(({ entity }) => entity) })
   if (problem !== null) throw source.errorAt(['name'], problem, sizeRemedy)
   const machines = readRelations(source, copies)
-  const entities = [...machines, ...readJetways(source, file, usedNames)]
+  const entities = [...machines, ...readJetways(source, file, usedNames)].map((one) =>
+    withoutPrefixes(source, lans, one)
+  )
   if (options.images !== undefined) checkImages(source, entities, options.images)
   checkCables(source, lans, entities)
   checkAddresses(source, lans, entities)

@@ -93,7 +93,7 @@ describe('a vLAN', () => {
     [
       'whose machine has what is not an IPv6 address',
       ['  a: { ipv6: "fd00::/64" }', 'hosts: { x: { lan: a, ipv6: 10.0.0.1 } }'],
-      't.yaml:5:29: 10.0.0.1 is not an IPv6 address; write it as fd00:1::7, without a prefix length'
+      't.yaml:5:29: 10.0.0.1 is not an IPv6 address; write it as fd00:1::7'
     ],
     [
       'where an IPv6 address stands twice, in two ways',

@@ -380,7 +380,7 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'an address in an ambiguous notation',
     lines(...head, 'hosts:', '  a: { lan: lan1, ip: 010.0.0.7 }'),
-    't.yaml:5:23: 010.0.0.7 is not an IPv4 address; write it as 192.168.1.7, without a prefix length'
+    't.yaml:5:23: 010.0.0.7 is not an IPv4 address; write it as 192.168.1.7'
   ],
   [
     'an address that stands twice',
