@@ -439,6 +439,7 @@ test("a console has the caller's window size and job control", options, async (c
   const { machine, settled } = await start(context)
   await settled
   const caller = await Caller.open(machine, { argv: [], terminal })
+  await caller.until('its prompt', () => /root@[\w-]+:\/# /.test(caller.stdout.toString()))
   caller.send(sessionFrameType.stdin, 'stty size; tty\n')
   await caller.until('its size', () => /^30 99\r$/m.test(caller.stdout.toString()))
   await caller.until('its name', () => /^\/dev\/pts\/\d+\r$/m.test(caller.stdout.toString()))

@@ -81,9 +81,11 @@ class NetnsMachine implements Machine {
 
   session(request: SessionRequest, stream: Duplex): void {
     const endedFrozen = async (): Promise<boolean> => (await this.layer?.endedFrozen()) === true
-    if (this.#jail !== null && this.#running)
-      return serveSession({ ...this.#jail, endedFrozen }, request, this.#context, stream)
     const { name } = this.#setup.entity
+    // With the image `tiny`, no /etc/profile sets the prompt of a console.
+    const env = request.argv.length === 0 ? { PS1: `root@${name}:$PWD# `, ...this.#env } : this.#env
+    if (this.#jail !== null && this.#running)
+      return serveSession({ ...this.#jail, endedFrozen }, request, { ...this.#context, env }, stream)
     failSession(
       stream,
       new ViolinError('not-running-here', `${name} is not running`, 'wait for it: violin wait')
