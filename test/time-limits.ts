@@ -1,6 +1,6 @@
 /**
  * Records how long a step of a test took. No test fails for that, because a busy computer takes longer.
- * `npm run bench:limits` runs the files that import this one alone, and compares the figures with their limits.
+ * `npm run bench -- limits` runs the files that import this one alone, and compares the figures with their limits.
  */
 import { appendFileSync } from 'node:fs'
 
@@ -10,7 +10,7 @@ export interface Timing {
   readonly limitMs: number
 }
 
-/** Whether `bench:limits` runs the test. */
+/** Whether the benchmark `limits` runs the test. */
 export const isMeasuring = process.env['TEST_TIMINGS'] !== undefined
 
 export function recordTime(what: string, ms: number, limitMs: number): void {

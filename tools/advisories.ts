@@ -1,4 +1,4 @@
-/** Fails when package-lock.json has a version that an advisory in advisories.yaml names. Run by `npm run advisories`. */
+/** Fails when package-lock.json has a version that an advisory in advisories.yaml names. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'

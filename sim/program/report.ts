@@ -77,7 +77,7 @@ async function measureSection(section: Section, long: boolean): Promise<Measured
 
 /** Parses the rows printed by a benchmark. Without output, the reason is on standard error. */
 function parsePrintedRows(printed: string, { name, measure }: Section): RowSummary[] {
-  const command = `npm run sim:report -- --only ${name}`
+  const command = `npm run sim -- report --only ${name}`
   if (printed === '' || !(measure instanceof URL)) {
     return [summarize({ name: `${name}: no figures`, unit: '', values: [], goal: { atMost: 0 }, command })]
   }

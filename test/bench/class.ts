@@ -10,7 +10,7 @@ import { printReport, type Row, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:class --',
+  command: 'npm run bench -- class',
   measures: 'A class whose copies have four `netns` routers with OSPF. Needs root, and 8 GiB of memory.',
   options: { json, copies: numberOption('Students', 50), hosts: numberOption('Hosts of the mesh', 1) }
 })

@@ -1,7 +1,7 @@
 /**
  * The control plane's figures on real hosts in network namespaces of this machine.
  *
- *     npm run bench:control -- --help
+ *     npm run bench -- control --help
  *
  * Parts: `kills` (each size of vLAN), `faults`, `handoff`, `links`, `partition`: hosts are processes with the
  * forwarding worker of a slice, its UDP socket and a machine's TAP, without a daemon, for fifty daemons are too much
@@ -17,7 +17,7 @@ import { readOptions, json, nice, numberOption, numbersOption, words } from './u
 
 const parts = ['mesh', 'kills', 'faults', 'handoff', 'links', 'partition'] as const
 const values = readOptions({
-  command: 'npm run bench:control --',
+  command: 'npm run bench -- control',
   measures: "The control plane's figures on real hosts in network namespaces of this machine. Needs root.",
   options: {
     json,

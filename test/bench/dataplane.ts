@@ -2,8 +2,8 @@
  * Measures the path between the machines of two hosts, TAP to TAP over an encrypted trunk, and compares it with wireguard-go and nebula
  * between the same hosts in the same run.
  *
- *     npm run bench:dataplane -- --help
- *     npm run bench:dataplane -- --only pinned,ping    TCP with and without pinning, and cold and warm pings
+ *     npm run bench -- dataplane --help
+ *     npm run bench -- dataplane --only pinned,ping    TCP with and without pinning, and cold and warm pings
  *
  * Needs root and the programs of `bin/setup bench`.
  */
@@ -25,7 +25,7 @@ const {
   only,
   peers: chosen
 } = readOptions({
-  command: 'npm run bench:dataplane --',
+  command: 'npm run bench -- dataplane',
   measures:
     'A trunk between two namespaces, TAP to TAP, beside wireguard-go and nebula. Needs root, iperf3 and both.',
   options: {

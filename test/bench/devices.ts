@@ -11,7 +11,7 @@ import { compared, printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:devices --',
+  command: 'npm run bench -- devices',
   measures: 'TCP rate of a device to its portal and to another host, beside two WireGuard peers. Needs root.',
   options: { json, runs: numberOption('runs', 5), seconds: numberOption('seconds of a transfer', 3) }
 })

@@ -2,7 +2,7 @@
  * A fat tree of k = 4 (20 routers that speak OSPF with BFD, 16 vHosts) over four hosts of this machine: how long
  * from `apply` until all run, until every vHost reaches every other, and the silence when a core router dies.
  *
- *     npm run bench:fabric -- --help
+ *     npm run bench -- fabric --help
  *
  * Needs root, the image's packages (`bin/setup-tests`)
  * and the bundle (`npm run build`).
@@ -18,7 +18,7 @@ const drivers = ['netns', 'uml'] as const
 const ports = 4
 const half = ports / 2
 const values = readOptions({
-  command: 'npm run bench:fabric --',
+  command: 'npm run bench -- fabric',
   measures: 'A fat tree of 20 routers and 16 vHosts over four hosts of this machine. Needs root.',
   options: {
     json,

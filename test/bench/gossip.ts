@@ -3,7 +3,7 @@
  * src/mesh/gossip.ts, joined as the virtual hosts are, each buffer delayed as the virtual network delays it.
  * Records are published one after another; when each node has each is compared.
  *
- * Run: `bin/run test/bench/gossip.ts`, or as a part of `npm run sim:report`.
+ * Run: `bin/run test/bench/gossip.ts`, or as a part of `npm run sim -- report`.
  */
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'

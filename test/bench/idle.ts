@@ -9,7 +9,7 @@ import { printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:idle --',
+  command: 'npm run bench -- idle',
   measures: 'Traffic and processor time of idle members of a private network. Needs root.',
   options: {
     json,

@@ -2,7 +2,7 @@
  * Measures what a VIOLIN keeps when another one on the same two hosts takes all that it can get. Its fair share is what it gets
  * beside a VIOLIN with the same load.
  *
- *     npm run bench:isolation -- --help
+ *     npm run bench -- isolation --help
  *
  * Needs root, the image's packages (`bin/setup-tests`) and the bundle (`npm run build`).
  */
@@ -30,7 +30,7 @@ const loads = {
 type Load = readonly string[]
 
 const options = readOptions({
-  command: 'npm run bench:isolation --',
+  command: 'npm run bench -- isolation',
   measures: 'What a VIOLIN keeps beside a flood, busy machines, and a fork and memory hog. Needs root.',
   options: {
     json,

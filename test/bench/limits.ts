@@ -13,7 +13,7 @@ const timed = globSync('**/*.test.ts', { cwd: join(root, 'test') })
   .map((file) => file.replace(/\.test\.ts$/, ''))
   .toSorted()
 const options = readOptions({
-  command: 'npm run bench:limits --',
+  command: 'npm run bench -- limits',
   measures: 'Interruptions and delays in the scenarios of the tests, beside their limits. Needs root.',
   options: { json, only: words('test files', timed) }
 })

@@ -11,7 +11,7 @@ import { printReport, type Row, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:links --',
+  command: 'npm run bench -- links',
   measures: 'Queues, losses and delays of links against those of Linux, a formula and a trace. Needs root.',
   options: { json, seconds: numberOption('seconds', 30, 1, 120) }
 })

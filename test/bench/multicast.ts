@@ -3,7 +3,7 @@
  * in a VIOLIN (PIM between routers, a vLAN of receivers on each host) and by gossipsub between processes on the
  * same hosts, in turns.
  *
- *     npm run bench:multicast -- --help
+ *     npm run bench -- multicast --help
  *
  * Each round also measures idle hosts: the idle cost of a VIOLIN counts for it, but not
  * for gossipsub. `--nice=-10` reduces the influence of other processes. Needs root, the image's packages
@@ -26,7 +26,7 @@ import { type Figures, plotsOf, type Rest, rowsOf, type System, systems } from '
 import { readOptions, json, nice, path, numberOption, numbersOption } from './usage.ts'
 
 const values = readOptions({
-  command: 'npm run bench:multicast --',
+  command: 'npm run bench -- multicast',
   measures: 'Messages to many by IP multicast in a VIOLIN, and by gossipsub between processes. Needs root.',
   options: {
     json,

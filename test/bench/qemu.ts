@@ -2,7 +2,7 @@
  * vNICs of QEMU machines, measured: TCP and ping between two machines on one vLAN, beside the same machines on a Linux
  * bridge with TAPs.
  *
- *     npm run bench:qemu -- --help
+ *     npm run bench -- qemu --help
  *
  * Needs root, QEMU and iperf3. The machines are emulated, so they limit the rates more than either network does.
  * Processor time is that of the whole computer, because the bridge works in the kernel. So nothing else may run.
@@ -26,7 +26,7 @@ const {
   seconds,
   only
 } = readOptions({
-  command: 'npm run bench:qemu --',
+  command: 'npm run bench -- qemu',
   measures: 'vNICs of QEMU machines, beside TAPs on a Linux bridge. Needs root, QEMU and iperf3.',
   options: {
     json,

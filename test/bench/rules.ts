@@ -7,7 +7,7 @@ import { compared, printReport, type Row, row } from './report.ts'
 import { json, needs, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:rules --',
+  command: 'npm run bench -- rules',
   measures: 'The rate of a trunk with 100 access rules, beside that without rules. Needs root and iperf3.',
   options: { json, runs: numberOption('pairs of runs', 9), seconds: numberOption('of each stream', 2) },
   check: () => needs('iperf3')

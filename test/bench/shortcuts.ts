@@ -8,7 +8,7 @@ import { compared, printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:shortcuts --',
+  command: 'npm run bench -- shortcuts',
   measures: 'Round trip, TCP rate and failures of two machines whose vSwitch is far away. Needs root.',
   options: { json, runs: numberOption('runs', 3) }
 })

@@ -12,7 +12,7 @@ import { bgpRouters, machinesOnLans, machineWithFile, type SizedTopology } from 
 import { json, numberOption, numbersOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:size --',
+  command: 'npm run bench -- size',
   measures: 'Start of large VIOLINs of `netns` machines on five hosts. Needs root, and 16 GiB of memory.',
   options: {
     json,

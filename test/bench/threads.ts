@@ -2,7 +2,7 @@
  * Measures how the work of a VIOLIN is divided among its forwarding threads, which limits its throughput on hosts with many
  * cores: the processor time of the busiest thread for 1 GB of TCP. So two cores suffice.
  *
- *     npm run bench:threads -- --help
+ *     npm run bench -- threads --help
  *
  * Needs root and iperf3.
  */
@@ -12,7 +12,7 @@ import { compared, printReport, type Row, row } from './report.ts'
 import { json, needs, numberOption, numbersOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'npm run bench:threads --',
+  command: 'npm run bench -- threads',
   measures: 'The load of the busiest forwarding thread, by threads and vLANs. Needs root and iperf3.',
   options: {
     json,

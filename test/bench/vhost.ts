@@ -3,7 +3,7 @@
  * through a port of the console each way. The same machines also exchange TCP over a Linux bridge with TAPs if they are
  * on one host, and over wireguard-go if they are on two.
  *
- *     npm run bench:vhost -- --help
+ *     npm run bench -- vhost --help
  *
  * Needs root, wireguard-go, and Debian's user-mode-linux, bubblewrap, busybox-static and iperf3.
  */
@@ -28,7 +28,7 @@ const {
   seconds,
   only
 } = readOptions({
-  command: 'npm run bench:vhost --',
+  command: 'npm run bench -- vhost',
   measures: 'vNICs and consoles of User-Mode Linux machines. Needs root, user-mode-linux and iperf3.',
   options: {
     json,

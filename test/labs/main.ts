@@ -1,7 +1,7 @@
 /**
  * Runs every Kathará and containerlab lab below a folder, and compares its machines with its files:
  *
- *     npm run test:labs -- FOLDER [--sample N] [--image FILE]... [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]
+ *     npm run test:tool -- labs FOLDER [--sample N] [--image FILE]... [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]
  *
  * Ends with status 1 if a lab does not run, or differs without a note. Needs root and the bundle (`npm run build`).
  */
@@ -34,7 +34,7 @@ const size = Number(values.sample ?? 1)
 const [folder] = positionals
 if (folder === undefined || !([jobs, size].every((one) => Number.isInteger(one) && one > 0) && seconds > 0))
   refuse(
-    'usage: npm run test:labs -- FOLDER [--sample N] [--image FILE]... [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]'
+    'usage: npm run test:tool -- labs FOLDER [--sample N] [--image FILE]... [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]'
   )
 const all = globSync('**/{lab.conf,*.clab.yml,*.clab.yaml}', { cwd: folder }).toSorted()
 const read = (path: string): string => readFileSync(resolve(folder, path), 'utf8')

@@ -1,8 +1,8 @@
 /**
- * Boots real systems, follows docs/install.md in them, and prints a table: `npm run test:machines`. Needs root.
- *   npm run test:machines -- quick mesh          these variants
- *   npm run test:machines -- --no-build quick    with the packages that are in packages/
- *   npm run test:machines -- --script FILE quick installs the package in this variant's system, and runs a script
+ * Boots real systems, follows docs/install.md in them, and prints a table: `npm run test:tool -- machines`. Needs root.
+ *   npm run test:tool -- machines quick mesh          these variants
+ *   npm run test:tool -- machines --no-build quick    with the packages that are in packages/
+ *   npm run test:tool -- machines --script FILE quick installs the package in this variant's system, and runs a script
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'

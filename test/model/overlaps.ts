@@ -2,7 +2,7 @@
  * Types commands without waiting for the moves that they start, while commands and a client on the vLAN write files
  * in the machines. No file of a command may be lost, and none of the client without an event. Needs root:
  *
- *     npm run test:overlaps -- [SEED] [ROUNDS] [DRIVER]
+ *     npm run test:tool -- overlaps [SEED] [ROUNDS] [DRIVER]
  */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'

@@ -1,5 +1,5 @@
 /**
- * Prints which connections and paths hosts behind NATs and firewalls get: `npm run test:nat`. Real daemons run in
+ * Prints which connections and paths hosts behind NATs and firewalls get: `npm run test:tool -- nat`. Real daemons run in
  * namespaces behind nftables. `office` is a public member that listens on port 443 too. Needs root.
  */
 import { interruptions } from './nat/life.ts'

@@ -1,4 +1,4 @@
-/** Makes the pictures of the guides. Run by `npm run pictures`. */
+/** Makes the pictures of the guides. Run by `npm run test:tool -- pictures`. */
 import { join } from 'node:path'
 import { blockOf, samples } from '../packet/frames.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'

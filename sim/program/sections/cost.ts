@@ -48,7 +48,7 @@ export const cost: Section = {
         values: [exponent(points)],
         goal: { atMost: flat },
         note: `least squares over N = ${sizes.join(', ')}; ${flat} corresponds to logarithmic growth there`,
-        command: 'npm run sim:report -- --only cost'
+        command: 'npm run sim -- report --only cost'
       }
     ])
     return {

@@ -38,7 +38,7 @@ export const lives: Section = {
       values: [exponent(bytes)],
       goal: { atMost: flat },
       note: `${Math.round(bytes[0]?.[1] ?? 0)} B/s at ${sizes[0]} hosts`,
-      command: 'npm run sim:report -- --only lives'
+      command: 'npm run sim -- report --only lives'
     })
     return {
       rows,

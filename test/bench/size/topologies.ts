@@ -1,4 +1,4 @@
-/** Generates the large topologies of `npm run bench:size`. */
+/** Generates the large topologies of `npm run bench -- size`. */
 
 export interface SizedTopology {
   readonly name: string
