@@ -20,6 +20,7 @@ import { folderState } from './doctor/folder.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
 import { replaceIdentity } from './membership/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
+import { listFirst } from '#core/base/list-first.ts'
 
 /** `RestartPreventExitStatus=` of violin.service: another start would fail as well. */
 const noRestartStatus = 78
@@ -109,8 +110,8 @@ async function run(
   markMeshSockets()
   await resumeGuard(dir)
   const daemon = await startDaemon(dir, { listen, announce: parseEndpoints(announce), log })
-  const { name, id } = daemon.identity
-  process.stdout.write(`${name} (${id}) is up at ${daemon.mesh.addresses().join(', ')}\n`)
+  const addresses = daemon.mesh.addresses().map((address) => address.replace(/\/p2p\/\w+$/, ''))
+  process.stdout.write(`${daemon.identity.name} is up at ${listFirst(addresses, 2)}\n`)
   const stopRequested = new Promise<void>((resolve) => {
     process.once('SIGTERM', () => resolve())
     process.once('SIGINT', () => resolve())

@@ -215,6 +215,7 @@ routers:
   )
   assert.match(await inside(home, 'own/r', 'vtysh', '-c', 'show daemons'), /staticd/)
   assert.match(await home.violin('show', 'own/r', '--config'), /ip route 10\.0\.3\.0\/24 10\.0\.2\.2/)
+  assert.match(await home.violin('logs', 'own/r'), /ZEBRA: /)
   await remove(home, 'own')
 })
 

@@ -43,6 +43,7 @@ test('`up` sets up a host, and prints a ping that works without `violin` on the 
   const typed = await host.run(['sh', '-c', ping], { env: { VIOLIN_DIR: '' } })
   assert.match(succeeded(typed).stdout, /3 packets received/)
   assert.match(await host.violin('logs'), /\[entity-running\] net: a is running/)
+  assert.match(await host.violin('logs'), /^\S+ is up at .{1,100}$/m)
 })
 
 test('`up` of an ordinary user takes another port than the first host', async () => {

@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
-import { programLogPath, runLogPath } from '#core/routing/config-paths.ts'
+import { programLogPath, runLogPath, frrLogPath } from '#core/routing/config-paths.ts'
 import { escapedOutput, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
@@ -18,7 +18,7 @@ export const logs: Command<Context> = buildCommand<Flags, [target?: string], Con
   docs: {
     brief: 'Print the log of the daemon, or the output of a machine',
     fullDescription:
-      'Without an argument, prints the log of the daemon, also if systemd runs it. For a running machine on any host, prints the output of its `run:` script, then that of the program of its container image.'
+      'Without an argument, prints the log of the daemon, also if systemd runs it. For a running machine on any host, prints the output of its `run:` script, then that of the program of its container image, then the log of FRR.'
   },
   parameters: {
     flags: {
@@ -49,11 +49,12 @@ export const logs: Command<Context> = buildCommand<Flags, [target?: string], Con
 
 async function printMachineLog(context: Context, target: string, options: LogOptions): Promise<number> {
   const { lines, follow, signal } = options
-  const files = `${runLogPath} ${programLogPath}`
-  // Most machines lack one of the files.
+  const configured = String.raw`$(sed -n 's|^ *log file \(/[^ ]*\).*|\1|p' /etc/frr/*.conf 2>/dev/null | grep -v ^/dev/ | sort -u)`
+  const files = `${runLogPath} ${programLogPath} ${frrLogPath} ${configured}`
+  // Most machines lack some of the files.
   const script = follow
     ? `exec tail -q -n ${lines} -F ${files} 2>/dev/null`
-    : `for file in ${files}; do [ ! -e $file ] || tail -n ${lines} $file; done`
+    : `for file in ${files}; do [ ! -f $file ] || tail -n ${lines} $file; done`
   let bytes = 0
   const status = await runSession(
     context.service,

@@ -49,3 +49,5 @@ export const startedPath = '/run/violin/started'
 export const runLogPath = '/var/log/run.log'
 /** Output of the program of a container image. */
 export const programLogPath = '/var/log/program.log'
+/** Log of FRR's daemons, unless their configuration names a file. */
+export const frrLogPath = '/run/frr/frr.log'

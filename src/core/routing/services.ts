@@ -18,7 +18,8 @@ import {
   multicast6Path,
   natPath,
   resolvPath,
-  rulesPath
+  rulesPath,
+  frrLogPath
 } from './config-paths.ts'
 import { resolverConf } from './resolver.ts'
 import { rulesScript } from './rules.ts'
@@ -152,7 +153,12 @@ function startScript(entity: SpecEntity, files: readonly EntityFile[]): string {
     ...(hasFile(multicast6Path) ? [`sh -e ${multicast6Path}`] : []),
     ...(conf === undefined
       ? []
-      : frrStart(frrDaemons(latin1Text(conf.data)), entity.files.includes(conf), entity.users === true)),
+      : frrStart(
+          frrDaemons(latin1Text(conf.data)),
+          entity.files.includes(conf),
+          entity.users === true,
+          logOptions(conf)
+        )),
     ...(hasFile(dnsmasqPath) ? [dnsmasqStart] : []),
     ...(entity.click === undefined ? [] : clickStart(entity.click))
   ]
@@ -178,8 +184,13 @@ export function laterFrrStart(conf: Uint8Array, daemons: readonly string[]): str
   ]
 }
 
+/** Returns the options that give FRR a log, unless its configuration has one. */
+function logOptions({ data }: EntityFile): string {
+  return /^ *log file /m.test(latin1Text(data)) ? '' : ` --log file:${frrLogPath} --log-level informational`
+}
+
 /** Starts FRR's daemons, then configures them. */
-function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean): string[] {
+function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean, options = ''): string[] {
   // Without `users:`, root is the only user of a `netns` entity.
   const account = hasUsers ? '' : ' -u root -g root'
   return [
@@ -188,7 +199,7 @@ function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean)
     ...(hasUsers ? [`chown -R frr:frr ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
     // In a virtual machine the image's folders have another owner, and FRR drops the capability to write there.
     ...(isOwn && !hasUsers ? [`chown 0:0 ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
-    `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d${account} >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
+    `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d${account}${options} >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
     'load=-b',
     ...(isOwn ? [keepBlocks] : []),
     `{ vtysh $load 2>&1 || echo "failed with status $?"; } | awk '${refusedLines}'`
