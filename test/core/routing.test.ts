@@ -590,3 +590,10 @@ test('the blocks `router pim` and `router pim6` of FRR 10 start their daemons', 
   assert.deepEqual(frrDaemons('router pim\n rp 10.0.0.1\nexit\n'), ['zebra', 'pimd'])
   assert.deepEqual(frrDaemons('router pim6\n rp fd00::1\nexit\n'), ['zebra', 'pim6d'])
 })
+
+test('a router keeps the log of FRR small', () => {
+  assert.match(
+    given(resolve(chain('ospf')), 'r')['start'] ?? '',
+    /while sleep .*tail -n 500 \/run\/frr\/frr\.log/
+  )
+})

@@ -151,14 +151,7 @@ function startScript(entity: SpecEntity, files: readonly EntityFile[]): string {
     ...natCommands(entity),
     ...(hasFile(rulesPath) ? [`sh -e ${rulesPath}`] : []),
     ...(hasFile(multicast6Path) ? [`sh -e ${multicast6Path}`] : []),
-    ...(conf === undefined
-      ? []
-      : frrStart(
-          frrDaemons(latin1Text(conf.data)),
-          entity.files.includes(conf),
-          entity.users === true,
-          logOptions(conf)
-        )),
+    ...(conf === undefined ? [] : loggedFrrStart(entity, conf)),
     ...(hasFile(dnsmasqPath) ? [dnsmasqStart] : []),
     ...(entity.click === undefined ? [] : clickStart(entity.click))
   ]
@@ -184,9 +177,18 @@ export function laterFrrStart(conf: Uint8Array, daemons: readonly string[]): str
   ]
 }
 
-/** Returns the options that give FRR a log, unless its configuration has one. */
-function logOptions({ data }: EntityFile): string {
-  return /^ *log file /m.test(latin1Text(data)) ? '' : ` --log file:${frrLogPath} --log-level informational`
+/** Starts FRR with a log, unless its configuration has one. */
+function loggedFrrStart({ files, users }: SpecEntity, conf: EntityFile): string[] {
+  const text = latin1Text(conf.data)
+  const start = (options: string): string[] =>
+    frrStart(frrDaemons(text), files.includes(conf), users === true, options)
+  if (/^ *log file /m.test(text)) return start('')
+  // The file is in memory, and FRR logs each hello of a misconfigured neighbour.
+  const trim = `[ $(wc -c <${frrLogPath}) -lt ${logKiB * 1024} ] || echo "$(tail -n 500 ${frrLogPath})" >${frrLogPath}`
+  return [
+    `(set +e; while sleep 600; do ${trim}; done) </dev/null >/dev/null 2>&1 &`,
+    ...start(` --log file:${frrLogPath} --log-level informational`)
+  ]
 }
 
 /** Starts FRR's daemons, then configures them. */
