@@ -2,7 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import type { Student } from '#core/class/class.ts'
 import { formerHostId } from '#core/class/hosts.ts'
-import { inParallel } from '#process/in-parallel.ts'
+import { inParallel } from '#core/async/in-parallel.ts'
 import { findCopy, parallelCopies, type Warn } from './copies.ts'
 
 /** Adds the ids that a class of release 0.3.0 lacks, from the roles in its copies. */

@@ -3,7 +3,7 @@ import type { Service } from '#api/contract.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import { shutdownPath } from '#core/files/lab-paths.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
-import { inParallel } from '#process/in-parallel.ts'
+import { inParallel } from '#core/async/in-parallel.ts'
 import { runSession } from '../streams/session.ts'
 
 /** Time for the shutdown scripts of one machine. */

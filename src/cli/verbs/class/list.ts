@@ -1,5 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { inParallel } from '#process/in-parallel.ts'
+import { inParallel } from '#core/async/in-parallel.ts'
 import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../../base/context.ts'

@@ -2,7 +2,7 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Student } from '#core/class/class.ts'
-import { inParallel } from '#process/in-parallel.ts'
+import { inParallel } from '#core/async/in-parallel.ts'
 import { emphasis, paragraph, printJson, printLine, styled } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { parallelCopies, type Warn } from '#class/copies.ts'
