@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { test } from 'node:test'
 
-const src = resolve(import.meta.dirname, '../../src')
+const root = resolve(import.meta.dirname, '../..')
 
 /** For each folder of a layer, the others that it may import. Files beside the folders may import all of them. */
 const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
@@ -85,33 +85,88 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
   }
 }
 
+/** The folders of `src`. Each imports only those before it. */
+const order =
+  `core archive terminal frame syscalls process plot topology importer store mesh images slice api picture packet
+  dashboard lab daemon client experiment library class web cli`.split(/\s+/)
+
+const maxFiles = 20
+/** Folders that list like things. */
+const lists = ['src/cli/verbs']
+
+const sources = new Map(
+  globSync('{src,sim}/**/*.{ts,tsx}', { cwd: root }).map((file) => [
+    file,
+    readFileSync(join(root, file), 'utf8')
+  ])
+)
+
+type Edge = readonly [from: string, to: string]
+
+/** All imports, also those of types and dynamic ones. */
+const imports = [...sources].flatMap(([file, text]) =>
+  Array.from(text.matchAll(/(?:from |import[ (])'([.#][^']+\.tsx?)'/g), ([, target = '']): Edge => [
+    file,
+    target.startsWith('#') ? join('src', target.slice(1)) : join(dirname(file), target)
+  ])
+)
+
+/** Returns the imports between the entries of a folder, by their names. */
+function importsIn(folder: string): Edge[] {
+  const entryOf = (file: string): string => relative(folder, file).split('/')[0] as string
+  return imports
+    .filter((edge) => edge.every((file) => file.startsWith(`${folder}/`)))
+    .map(([from, to]): Edge => [entryOf(from), entryOf(to)])
+    .filter(([from, to]) => from !== to)
+}
+
+const isFile = (name: string): boolean => /\.tsx?$/.test(name)
+
+function assertNoCycle(edges: readonly Edge[]): void {
+  const targets = Map.groupBy(edges, ([from]) => from)
+  const done = new Set<string>()
+  const visit = (node: string, path: readonly string[]): void => {
+    assert.ok(!path.includes(node), [...path.slice(path.indexOf(node)), node].join(' imports '))
+    if (done.has(node)) return
+    for (const [, to] of targets.get(node) ?? []) visit(to, [...path, node])
+    done.add(node)
+  }
+  for (const node of targets.keys()) visit(node, [])
+}
+
+test('no files import each other in a circle, types included', () => assertNoCycle(imports))
+
+test('no folders of src import each other in a circle', () => {
+  for (const folder of globSync('src/**/', { cwd: root }))
+    assertNoCycle(importsIn(folder).filter((edge) => !edge.some(isFile)))
+})
+
+test('the folders of src import only lower layers', () => {
+  const upward = importsIn('src').filter(
+    ([from, to]) => !order.includes(to) || order.indexOf(to) > order.indexOf(from)
+  )
+  assert.deepEqual(upward, [])
+})
+
 for (const [layer, folders] of Object.entries(layers))
-  test(`the folders of src/${layer} import each other in one direction`, () => {
-    const root = join(src, layer)
-    const found = new Set<string>()
-    for (const file of globSync('*/**/*.ts', { cwd: root })) {
-      const from = file.split('/')[0] as string
-      for (const [, target] of readFileSync(join(root, file), 'utf8').matchAll(/ from '(\.[^']+\.ts)'/g)) {
-        const imported = relative(root, join(root, dirname(file), target as string)).split('/')
-        const to = imported.length === 1 ? `file ${imported[0]}` : (imported[0] as string)
-        if (to !== from) found.add(`${from} imports ${to}`)
-      }
-    }
-    const allowed = Object.entries(folders).flatMap(([from, all]) => all.map((to) => `${from} imports ${to}`))
-    assert.deepEqual(
-      [...found].filter((one) => !allowed.includes(one)),
-      []
+  test(`the folders of src/${layer} import only the listed ones`, () => {
+    const unlisted = importsIn(`src/${layer}`).filter(
+      ([from, to]) => !isFile(from) && !folders[from]?.includes(to)
     )
+    assert.deepEqual(unlisted, [])
   })
 
-test('the files of the simulator import each other without a cycle, types included', () => {
-  const visit = (file: string, path: readonly string[], done: Set<string>): void => {
-    assert.ok(!path.includes(file), [...path, file].join(' imports '))
-    if (done.has(file)) return
-    for (const [, target] of readFileSync(file, 'utf8').matchAll(/ from '(\.[^']+\.ts)'/g))
-      visit(join(dirname(file), target as string), [...path, file], done)
-    done.add(file)
-  }
-  const done = new Set<string>()
-  for (const file of globSync(join(src, '../sim/**/*.ts'))) visit(file, [], done)
+test(`a folder of src has at most ${maxFiles} modules, unless it lists like things`, () => {
+  const large = [...Map.groupBy(sources.keys(), (file) => dirname(file))].flatMap(([folder, { length }]) =>
+    folder.startsWith('src/') && length > maxFiles ? folder : []
+  )
+  assert.deepEqual(large, lists)
+})
+
+test('only the lifecycle asks the daemon to start, stop, move or delete machines', () => {
+  const call = /\b(?:service|api)\s*\.(?:apply|power|move|delete|drain|leave)\(/
+  const callers = [...sources].flatMap(([file, text]) =>
+    call.test(text) && !file.startsWith('src/daemon/') ? file : []
+  )
+  assert.deepEqual(callers, ['src/client/lifecycle/lifecycle.ts'])
 })
