@@ -78,18 +78,14 @@ export function connectParts(
   cleanup.defer(() => doors.close())
   const pathRates = cleanup.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
   const plane = createControlPlane({ ...open, mesh, doors, slices, pathRates }, cleanup)
-  const { reconciler, peers, images, changes } = plane
+  const { reconciler, peers } = plane
   const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
   cleanup.adopt(new HolderConnections({ self, records, peers, log }), (one) => one.close())
   const portals: Portals = cleanup.adopt(
     new Portals({ ...open, peers, reconciler, exits: () => networks.exits.upkeep }),
     (one) => one.close()
   )
-  const networks: HostNetworks = createNetworks(
-    { ...open, mesh, doors, portals, peers, images, reconciler, changes },
-    plane,
-    cleanup
-  )
+  const networks: HostNetworks = createNetworks({ ...open, ...plane, mesh, doors, portals }, plane, cleanup)
   const departure = new Departure({ ...open, ...plane, mesh, slices, ...callbacks })
   return {
     ...open,

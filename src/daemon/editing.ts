@@ -25,6 +25,7 @@ import { OrderedStarts } from './violins/ordered-starts.ts'
 import { SharedCopies } from './share/shared-copies.ts'
 import { Sharing } from './share/sharing.ts'
 import type { Status } from './status/create.ts'
+import { Topologies } from './violins/topologies.ts'
 import { TrashCommands } from './violins/trash-commands.ts'
 
 interface Needs extends Pick<Files, 'keptFiles' | 'trashRequests'> {
@@ -46,6 +47,7 @@ interface Needs extends Pick<Files, 'keptFiles' | 'trashRequests'> {
 
 export interface Editing {
   readonly changes: ViolinEditor
+  readonly topologies: Topologies
   readonly moves: Moves
   readonly jetways: Jetways
   readonly entityChanges: EntityChanges
@@ -61,23 +63,9 @@ export function createEditing(
   { statuses, violins, waiting }: Status,
   cleanup: AsyncDisposableStack
 ): Editing {
-  const { host, records, store, doors, peers, loads, images, handoffs, eventLog } = needs
-  const changes = new ViolinEditor({
-    host,
-    records,
-    store,
-    doors,
-    peers,
-    violins,
-    statuses,
-    waiting,
-    loads,
-    roundTrips: needs.roundTrips,
-    isLost: needs.isLost,
-    kernels: new KernelChecks(needs),
-    images,
-    eventLog
-  })
+  const { host, records, peers, loads, images, handoffs, eventLog } = needs
+  const changes = new ViolinEditor({ ...needs, violins })
+  const kernels = new KernelChecks(needs)
   cleanup.adopt(new OrderedStarts({ self: host.identity.id, records, statuses, changes, eventLog }), (one) =>
     one.close()
   )
@@ -86,6 +74,7 @@ export function createEditing(
   const entityChanges = new EntityChanges({ host, peers, violins, changes, statuses })
   return {
     changes,
+    topologies: new Topologies({ ...needs, violins, statuses, waiting, kernels }, changes),
     leftovers,
     sharing: new Sharing({ ...needs, violins, changes, copies, leftovers }),
     moves: new Moves({ records, peers, violins, changes, statuses, loads, handoffs, images }),

@@ -34,7 +34,7 @@ export function createService(parts: DaemonParts): Service {
 }
 
 function methodsOf(parts: DaemonParts): Service {
-  const { violins, changes, invites, eventLog } = parts
+  const { violins, topologies, invites, eventLog } = parts
   return {
     about: () => Promise.resolve(about(parts)),
     hosts: () => hosts(parts),
@@ -53,7 +53,7 @@ function methodsOf(parts: DaemonParts): Service {
     ...recoveryMethods(parts),
     missingFiles: ({ hashes }) => parts.images.topologyFiles.missing(hashes),
     putFiles: (request) => parts.images.topologyFiles.put(request.parts).then(() => ({})),
-    plan: ({ topology, update }) => changes.plan(topology, update),
+    plan: ({ topology, update }) => topologies.plan(topology, update),
     topology: ({ name, withOwnLab = false }) => localTopology(parts, name, withOwnLab),
     list: () => violins.list(),
     show: ({ name, here = false }) => (here ? violins.show(name) : show(parts, name)),
@@ -101,7 +101,7 @@ function methodsOf(parts: DaemonParts): Service {
 /** Returns the methods of the trash, and changes that can fill it. */
 function trashMethods({
   trash,
-  changes,
+  topologies,
   moves
 }: DaemonParts): TrashService & Pick<Service, 'apply' | 'delete' | 'move' | 'power'> {
   return {
@@ -110,9 +110,9 @@ function trashMethods({
     restoreTrash: (request) => trash.restore(request),
     readTrash: ({ id }) => trash.read(id),
     apply: ({ topology, wait, timeoutMs, update }) =>
-      trash.reporting(topology.name, changes.apply(topology, wait, timeoutMs, update)),
+      trash.reporting(topology.name, topologies.apply(topology, wait, timeoutMs, update)),
     delete: ({ name, timeoutMs, trash: keeps }) =>
-      trash.reporting(name, changes.delete(name, timeoutMs), keeps),
+      trash.reporting(name, topologies.delete(name, timeoutMs), keeps),
     move: ({ violin, entity, to, timeoutMs }) =>
       trash.reporting(violin, moves.moveEntity(violin, entity, to, timeoutMs)),
     power: (request) => trash.power(request)
@@ -173,13 +173,13 @@ function exitMethods(
 
 /** Returns a topology with the parts that only this host stores. */
 async function localTopology(
-  { violins, changes }: DaemonParts,
+  { violins, topologies }: DaemonParts,
   name: string,
   withOwnLab: boolean
 ): Promise<Topology> {
   const { id } = violins.find(name)
-  const [topology, checks] = [violins.topology(name), changes.checksOf(id)]
-  const lab = await changes.labs.fieldsOf(id, topology, withOwnLab)
+  const [topology, checks] = [violins.topology(name), topologies.checksOf(id)]
+  const lab = await topologies.labs.fieldsOf(id, topology, withOwnLab)
   return { ...topology, ...(checks.length === 0 ? {} : { checks }), ...lab }
 }
 

@@ -21,7 +21,7 @@ function connected(a: TestHost, b: TestHost): boolean {
 test('a promoted member retires the lost founder, and then invites, promotes and revokes', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, admin, member] = (await meshOf(names, stack)) as Three
-  await collect(founder.changes.apply(oneLan('net', ['purdue']), true, 20_000))
+  await collect(founder.topologies.apply(oneLan('net', ['purdue']), true, 20_000))
   await assert.rejects(member.admins.promote('purdue'), {
     remedy: /^run this on princeton; if it is lost, run `violin restore/
   })
@@ -53,7 +53,7 @@ test('the senior admin returns after it revokes the admin that revoked it, and t
   await using stack = new AsyncDisposableStack()
   const [senior, junior, member] = (await meshOf(names, stack)) as Three
   await senior.admins.promote('purdue')
-  await collect(senior.changes.apply(oneLan('net', ['chicago']), true, 20_000))
+  await collect(senior.topologies.apply(oneLan('net', ['chicago']), true, 20_000))
   const stick = joinPath(senior.dir, '..', 'root.key')
   await rename(rootKeyFile(senior.dir), stick)
   const holds = async (winner: TestHost, loser: TestHost): Promise<void> => {

@@ -20,7 +20,7 @@ function file(name: string, values: Partial<TopologyEntity>): Topology {
 }
 
 async function apply(topology: Topology): Promise<SpecEntity | undefined> {
-  await collect(owner.changes.apply(topology, false, 20_000))
+  await collect(owner.topologies.apply(topology, false, 20_000))
   return owner.violins.find(topology.name).spec?.entities[0]
 }
 
@@ -34,7 +34,7 @@ async function applyEarlier(name: string, values: Partial<SpecEntity>): Promise<
 }
 
 async function planned(topology: Topology, update = false): Promise<string | undefined> {
-  return (await owner.changes.plan(topology, update)).steps.find(({ what }) => what === 'entity')?.kind
+  return (await owner.topologies.plan(topology, update)).steps.find(({ what }) => what === 'entity')?.kind
 }
 
 async function buildImage(content: string): Promise<SpecEntity['image']> {
@@ -53,7 +53,10 @@ test('a machine of an earlier release keeps its image and memory until its entry
   const current = await buildImage('current')
   const values = { image: 'lab', memoryMiB: 200, written: { memoryMiB: 64 } }
   const unchanged = file('image', values)
-  assert.match((await owner.changes.plan(unchanged)).notes?.[0] ?? '', /^vhost1: kept .*: image lab, memory;/)
+  assert.match(
+    (await owner.topologies.plan(unchanged)).notes?.[0] ?? '',
+    /^vhost1: kept .*: image lab, memory;/
+  )
   assert.deepEqual([await planned(unchanged), await planned(unchanged, true)], ['keep', 'restart'])
   assert.equal(await planned(file('image', { image: 'lab', memoryMiB: 200 })), 'restart')
   const live = await apply(file('image', { ...values, restart: 'never' }))
@@ -78,7 +81,7 @@ test('a machine of an earlier release keeps its programs without a limit, and on
   const values = { driver: 'netns', env: { A: 'a' } } as const
   const limited = file('limit', { ...values, limitsPrograms: true })
   assert.equal(await planned(limited), 'keep')
-  await collect(owner.changes.apply(limited, false, 20_000, true))
+  await collect(owner.topologies.apply(limited, false, 20_000, true))
   assert.equal(await planned(file('limit', values)), 'change')
 })
 
@@ -98,12 +101,12 @@ test('no change drops the settings of a newer release', async () => {
 
 test('plan and apply warn of a name that is a number', async () => {
   const topology = file('number', { name: '0123' })
-  const [text = ''] = (await owner.changes.plan(topology)).notes ?? []
+  const [text = ''] = (await owner.topologies.plan(topology)).notes ?? []
   assert.match(text, /^0123: programs such as ping take a name that is a number for an IPv4 address; /)
-  const rows = await collect(owner.changes.apply(topology, false, 20_000))
+  const rows = await collect(owner.topologies.apply(topology, false, 20_000))
   assert.deepEqual(
     rows.filter(({ kind }) => kind === 'warning'),
     [{ kind: 'warning', text }]
   )
-  assert.equal((await owner.changes.plan(file('word', { name: '1a' }))).notes, undefined)
+  assert.equal((await owner.topologies.plan(file('word', { name: '1a' }))).notes, undefined)
 })

@@ -29,7 +29,7 @@ test('a VIOLIN runs on the hosts that its file names, and is gone from them when
     TestHost,
     TestHost
   ]
-  await collect(owner.changes.apply(oneLan('net', ['purdue', 'washington']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue', 'washington']), true, 20_000))
   const show = await owner.violins.show('net')
   assert.equal(show.state, 'running')
   assert.deepEqual(
@@ -38,7 +38,7 @@ test('a VIOLIN runs on the hosts that its file names, and is gone from them when
   )
   assert.deepEqual(show.stale, [])
   assert.equal(b.slices.specs.size, 1)
-  await collect(owner.changes.delete('net', 20_000))
+  await collect(owner.topologies.delete('net', 20_000))
   assert.deepEqual([...b.slices.specs, ...c.slices.specs], [])
   assert.deepEqual(await owner.violins.list(), [])
 })
@@ -47,8 +47,8 @@ test('applying an unchanged file changes nothing, and a changed one restarts onl
   await using stack = new AsyncDisposableStack()
   const [owner] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost]
   const topology = oneLan('net', ['princeton', 'purdue'])
-  await collect(owner.changes.apply(topology, true, 20_000))
-  const again = await collect(owner.changes.apply(topology, true, 20_000))
+  await collect(owner.topologies.apply(topology, true, 20_000))
+  const again = await collect(owner.topologies.apply(topology, true, 20_000))
   assert.ok(again.some((row) => row.kind === 'step' && row.text.includes('is unchanged')))
   assert.equal((await owner.violins.show('net')).version, 1)
   const larger = {
@@ -58,7 +58,7 @@ test('applying an unchanged file changes nothing, and a changed one restarts onl
       { ...oneLan('net', ['purdue']).entities[0], name: 'vhost9' } as (typeof topology.entities)[0]
     ]
   }
-  const plan = await owner.changes.plan(larger)
+  const plan = await owner.topologies.plan(larger)
   assert.deepEqual(
     plan.steps.filter(({ what }) => what === 'entity').map(({ name, kind }) => [name, kind]),
     [
@@ -100,7 +100,7 @@ test('apply connects to a host that the file names', async () => {
   }
   await owner.mesh.hangUp(id)
   assert.equal(owner.mesh.isMember(id), false)
-  const { steps } = await owner.changes.plan(oneLan('net', ['princeton', 'purdue']))
+  const { steps } = await owner.topologies.plan(oneLan('net', ['princeton', 'purdue']))
   assert.equal(steps.filter(({ what }) => what === 'entity').length, 2)
 })
 
@@ -120,41 +120,41 @@ test('plan and apply reject a topology with the same error', async () => {
     return { ...small, name: `h${n}`, env: { KEY: randomBytes(2_800).toString('hex') } }
   })
   const many = { ...unpinned('many'), lans: [{ name: 'lan1', subnet: '10.1.0.0/16', vswitch: [] }], entities }
-  const tooLarge = await messageOf(owner.changes.plan(many))
+  const tooLarge = await messageOf(owner.topologies.plan(many))
   assert.match(tooLarge, /^many with 400 entities needs a record of \d+ bytes; the limit is 2097152; /)
-  assert.equal(await messageOf(collect(owner.changes.apply(many, true, 20_000))), tooLarge)
+  assert.equal(await messageOf(collect(owner.topologies.apply(many, true, 20_000))), tooLarge)
   // A topology that cannot fit is refused before its placement, which would fail for this host.
   const huge = entities.map((one) => ({ ...one, on: 'unknown', env: { KEY: 'x'.repeat(30_000) } }))
   assert.match(
-    await messageOf(owner.changes.plan({ ...many, entities: huge })),
+    await messageOf(owner.topologies.plan({ ...many, entities: huge })),
     /^400 entities with 400 vNICs exceed the limit of 8 MiB /
   )
   // The kernel of a virtual machine mounts its own files there.
   const hidden = oneLan('hidden', ['purdue'])
   const file = { path: '/proc/motd', mode: 0o644, data: new Uint8Array(1) }
   const laid = { ...hidden, entities: hidden.entities.map((one) => ({ ...one, files: [file] })) }
-  const notLaid = await messageOf(owner.changes.plan(laid))
+  const notLaid = await messageOf(owner.topologies.plan(laid))
   assert.match(notLaid, /^the file \/proc\/motd cannot be created: /)
-  assert.equal(await messageOf(collect(owner.changes.apply(laid, true, 20_000))), notLaid)
+  assert.equal(await messageOf(collect(owner.topologies.apply(laid, true, 20_000))), notLaid)
   // The operator's settings limit the number of entities.
   await writeFile(join(other.dir, 'settings.json'), '{"vms": 1}')
   await reloadSettings(other)
   const two = oneLan('two', ['purdue', 'purdue'])
-  const { refused } = await owner.changes.plan(two)
+  const { refused } = await owner.topologies.plan(two)
   assert.match(
     refused?.message ?? '',
     /^vhost2 was refused by purdue: 2 entities exceed the limit of 1 on this host$/
   )
-  const applied = await messageOf(collect(owner.changes.apply(two, true, 20_000)))
+  const applied = await messageOf(collect(owner.topologies.apply(two, true, 20_000)))
   assert.equal(applied, `${refused?.message}; ${refused?.remedy}`)
-  assert.equal((await owner.changes.plan(oneLan('two', ['purdue', 'princeton']))).refused, undefined)
+  assert.equal((await owner.topologies.plan(oneLan('two', ['purdue', 'princeton']))).refused, undefined)
 })
 
 test('an entity that is pinned to another host stops on its former one', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'princeton']), true, 20_000))
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'princeton']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const namesAt = ({ slices }: TestHost): readonly string[] =>
     [...slices.specs.values()].flatMap(({ entities }) => entities.map(({ name }) => name))
   await owner.reconciled(() => namesAt(owner).length === 1)
@@ -164,7 +164,7 @@ test('an entity that is pinned to another host stops on its former one', async (
 test("a VIOLIN that another member founds in the names of both owners does not count as one's own", async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, liar] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   const { id } = await owner.violins.show('net')
   for (const name of ['net', 'next']) {
     const owners = [liar, owner].map(({ host }): PublicKey => host.identity.owner.publicKey)
@@ -189,7 +189,7 @@ test("a VIOLIN that another member founds in the names of both owners does not c
   const mine = (await owner.violins.list()).flatMap((row) => (row.mine ? [row.id] : []))
   assert.deepEqual(mine, [id])
   // Otherwise this topology would be written into a VIOLIN that the other member can change.
-  await collect(owner.changes.apply(oneLan('next', ['princeton']), false, 20_000))
+  await collect(owner.topologies.apply(oneLan('next', ['princeton']), false, 20_000))
   assert.equal(owner.violins.find('next').ownerHost, owner.host.identity.id)
   assert.equal(owner.records.view.violins.size, 4)
 })
@@ -198,9 +198,9 @@ test('two members each run a VIOLIN of one name, and the name means their own', 
   await using stack = new AsyncDisposableStack()
   const [ada, bob, server] = (await meshOf(['ada', 'bob', 'server'], stack)) as [TestHost, TestHost, TestHost]
   const topology = oneLan('ex1', ['server', 'ada', 'bob'])
-  await collect(ada.changes.apply(topology, true, 20_000))
+  await collect(ada.topologies.apply(topology, true, 20_000))
   const first = bob.violins.find('ex1').id
-  const rows = await collect(bob.changes.apply(topology, true, 20_000))
+  const rows = await collect(bob.topologies.apply(topology, true, 20_000))
   assert.ok(rows.some((row) => row.kind === 'warning' && row.text.endsWith('write ex1@ada')))
   assert.equal(server.slices.specs.size, 2)
   assert.deepEqual([ada.violins.find('ex1').id, bob.violins.find('ex1@ada').id], [first, first])
@@ -209,7 +209,7 @@ test('two members each run a VIOLIN of one name, and the name means their own', 
   const namesOn = ({ violins }: TestHost): string[] => [...violins.distinctNames().values()].toSorted()
   assert.deepEqual(namesOn(server), ['ex1@ada', 'ex1@bob'])
   assert.deepEqual(namesOn(bob), ['ex1', 'ex1@ada'])
-  await collect(bob.changes.delete('ex1', 20_000))
+  await collect(bob.topologies.delete('ex1', 20_000))
   assert.deepEqual([...server.slices.specs.keys()], [first])
   assert.deepEqual(await bob.waiting.wait('ex1', 'gone', 20_000), { state: 'gone' })
 })
@@ -225,12 +225,12 @@ test('an unknown name is reported with each known VIOLIN once, without deleted o
       )
   }
   const one = oneLan('one', ['princeton'])
-  await collect(owner.changes.apply(one, true, 20_000))
-  await collect(owner.changes.delete('one', 20_000))
+  await collect(owner.topologies.apply(one, true, 20_000))
+  await collect(owner.topologies.delete('one', 20_000))
   knows(owner, 'create one: violin up FILE')
-  await collect(owner.changes.apply(oneLan('two', ['princeton']), true, 20_000))
-  await collect(owner.changes.apply(one, true, 20_000))
-  await collect(other.changes.apply(oneLan('one', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('two', ['princeton']), true, 20_000))
+  await collect(owner.topologies.apply(one, true, 20_000))
+  await collect(other.topologies.apply(oneLan('one', ['princeton', 'purdue']), true, 20_000))
   knows(owner, 'choose one of one, two')
 })
 
@@ -239,7 +239,9 @@ test('two concurrent changes apply to one VIOLIN, one after the other', async ()
   const [owner] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost]
   const small = oneLan('net', ['princeton'])
   const large = oneLan('net', ['princeton', 'purdue'])
-  await Promise.all([small, large].map((topology) => collect(owner.changes.apply(topology, false, 20_000))))
+  await Promise.all(
+    [small, large].map((topology) => collect(owner.topologies.apply(topology, false, 20_000)))
+  )
   assert.equal((await owner.violins.list()).length, 1)
   assert.equal((await owner.violins.show('net')).version, 2)
 })
@@ -247,9 +249,9 @@ test('two concurrent changes apply to one VIOLIN, one after the other', async ()
 test("all hosts reject another member's changes, deletions and requests", async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const { id } = await owner.violins.show('net')
-  await assert.rejects(collect(other.changes.delete('net', 1_000)), refusal('not-owner'))
+  await assert.rejects(collect(other.topologies.delete('net', 1_000)), refusal('not-owner'))
   await assert.rejects(other.moves.moveVswitch('net', 'lan1', undefined), refusal('not-owner'))
   // A modified program would send this request: signed with its own owner key, without local checks.
   const { identity } = other.host
@@ -290,7 +292,7 @@ test("all hosts reject another member's changes, deletions and requests", async 
 test("an owner's request is valid once and on one host only", async () => {
   await using stack = new AsyncDisposableStack()
   const [owner] = (await meshOf(['princeton'], stack)) as [TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   const id = (await owner.violins.show('net')).id as ViolinId
   const { identity } = owner.host
   const guard = new RequestVerifier(identity.id, owner.records)
@@ -313,10 +315,12 @@ test("an owner's request is valid once and on one host only", async () => {
 test('a change names an unreachable host and does not wait for it', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue']), true, 20_000))
   await other.close()
   await until([owner], () => owner.mesh.members().length === 0)
-  const messageOf = await collect(owner.changes.apply(oneLan('net', ['purdue', 'princeton']), true, 20_000))
+  const messageOf = await collect(
+    owner.topologies.apply(oneLan('net', ['purdue', 'princeton']), true, 20_000)
+  )
   assert.ok(messageOf.some((row) => row.kind === 'warning' && /vhost1 stays on purdue, which/.test(row.text)))
   assert.match((messageOf.at(-1) as { text: string }).text, /^net is running, except vhost1/)
   const { entities } = await owner.violins.show('net')
@@ -332,9 +336,9 @@ test('a change names an unreachable host and does not wait for it', async () => 
 test('a host that was away deletes a VIOLIN when it returns', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, away] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   await away.close()
-  const rows = await collect(owner.changes.delete('net', 20_000))
+  const rows = await collect(owner.topologies.delete('net', 20_000))
   assert.ok(rows.some((row) => row.kind === 'done' && row.text.includes('purdue')))
   const back = await startHost(away.dir)
   stack.defer(() => back.close())
@@ -344,7 +348,7 @@ test('a host that was away deletes a VIOLIN when it returns', async () => {
 test('a request fails once its key is revoked, although another owner keeps the VIOLIN', async () => {
   await using stack = new AsyncDisposableStack()
   const [admin, creator] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(creator.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(creator.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   await collect(creator.sharing.share({ name: 'net', host: 'princeton', role: 'owner' }))
   await collect(admin.sharing.answer({ name: 'net', accepts: true }))
   const { id, mesh, owner } = creator.host.identity

@@ -40,7 +40,7 @@ test('remaining members tell a returning host to stop the VIOLINs of an owner th
     TestHost,
     TestHost
   ]
-  await collect(owner.changes.apply(oneLan('net', ['purdue', 'washington']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue', 'washington']), true, 20_000))
   const id = (await owner.violins.show('net')).id as ViolinId
   await away.close()
   await until([owner], () => owner.mesh.members().length === 1)
@@ -61,7 +61,7 @@ test('remaining members tell a returning host to stop the VIOLINs of an owner th
 test('without other members, `leave` names the command that stops the remaining entities', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, away] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   await away.close()
   await until([owner], () => owner.mesh.members().length === 0)
   const progress = texts(await leaveMesh(owner))
@@ -79,7 +79,7 @@ test('without other members, `leave` names the command that stops the remaining 
 test('a host whose leave is interrupted accepts entities again', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, host] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue']), true, 20_000))
   const departure = departureOf(host)
   const { id } = host.host.identity
   const drains = (): boolean => host.records.view.members.get(id)?.body.draining === true
@@ -95,11 +95,11 @@ test('a host whose leave is interrupted accepts entities again', async () => {
 test('an error about a VIOLIN whose owner left names the command that stops it here', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, host] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue']), true, 20_000))
   const { identity } = owner.host
   await publishHostRecord(owner.host, owner.records, { addresses: [], draining: true, left: true })
   await until([host], () => host.records.view.members.get(identity.id)?.body.left === true)
-  await assert.rejects(collect(host.changes.delete('net', 5_000)), (error) => {
+  await assert.rejects(collect(host.topologies.delete('net', 5_000)), (error) => {
     assert.ok(error instanceof ViolinError)
     assert.match(`${error.message}; ${error.remedy}`, /princeton, which left the mesh; .*violin refuse net/)
     return true
@@ -110,7 +110,7 @@ test('apply reports entities on a draining host, and places no others there', as
   await using stack = new AsyncDisposableStack()
   const [owner] = (await meshOf(['princeton'], stack)) as [TestHost]
   const net = oneLan('net', ['princeton'])
-  await collect(owner.changes.apply(net, true, 20_000))
+  await collect(owner.topologies.apply(net, true, 20_000))
   await publishHostRecord(owner.host, owner.records, {
     addresses: owner.mesh.addresses(),
     draining: true,
@@ -118,16 +118,16 @@ test('apply reports entities on a draining host, and places no others there', as
   })
   const [row] = await hosts(owner)
   assert.deepEqual([row?.name, row?.draining], ['princeton', true])
-  const said = texts(await collect(owner.changes.apply(net, true, 20_000)))
+  const said = texts(await collect(owner.topologies.apply(net, true, 20_000)))
   assert.match(said, /vhost1 stays on princeton, which is draining: .* wait for `violin drain --off`/)
   assert.doesNotMatch(said, /when that is back/)
   // An error about a new entity names the draining host.
   await assert.rejects(
-    collect(owner.changes.apply(oneLan('more', ['princeton']), true, 20_000)),
+    collect(owner.topologies.apply(oneLan('more', ['princeton']), true, 20_000)),
     /^ViolinError: vhost1 cannot run on princeton, which is draining$/
   )
   await assert.rejects(
-    collect(owner.changes.apply(unpinned('more'), true, 20_000)),
+    collect(owner.topologies.apply(unpinned('more'), true, 20_000)),
     /^ViolinError: no host can run vhost1 \(princeton is draining\)$/
   )
 })

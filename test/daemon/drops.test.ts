@@ -5,7 +5,7 @@ import { collect, unpinned, meshOf, type TestHost } from './hosts.ts'
 test('show names the hosts that dropped frames, and the reason', async () => {
   await using stack = new AsyncDisposableStack()
   const [a, b] = (await meshOf(['a', 'b'], stack)) as [TestHost, TestHost]
-  await collect(a.changes.apply(unpinned('net'), true, 20_000))
+  await collect(a.topologies.apply(unpinned('net'), true, 20_000))
   const running = [a, b].filter(({ slices }) => slices.specs.size > 0)
   assert.ok(running.length > 0)
   const { drops } = await a.violins.show('net')

@@ -22,7 +22,7 @@ test('an entity moves on request, from a draining host, and from a lost one', as
   await using stack = new AsyncDisposableStack()
   const hosts = await meshOf(['a', 'b', 'c'], stack)
   const [a] = hosts as [TestHost]
-  await collect(a.changes.apply(unpinned('net'), true, 20_000))
+  await collect(a.topologies.apply(unpinned('net'), true, 20_000))
   const [first] = runners(hosts)
   assert.equal(runners(hosts).length, 1)
   const shown = await a.violins.show('net')
@@ -74,7 +74,7 @@ test('an entity on an unreachable host is shown there at any place of its list',
   await using stack = new AsyncDisposableStack()
   const hosts = await meshOf(['a', 'b', 'c'], stack)
   const [a] = hosts as [TestHost]
-  await collect(a.changes.apply(unpinned('net'), true, 20_000))
+  await collect(a.topologies.apply(unpinned('net'), true, 20_000))
   const [first] = runners(hosts)
   const drained = hosts.find(({ host }) => host.identity.name === first) as TestHost
   const say = (draining: boolean): Promise<boolean> =>

@@ -35,12 +35,12 @@ function upload(topology: Topology): Promise<Topology> {
 }
 
 async function apply(topology: Topology): Promise<Spec> {
-  await collect(owner.changes.apply(await upload(topology), false, 20_000))
+  await collect(owner.topologies.apply(await upload(topology), false, 20_000))
   return owner.violins.find(topology.name).spec as Spec
 }
 
 async function restarted(topology: Topology, update = false): Promise<string[]> {
-  const { steps } = await owner.changes.plan(await upload(topology), update)
+  const { steps } = await owner.topologies.plan(await upload(topology), update)
   return steps.flatMap(({ kind, name }) => (kind === 'restart' ? [name] : []))
 }
 

@@ -6,7 +6,7 @@ import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
 test('a ping fails while the VIOLIN of a common vLAN does not run on this host', async () => {
   await using stack = new AsyncDisposableStack()
   const [one, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(one.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(one.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   await one.records.sync.run(other.mesh.self, [], AbortSignal.timeout(20_000))
   const parts = { ...one, slices: { all: () => [], get: () => null } } as unknown as FramePingParts
   const [row] = await pingFrames(parts, other.mesh.self)

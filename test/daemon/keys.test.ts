@@ -22,7 +22,7 @@ type Three = [TestHost, TestHost, TestHost]
 test('a host restored from a copy of its identity keeps its id and its VIOLINs', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, host] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(host.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(host.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const copy = join(founder.dir, '..', 'copy')
   await cp(join(host.dir, 'identity'), copy, { recursive: true })
   await host.close()
@@ -37,20 +37,20 @@ test('a host restored from a copy of its identity keeps its id and its VIOLINs',
     [back, founder],
     () => back.records.view.violins.size === 1 && founder.mesh.members().length === 1
   )
-  await collect(back.changes.delete('net', 20_000))
+  await collect(back.topologies.delete('net', 20_000))
   await until([founder], () => [...founder.records.view.violins.values()].every(({ spec }) => spec === null))
 })
 
 test("a member with a copy of the owner key can change the owner's VIOLINs", async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   await other.close()
   await copyFile(join(owner.dir, 'identity', 'owner.key'), join(other.dir, 'identity', 'owner.key'))
   const copied = await startHost(other.dir)
   stack.defer(() => copied.close())
   await until([copied], () => copied.mesh.members().length === 1)
-  await collect(copied.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(copied.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   await until([owner], () => [...owner.records.view.violins.values()].some(({ version }) => version === 2))
   assert.equal((await owner.violins.show('net')).entities.length, 1)
 })
@@ -88,7 +88,7 @@ function onlyViolin({ records }: TestHost): ViolinView | undefined {
 test("every host with the owner key stores and shows the owner's VIOLINs", async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   const copied = await copyOwner(owner, other, stack)
   await until([copied], () => onlyViolin(copied)?.version === 1)
   assert.equal((await copied.violins.show('net')).state, 'running')
@@ -103,17 +103,17 @@ test("every host with the owner key stores and shows the owner's VIOLINs", async
   await copied.close()
   const back = await restart(other, stack)
   await until([back], () => onlyViolin(back)?.version === 1 && back.mesh.members().length === 1)
-  await collect(back.changes.delete('net', 20_000))
+  await collect(back.topologies.delete('net', 20_000))
   await owner.reconciled(() => owner.slices.specs.size === 0)
 })
 
 test('after the revocation of a laptop, another host with the owner key signs its VIOLINs again', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, runner, other] = (await meshOf(['princeton', 'chicago', 'purdue'], stack)) as Three
-  await collect(owner.changes.apply(oneLan('net', ['chicago']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['chicago']), true, 20_000))
   const laptop = await copyOwner(owner, other, stack)
   await until([laptop], () => onlyViolin(laptop)?.version === 1 && laptop.mesh.members().length === 2)
-  await collect(laptop.changes.apply(oneLan('net', ['chicago', 'princeton']), true, 20_000))
+  await collect(laptop.topologies.apply(oneLan('net', ['chicago', 'princeton']), true, 20_000))
   await until([owner, runner], () => [owner, runner].every((one) => onlyViolin(one)?.version === 2))
   await owner.revocations.revoke(laptop.host.identity.id)
   await until([owner, runner], () => [owner, runner].every((one) => onlyViolin(one)?.version === 3))
@@ -128,7 +128,7 @@ test('after the revocation of a laptop, another host with the owner key signs it
 test('entities keep running without a record until the host learns their current one', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, runner] = (await meshOf(['princeton', 'chicago'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['chicago']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['chicago']), true, 20_000))
   await runner.close()
   await rm(join(runner.dir, 'store'), { recursive: true })
   const back = await restart(runner, stack)
@@ -138,7 +138,7 @@ test('entities keep running without a record until the host learns their current
   await back.reconciled(() => back.reconciler.violins.all().values().next().value?.part?.version === 1)
   assert.equal(await countEvents(back, 'stopped'), 0)
   assert.deepEqual(await eventTexts(back, 'adopted'), ['adopted 1 entity that kept running without a daemon'])
-  await collect(owner.changes.delete('net', 20_000))
+  await collect(owner.topologies.delete('net', 20_000))
   await back.reconciled(() => back.slices.specs.size === 0)
 })
 
@@ -154,15 +154,15 @@ test('two versions signed during a partition merge into one, and the other is re
     ...(oneLan('net', [on]).entities[0] as TopologyEntity),
     name
   })
-  await collect(first.changes.apply(wherever('h1'), true, 20_000))
+  await collect(first.topologies.apply(wherever('h1'), true, 20_000))
   let two = await copyOwner(first, second, stack)
   await until([two, first], () => onlyViolin(two) !== undefined && first.mesh.members().length === 1)
   await first.close()
   await until([two], () => two.mesh.members().length === 0)
-  await collect(two.changes.apply(wherever('h1', pinned('h4', 'purdue')), false, 20_000))
+  await collect(two.topologies.apply(wherever('h1', pinned('h4', 'purdue')), false, 20_000))
   await two.close()
   const one = await restart(first, stack)
-  await collect(one.changes.apply(wherever('h1', pinned('h5', 'princeton')), false, 20_000))
+  await collect(one.topologies.apply(wherever('h1', pinned('h5', 'princeton')), false, 20_000))
   two = await restart(second, stack)
   const hash = (host: TestHost): string | undefined => onlyViolin(host)?.record.hash
   const bodies = [hash(one), hash(two)]
@@ -209,7 +209,7 @@ async function setDelay({ changes }: TestHost, delayUs: number): Promise<ViolinV
 test('a host reports a change of its own that a later version from another host replaced', async () => {
   await using stack = new AsyncDisposableStack()
   const [first, second] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(first.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(first.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   let two = await copyOwner(first, second, stack)
   await until(
     [two, first],
@@ -251,7 +251,7 @@ test('a host reports a change of its own that a later version from another host 
 test('a restored host reports a lost version only if it signed one after the restore', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, host] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(host.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(host.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   await host.close()
   const backup = join(founder.dir, '..', 'backup')
   await cp(host.dir, backup, { recursive: true })
@@ -286,14 +286,14 @@ test('a restored host reports a lost version only if it signed one after the res
     /^version 3, signed here at \S+, was replaced by version 4, which purdue signed at /
   )
   assert.deepEqual(await eventTexts(apart, 'version-lost'), [lost])
-  await collect(apart.changes.apply(oneLan('net', ['princeton', 'purdue']), false, 20_000))
+  await collect(apart.topologies.apply(oneLan('net', ['princeton', 'purdue']), false, 20_000))
   assert.deepEqual([onlyViolin(apart)?.version, await lostVersionOf(apart)], [5, null])
 })
 
 test('of two concurrent changes each is applied or reported as lost', async () => {
   await using stack = new AsyncDisposableStack()
   const [laptop, desk] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(laptop.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(laptop.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const hosts = [laptop, await copyOwner(laptop, desk, stack)]
   await until(hosts, () => hosts.every(({ mesh }) => mesh.members().length === 1))
   const delayOf = (spec: Spec, index: number): number | undefined =>
@@ -335,7 +335,7 @@ test('of two concurrent changes each is applied or reported as lost', async () =
 test('`leave` deletes only VIOLINs whose owner key is on no other host', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   assert.deepEqual(owner.violins.listWithOneOwnerKey(), [{ name: 'net', others: [] }])
   const copied = await copyOwner(owner, other, stack)
   const keyIsKnown = ({ violins }: TestHost): boolean =>
@@ -373,7 +373,7 @@ test('doctor warns of a root key on the host, and any member with the key can re
 test('an admin above an owner can end its VIOLINs without the owner key', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, owner] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   await blockOwner(founder, { owner: 'net', undo: false, everywhere: true })
   await founder.reconciled(() => founder.slices.specs.size === 0)
 })
@@ -423,15 +423,15 @@ test('only their user can read the secrets of a host', async () => {
 test("a host with a further owner key changes that owner's VIOLINs and its own, also after a restart", async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('theirs', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('theirs', ['princeton', 'purdue']), true, 20_000))
   await other.host.addOwnerKey(
     Buffer.from(await readFile(join(owner.dir, 'identity', 'owner.key'), 'utf8'), 'hex')
   )
   await other.close()
   const back = await restart(other, stack)
   await until([owner], () => onlyViolin(owner)?.ownerHosts.length === 2)
-  await collect(back.changes.apply(oneLan('theirs', ['princeton']), true, 20_000))
-  await collect(back.changes.apply(oneLan('own', ['princeton']), true, 20_000))
+  await collect(back.topologies.apply(oneLan('theirs', ['princeton']), true, 20_000))
+  await collect(back.topologies.apply(oneLan('own', ['princeton']), true, 20_000))
   const signed = ['theirs', 'own'].map((name) => owner.violins.find(name))
   assert.deepEqual(
     signed.map(({ version, owner: key }) => [version, key]),

@@ -23,7 +23,7 @@ function read(files: Readonly<Record<string, string>>, name = 'old'): Promise<To
 }
 
 async function apply(topology: Topology): Promise<Spec> {
-  await collect(owner.changes.apply(topology, false, 20_000))
+  await collect(owner.topologies.apply(topology, false, 20_000))
   return owner.violins.find(topology.name).spec as Spec
 }
 
@@ -36,7 +36,7 @@ async function applyAsFormer({ name, former }: Topology): Promise<Spec> {
 }
 
 async function restarted(topology: Topology, update = false): Promise<string[]> {
-  const { steps } = await owner.changes.plan(topology, update)
+  const { steps } = await owner.topologies.plan(topology, update)
   return steps.flatMap(({ kind, name }) => (kind === 'restart' ? [name] : [])).toSorted()
 }
 
@@ -135,7 +135,7 @@ test('a lab counts as another VIOLIN only if it has none of the former machines'
   await applyAsFormer(await read({ 'lab.conf': 'a[0]=A\n' }, 'clash'))
   const edited = await read({ 'a.startup': 'echo edited\n' }, 'clash')
   assert.deepEqual(await restarted(edited), ['a'])
-  assert.equal((await owner.changes.plan(edited)).replacesViolin, undefined)
+  assert.equal((await owner.topologies.plan(edited)).replacesViolin, undefined)
   const other = await read({ 'lab.conf': 'b[0]=A\n' }, 'week2/clash')
-  assert.equal((await owner.changes.plan(other)).replacesViolin, true)
+  assert.equal((await owner.topologies.plan(other)).replacesViolin, true)
 })

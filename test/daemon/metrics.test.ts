@@ -95,7 +95,7 @@ test(
   async () => {
     await using stack = new AsyncDisposableStack()
     const [a] = (await meshOf(['a'], stack)) as [TestHost]
-    await collect(a.changes.apply(oneLan('net', ['a']), true, 20_000))
+    await collect(a.topologies.apply(oneLan('net', ['a']), true, 20_000))
     const server = new MetricsServer({ ...a, slices: a.slices as unknown as Slices })
     stack.defer(() => server.close())
     const address = `127.0.0.1:${await freePort()}`

@@ -16,7 +16,7 @@ const timeoutMs = 20_000
 /** Starts a mesh with vhost1 of a VIOLIN on purdue, owned by princeton. */
 async function meshWithVhost(stack: AsyncDisposableStack): Promise<Four> {
   const hosts = (await meshOf(names, stack)) as Four
-  await collect(hosts[0].changes.apply(unpinned('net'), true, timeoutMs))
+  await collect(hosts[0].topologies.apply(unpinned('net'), true, timeoutMs))
   await collect(hosts[0].moves.moveEntity('net', 'vhost1', 'purdue', timeoutMs))
   return hosts
 }
@@ -47,7 +47,7 @@ function refusal(code: string, message: RegExp): (error: unknown) => boolean {
 test('a waiting move ends at once when the entity is moved, stopped or deleted meanwhile', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, , washington, chicago] = await meshWithVhost(stack)
-  const { changes, moves } = owner
+  const { topologies, moves } = owner
   const power = new EntityChanges(owner)
   makeUnresponsive(washington)
   // A change that waited for this would exceed the time limit of the test.
@@ -74,12 +74,12 @@ test('a waiting move ends at once when the entity is moved, stopped or deleted m
   )
   // The hosts do not react, so the deletion times out as well.
   const end = (name: string): Promise<void> =>
-    assert.rejects(collect(changes.delete(name, 1)), refusal('timeout', /not gone/))
+    assert.rejects(collect(topologies.delete(name, 1)), refusal('timeout', /not gone/))
   const deleted = (name: string): typeof changed => refusal('refused', new RegExp(`^${name} was deleted$`))
   await end('net')
   await assert.rejects(third.ended, deleted('net'))
 
-  await collect(changes.apply(oneLan('two', ['chicago']), true, timeoutMs))
+  await collect(topologies.apply(oneLan('two', ['chicago']), true, timeoutMs))
   makeUnresponsive(chicago)
   const linking = assert.rejects(power.link({ ...link, violin: 'two', timeoutMs: neverMs }), deleted('two'))
   await end('two')
@@ -121,7 +121,7 @@ test('the owner moves a vSwitch to the host with the shortest paths, unless the 
       measurements: 10
     })
   const wanted = oneLan('net', names.slice(0, 3))
-  await collect(owner.changes.apply(wanted, true, timeoutMs))
+  await collect(owner.topologies.apply(wanted, true, timeoutMs))
   const first = (): HostId | undefined => owner.violins.find('net').spec?.lans[0]?.hosts[0]
   // The two others are now close to each other, and far from the host of the vSwitch.
   for (const host of positions.keys()) positions.set(host, host === first() ? 100 : 0)
@@ -130,10 +130,10 @@ test('the owner moves a vSwitch to the host with the shortest paths, unless the 
   const checkFor = async (from: number, to: number): Promise<void> => {
     for (let minute = from; minute <= to; minute++) await adaptations.check(minute * 60_000)
   }
-  await collect(owner.changes.apply({ ...wanted, placement: 'fixed' }, true, timeoutMs))
+  await collect(owner.topologies.apply({ ...wanted, placement: 'fixed' }, true, timeoutMs))
   await checkFor(0, 30)
   assert.equal(first(), farHost)
-  await collect(owner.changes.apply(wanted, true, timeoutMs))
+  await collect(owner.topologies.apply(wanted, true, timeoutMs))
   await checkFor(31, 40)
   assert.equal(first(), farHost)
   await checkFor(41, 41)
@@ -146,7 +146,7 @@ test('a new host of a machine learns where it runs before claiming it, and signs
   await using stack = new AsyncDisposableStack()
   const hosts = await meshOf([...names, 'seattle'], stack)
   const [owner] = hosts as [TestHost]
-  await collect(owner.changes.apply(unpinned('net'), true, timeoutMs))
+  await collect(owner.topologies.apply(unpinned('net'), true, timeoutMs))
   const { id } = owner.violins.findOwned('net')
   const runner = owner.violins.findOwned('net').spec?.entities[0]?.hosts[0] as HostId
   const knowsRunner = ({ records }: TestHost): boolean =>
@@ -180,7 +180,7 @@ test('a new host of a machine learns where it runs before claiming it, and signs
 test('an apply adds no spare host whose outdated claim would stop the running machine', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, former, other] = (await meshOf(['a', 'b', 'c'], stack)) as [TestHost, TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['a']), true, timeoutMs))
+  await collect(owner.topologies.apply(oneLan('net', ['a']), true, timeoutMs))
   const { id } = owner.violins.find('net')
   // A host that an earlier version has dropped signs no further record.
   const { chain, identity } = former.host
@@ -191,7 +191,7 @@ test('an apply adds no spare host whose outdated claim would stop the running ma
   const stale = former.records.sign({ kind: 'runs', version: 1, ...times, body, chain }, identity.host)
   await owner.records.add([stale.bytes])
 
-  await collect(owner.changes.apply(unpinned('net'), true, timeoutMs))
+  await collect(owner.topologies.apply(unpinned('net'), true, timeoutMs))
   const events = owner.eventLog.ofViolin(id).map(({ text }) => text)
   assert.equal(events.filter((text) => text === 'vhost1 is running').length, 1, events.join('\n'))
   const [vhost] = owner.violins.find('net').spec?.entities ?? []

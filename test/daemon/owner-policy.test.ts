@@ -29,7 +29,7 @@ function reason(host: TestHost, violin: string, entity: string): string {
 test('blocking an owner stops its entities on this host, also after a restart, until it is unblocked', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, host] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const { id, ownerKey } = await owner.violins.show('net')
   assert.deepEqual(entitiesOf(host, id), ['vhost2'])
   await blockOwner(host, { owner: ownerKey, undo: false, everywhere: false })
@@ -52,7 +52,7 @@ test('blocking an owner stops its entities on this host, also after a restart, u
 test('an admin can revoke an owner key below it, which ends its VIOLINs and keeps its host', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, owner, host] = (await meshOf(['princeton', 'purdue', 'washington'], stack)) as Three
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'washington']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'washington']), true, 20_000))
   const { id, ownerKey } = await owner.violins.show('net')
   const everywhere = { owner: 'net', undo: false, everywhere: true }
   await assert.rejects(blockOwner(host, everywhere), refusal('refused'))
@@ -64,8 +64,8 @@ test('an admin can revoke an owner key below it, which ends its VIOLINs and keep
   // The owner learns who revoked its key, and that it is permanent: from a warning and from each attempt.
   const revokedMessage = /^this host's owner key was revoked by princeton on /
   for (const attempt of [
-    () => owner.changes.plan(oneLan('other', ['washington'])),
-    () => collect(owner.changes.apply(oneLan('other', ['washington']), false, 5_000))
+    () => owner.topologies.plan(oneLan('other', ['washington'])),
+    () => collect(owner.topologies.apply(oneLan('other', ['washington']), false, 5_000))
   ])
     await assert.rejects(attempt(), (error) => {
       assert.ok(error instanceof ViolinError)
@@ -89,7 +89,7 @@ test('an admin can revoke an owner key below it, which ends its VIOLINs and keep
 test('an owner key can be revoked by the name of its host, before and after its first VIOLIN', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, owner, other] = (await meshOf(['princeton', 'purdue', 'washington'], stack)) as Three
-  await collect(other.changes.apply(oneLan('net', ['princeton', 'washington']), true, 20_000))
+  await collect(other.topologies.apply(oneLan('net', ['princeton', 'washington']), true, 20_000))
   const { id } = await other.violins.show('net')
   const everywhere = { undo: false, everywhere: true }
   await blockOwner(founder, { ...everywhere, owner: 'washington' })
@@ -103,7 +103,7 @@ test('an owner key can be revoked by the name of its host, before and after its 
   assert.match(text, /the owner of purdue \([0-9a-f]{64}\): this host knows none of its VIOLINs/)
   await until([owner], () => owner.warnings.length > 0)
   await assert.rejects(
-    collect(owner.changes.apply(oneLan('late', ['purdue']), false, 5_000)),
+    collect(owner.topologies.apply(oneLan('late', ['purdue']), false, 5_000)),
     refusal('revoked')
   )
 })
@@ -111,7 +111,7 @@ test('an owner key can be revoked by the name of its host, before and after its 
 test('an owner can be unblocked by any of its names, and a needless request is reported', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, host] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('alpha', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('alpha', ['princeton', 'purdue']), true, 20_000))
   const { id, ownerKey } = await owner.violins.show('alpha')
   const names = ['princeton', owner.host.identity.id, ownerKey, 'alpha']
   for (const [index, name] of names.entries()) {
@@ -130,7 +130,7 @@ test('an owner can be unblocked by any of its names, and a needless request is r
 test("a host cannot block its own operator's owner key under any name", async () => {
   await using stack = new AsyncDisposableStack()
   const [owner] = (await meshOf(['princeton'], stack)) as [TestHost]
-  await collect(owner.changes.apply(oneLan('alpha', ['princeton']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('alpha', ['princeton']), true, 20_000))
   const { ownerKey } = await owner.violins.show('alpha')
   for (const name of ['princeton', ownerKey, 'alpha'])
     for (const everywhere of [false, true])
@@ -143,7 +143,7 @@ test("a host cannot block its own operator's owner key under any name", async ()
 test('a host applies changed settings, and keeps the former ones if the file is invalid', async () => {
   await using stack = new AsyncDisposableStack()
   const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
-  await collect(host.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(host.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   const { id } = await host.violins.show('net')
   const path = joinPath(host.dir, 'settings.json')
   await writeFile(path, '{"vms": 0}')
@@ -252,7 +252,7 @@ test('blocking an owner keeps the other settings in the file, which only its use
 test('the machines that a lower limit would stop are those that it stops', async () => {
   await using stack = new AsyncDisposableStack()
   const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
-  await collect(host.changes.apply(oneLan('net', ['princeton', 'princeton', 'princeton']), true, 20_000))
+  await collect(host.topologies.apply(oneLan('net', ['princeton', 'princeton', 'princeton']), true, 20_000))
   const { id } = await host.violins.show('net')
   assert.deepEqual(machinesStoppedBy(host, { name: 'vms', value: '3' }), [])
   assert.deepEqual(machinesStoppedBy(host, { name: 'vms', value: '1' }), ['net/vhost2', 'net/vhost3'])

@@ -27,7 +27,7 @@ test('a host outside of a VIOLIN finds its hosts by id or name@owner, and nothin
   await using stack = new AsyncDisposableStack()
   const names = ['princeton', 'purdue', 'washington', 'chicago', 'seattle']
   const [owner, in1, in2, out, far] = (await meshOf(names, stack)) as Five
-  await collect(owner.changes.apply(oneLan('net', ['purdue', 'washington']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue', 'washington']), true, 20_000))
   const { id } = await owner.violins.show('net')
   await owner.pointers.publishAll()
   for (const [at, wanted] of [
@@ -62,17 +62,17 @@ test('deleting a VIOLIN ends its pointers, and only its owner can publish them',
   await using stack = new AsyncDisposableStack()
   const names = ['princeton', 'purdue', 'washington', 'chicago', 'seattle']
   const [owner, , , out, liar] = (await meshOf(names, stack)) as Five
-  await collect(owner.changes.apply(oneLan('net', ['purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue']), true, 20_000))
   const { id } = await owner.violins.show('net')
   await findUntil(out, id, (one) => one !== null)
   // Every node rejects pointers of other owners, even the publisher's own.
-  await collect(liar.changes.apply(oneLan('mine', ['seattle']), true, 20_000))
+  await collect(liar.topologies.apply(oneLan('mine', ['seattle']), true, 20_000))
   await liar.pointers.publishAll()
   const own = await liar.mesh.getDhtValue(namePointerKey('mine', liar.host.identity.id), timeoutSignal())
   assert.ok(own !== null)
   for (const key of [idPointerKey(id as ViolinId), namePointerKey('net', owner.host.identity.id)])
     await assert.rejects(liar.mesh.putDhtValue(key, own, timeoutSignal()), ViolinError)
-  await collect(owner.changes.delete('net', 20_000))
+  await collect(owner.topologies.delete('net', 20_000))
   await owner.pointers.publishAll()
   for (const key of [idPointerKey(id as ViolinId), namePointerKey('net', owner.host.identity.id)]) {
     for (const signal = timeoutSignal(); ; await setTimeout(20, undefined, { signal })) {
@@ -93,7 +93,7 @@ test("finds a VIOLIN through its owner's host if the DHT has no pointer", async 
       () => false,
       () => 0
     )
-  await collect(owner.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   const { id } = await owner.violins.show('net')
   for (const wanted of ['net@princeton', id]) {
     const shown = await out.pointers.find(wanted)
@@ -102,7 +102,7 @@ test("finds a VIOLIN through its owner's host if the DHT has no pointer", async 
   assert.equal(await out.pointers.find('net@purdue'), null)
   assert.equal(await out.pointers.find('ab'.repeat(32)), null)
   assert.equal(await out.pointers.deletionState('net@princeton'), null)
-  await collect(owner.changes.delete('net', 20_000))
+  await collect(owner.topologies.delete('net', 20_000))
   assert.equal(await out.pointers.find(id), null)
   // The owner's host knows which hosts ran it, and whether one still does.
   for (const wanted of ['net@princeton', id]) assert.equal(await out.pointers.deletionState(wanted), 'gone')
@@ -113,9 +113,9 @@ test('a deleted VIOLIN counts as gone only after its hosts answered that it stop
   await using stack = new AsyncDisposableStack()
   const names = ['princeton', 'purdue', 'washington', 'chicago']
   const [owner, runner, out] = (await meshOf(names, stack)) as Five
-  await collect(owner.changes.apply(oneLan('net', ['purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['purdue']), true, 20_000))
   runner.slices.remove = () => Promise.reject(new Error('it does not stop'))
-  await assert.rejects(collect(owner.changes.delete('net', 500)), /not gone everywhere/)
+  await assert.rejects(collect(owner.topologies.delete('net', 500)), /not gone everywhere/)
   assert.equal(await out.pointers.deletionState('net@princeton'), 'stopping')
   await owner.pointers.publishAll()
   const { id } = owner.violins.find('net', true)
@@ -133,8 +133,8 @@ test('an owner name shared by several hosts is reported as ambiguous', async () 
   await using stack = new AsyncDisposableStack()
   const names = ['princeton', 'purdue', 'purdue', 'washington']
   const [out, owner, other, third] = (await meshOf(names, stack)) as Five
-  await collect(owner.changes.apply(oneLan('net', [owner.host.identity.id]), true, 20_000))
-  await collect(third.changes.apply(oneLan('net', ['washington']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', [owner.host.identity.id]), true, 20_000))
+  await collect(third.topologies.apply(oneLan('net', ['washington']), true, 20_000))
   const ambiguous = (error: unknown): boolean => {
     assert.ok(error instanceof ViolinError)
     assert.deepEqual([error.code, error.message], ['ambiguous-name', '2 hosts are named purdue'])
@@ -144,7 +144,7 @@ test('an owner name shared by several hosts is reported as ambiguous', async () 
   await assert.rejects(out.pointers.find('net@purdue'), ambiguous)
   assert.throws(() => out.violins.find('net@purdue'), ambiguous)
   // The local VIOLIN of the other purdue does not count as the requested one, nor does the owner's own.
-  await collect(other.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(other.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   for (const { violins } of [out, owner, other]) assert.throws(() => violins.find('net@purdue'), ambiguous)
   assert.throws(() => out.violins.find('net@purdue', true), ambiguous)
   const idOf = ({ violins }: TestHost): string => violins.find('net').id
@@ -163,6 +163,6 @@ test('only a version with other hosts gets a new pointer', async (t) => {
         verifyPointer(value as Uint8Array, owner.records.set.root, crypto)?.version
     )
   for (const hosts of [['princeton'], ['princeton', 'princeton'], ['princeton', 'purdue']])
-    await collect(owner.changes.apply(oneLan('net', hosts), true, 20_000))
+    await collect(owner.topologies.apply(oneLan('net', hosts), true, 20_000))
   assert.deepEqual(versions(), [1, 1, 3, 3])
 })

@@ -6,7 +6,7 @@ import { collect, meshOf, oneLan, startHost, type TestHost, until } from './host
 test('a stop succeeds only after the host of the machine has carried it out', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['one', 'two']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['one', 'two']), true, 20_000))
   const runs = () => [...owner.records.view.violins.values()][0]?.runs
   await until([owner], () => runs()?.has(other.host.identity.id) === true)
   await other.close()
@@ -26,7 +26,7 @@ test('a stop succeeds only after the host of the machine has carried it out', as
 test('one version stops several machines, and an unknown name stops none', async () => {
   await using stack = new AsyncDisposableStack()
   const hosts = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
-  await collect(hosts[0].changes.apply(oneLan('net', ['one', 'two']), true, 20_000))
+  await collect(hosts[0].topologies.apply(oneLan('net', ['one', 'two']), true, 20_000))
   const changes = new EntityChanges(hosts[0])
   const power = (entity: string[], on: boolean) =>
     changes.power({ violin: 'net', entity, on, timeoutMs: 60_000 })
@@ -42,14 +42,14 @@ test('one version stops several machines, and an unknown name stops none', async
 test('a machine in place of a VIOLIN is answered with the name of its VIOLIN', async () => {
   await using stack = new AsyncDisposableStack()
   const [host] = (await meshOf(['one'], stack)) as [TestHost]
-  await collect(host.changes.apply(oneLan('net', ['one']), false, 20_000))
+  await collect(host.topologies.apply(oneLan('net', ['one']), false, 20_000))
   assert.throws(() => host.violins.find('vhost1'), { code: 'unknown-violin', remedy: /^write net; / })
 })
 
 test('a start outlasts a change of another machine, and ends when a stop undoes it', async () => {
   await using stack = new AsyncDisposableStack()
   const [host] = (await meshOf(['one'], stack)) as [TestHost]
-  await collect(host.changes.apply(oneLan('net', ['one', 'one']), true, 20_000))
+  await collect(host.topologies.apply(oneLan('net', ['one', 'one']), true, 20_000))
   const changes = new EntityChanges(host)
   const power = (entity: string, on: boolean) =>
     changes.power({ violin: 'net', entity, on, timeoutMs: 20_000 })

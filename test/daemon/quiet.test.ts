@@ -22,7 +22,7 @@ test('a quiet host stays so until a VIOLIN with machines names it, which all hos
   assert.equal(await own.publish(), false, 'a restarted host keeps its record')
   await until([c], () => isQuiet(c.records.view, id))
 
-  await collect(a.changes.apply(oneLan('net', ['a', 'b']), true, 20_000))
+  await collect(a.topologies.apply(oneLan('net', ['a', 'b']), true, 20_000))
   await until([c], () => !isQuiet(c.records.view, id))
   assert.equal(mayBeQuiet(c.records.view, c.host.identity.id), true)
 })

@@ -8,7 +8,7 @@ import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { crypto } from '#daemon/local/crypto.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
-import { loadIdentity, rootKeyFile } from '#daemon/local/identity.ts'
+import { loadIdentity, rootKeyFile, saveAddresses } from '#daemon/local/identity.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
 import { never } from '#core/admission/link.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -33,7 +33,7 @@ async function setMembershipEnd(days: number, member: TestHost, founder: TestHos
 test('an admin makes a membership of an earlier release permanent, without interrupting its VIOLINs', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, member] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(member.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(member.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const { id } = await member.violins.show('net')
   await member.close()
   await setMembershipEnd(300, member, founder)
@@ -161,6 +161,8 @@ test('a plain member forwards the renewal request of an expired host to an admin
     [...lapsed.records.view.members.values()].every(({ body }) => body.addresses.length > 0)
   )
   await lapsed.close()
+  // The records with these addresses expire, and the host may have closed before it stored them.
+  await saveAddresses(lapsed.dir, [...founder.mesh.addresses(), ...member.mesh.addresses()])
   await setMembershipEnd(365, lapsed, founder)
   pass(400)
   // The expired host does not know the new addresses of the founder.
@@ -204,7 +206,7 @@ test('members that were off for years reconnect without the founder, keep its VI
   await using stack = new AsyncDisposableStack()
   const all = (await meshOf(['princeton', 'purdue', 'chicago'], stack)) as Three
   const [founder, ...members] = all
-  await collect(founder.changes.apply(oneLan('net', ['purdue', 'chicago']), true, 20_000))
+  await collect(founder.topologies.apply(oneLan('net', ['purdue', 'chicago']), true, 20_000))
   for (const host of all) await keepAddresses(host)
   for (const host of all) await host.close()
   for (const day of [400, 2_000]) {
@@ -229,7 +231,7 @@ test('an owner signs its VIOLIN of an earlier release again, even after the reco
   await using stack = new AsyncDisposableStack()
   const [founder] = (await meshOf(['princeton'], stack)) as [TestHost]
   const { identity } = founder.host
-  await collect(founder.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(founder.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   const [{ record }] = [...founder.records.view.violins.values()] as [ViolinView]
   const chain = issueOwnerChain(
     founder.host.chain,

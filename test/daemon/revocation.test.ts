@@ -25,7 +25,7 @@ function refusal(code: string): (error: unknown) => boolean {
 test('a revoked member loses its connections, records and trunks on every host', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, stays, goes] = (await meshOf(['princeton', 'purdue', 'washington'], stack)) as Three
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue', 'washington']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue', 'washington']), true, 20_000))
   const peers = (): boolean =>
     [...stays.slices.specs.values()].every((spec) => !spec.peers.includes(idOf(goes)))
   assert.equal(peers(), false)
@@ -227,7 +227,7 @@ test('a revocation lists the hosts that the revoked one countersigned, before an
 test('a revoked host ends its slices, and `list` and `show` say why', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, goes] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   await owner.revocations.revoke('purdue')
   await goes.reconciled(() => goes.slices.specs.size === 0)
   const { state, trouble, entities } = await goes.violins.show('net')
@@ -239,7 +239,7 @@ test('a revoked host ends its slices, and `list` and `show` say why', async () =
 test('`show` and `delete` name a revoked host and the reason for its missing entities', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, goes] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   await owner.revocations.revoke('purdue')
   await until([owner], () => !owner.mesh.members().includes(idOf(goes)))
   const { entities, stale } = await owner.violins.show('net')
@@ -251,7 +251,7 @@ test('`show` and `delete` name a revoked host and the reason for its missing ent
     ]
   )
   assert.deepEqual(stale, [])
-  const progress = (await collect(owner.changes.delete('net', 20_000))).flatMap((row) =>
+  const progress = (await collect(owner.topologies.delete('net', 20_000))).flatMap((row) =>
     'text' in row && row.kind !== 'waiting' ? [row.text] : []
   )
   assert.deepEqual(progress, [

@@ -23,7 +23,7 @@ test('an entity that starts during a status request is shown as running', { time
   stack.defer(() => slices.close())
   const a = await startHost(join(folder, 'a'), slices)
   stack.defer(() => a.close())
-  await collect(a.changes.apply(oneLan('red', ['a']), true, 10_000))
+  await collect(a.topologies.apply(oneLan('red', ['a']), true, 10_000))
   const states = [...a.reconciler.violins.all().values()].flatMap(({ entities }) => [...entities.values()])
   assert.deepEqual(
     states.map(({ state }) => state),
@@ -39,7 +39,7 @@ test('a starting daemon makes no new claims before it adopted its running slices
   await foundMesh(dir, { name: 'a', listen: ['/ip4/127.0.0.1/tcp/0'] })
   const slices = new EarlyReportingSlices()
   const before = await startHost(dir, slices)
-  await collect(before.changes.apply(oneLan('red', ['a']), true, 10_000))
+  await collect(before.topologies.apply(oneLan('red', ['a']), true, 10_000))
   await until([before], () => before.records.view.runs.size > 0)
   await before.close()
   const a = await startHost(dir, slices)

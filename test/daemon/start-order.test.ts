@@ -19,12 +19,12 @@ test('apply starts an entity when those that it names run, and only then', async
   await using stack = new AsyncDisposableStack()
   const [owner] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
   const rows = await collect(
-    owner.changes.apply(ordered({ vhost1: ['vhost2'], vhost2: ['vhost3'] }), true, 20_000)
+    owner.topologies.apply(ordered({ vhost1: ['vhost2'], vhost2: ['vhost3'] }), true, 20_000)
   )
   const started = rows.flatMap((row) => ('text' in row ? (/^vhost\d(?= runs)/.exec(row.text) ?? []) : []))
   assert.deepEqual(started, ['vhost3', 'vhost2', 'vhost1'])
   assert.equal(rows.at(-1)?.kind, 'done')
-  const again = await collect(owner.changes.apply(ordered({ vhost1: ['vhost2'] }), true, 20_000))
+  const again = await collect(owner.topologies.apply(ordered({ vhost1: ['vhost2'] }), true, 20_000))
   assert.ok(again.some((row) => row.kind === 'step' && row.text.endsWith('is unchanged')))
 })
 
@@ -36,7 +36,7 @@ test('the order continues after the command timed out and its daemon restarted',
   const [owner, other] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
   other.slices.booting.add('vhost2')
   const topology = ordered({ vhost1: ['vhost2'] })
-  await assert.rejects(collect(owner.changes.apply(topology, true, 0)), { code: 'timeout' })
+  await assert.rejects(collect(owner.topologies.apply(topology, true, 0)), { code: 'timeout' })
   await other.reconciled(() => started(other).includes('vhost2'))
   for (const host of [owner, other]) {
     const { state, entities } = await host.violins.show('net')
@@ -61,7 +61,7 @@ test('a second apply keeps the order, and both end when all entities run', async
   const [owner, other] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
   other.slices.booting.add('vhost2')
   const topology = ordered({ vhost1: ['vhost2'] })
-  const applies = [1, 2].map(() => owner.changes.apply(topology, true, 60_000))
+  const applies = [1, 2].map(() => owner.topologies.apply(topology, true, 60_000))
   await Promise.all(applies.map((rows) => rows.next()))
   assert.equal(owner.violins.find('net').version, 1)
   const ends = Promise.all(applies.map(collect))
@@ -76,7 +76,7 @@ test('a waiting entity that its owner stops stays stopped, and other changes kee
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
   other.slices.booting.add('vhost2')
-  await collect(owner.changes.apply(ordered({ vhost1: ['vhost2'], vhost3: ['vhost2'] }), false, 60_000))
+  await collect(owner.topologies.apply(ordered({ vhost1: ['vhost2'], vhost3: ['vhost2'] }), false, 60_000))
   await owner.changes.change('net', (spec) =>
     withPower(addNic(spec, 'vhost1', { lan: 'lan1' }).spec, 'vhost3', false)
   )

@@ -49,10 +49,10 @@ test('a VIOLIN without entities is applied, awaited and deleted at once', async 
   await using stack = new AsyncDisposableStack()
   const [owner] = (await meshOf(['owner'], stack)) as [TestHost]
   const vpn = { name: 'vpn', lans: [{ name: 'home', subnet: '10.41.0.0/24', vswitch: [] }], entities: [] }
-  const applied = await collect(owner.changes.apply(vpn, true, 5_000))
+  const applied = await collect(owner.topologies.apply(vpn, true, 5_000))
   assert.equal(applied.at(-1)?.kind, 'done')
   assert.deepEqual(await owner.waiting.wait('vpn', 'running', 5_000), { state: 'running' })
-  const deleted = await collect(owner.changes.delete('vpn', 5_000))
+  const deleted = await collect(owner.topologies.delete('vpn', 5_000))
   assert.deepEqual(deleted.at(-1), { kind: 'done', text: 'vpn is gone' })
   assert.deepEqual(await owner.waiting.wait('vpn', 'gone', 5_000), { state: 'gone' })
 })
@@ -116,7 +116,7 @@ test('an entity that waits for a correct clock says so', async (t) => {
   await using stack = new AsyncDisposableStack()
   const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
   t.mock.getter(host.records, 'clockIsWrong', () => true)
-  await collect(host.changes.apply(oneLan('net', ['princeton']), false, 20_000))
+  await collect(host.topologies.apply(oneLan('net', ['princeton']), false, 20_000))
   const { entities } = await host.violins.show('net')
   assert.deepEqual(
     entities.map(({ state, reason }) => [state, /clock of its host is wrong/.test(reason ?? '')]),

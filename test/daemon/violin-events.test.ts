@@ -43,7 +43,7 @@ test('the events of a VIOLIN come from all its hosts, and unreachable ones are n
   const hosts = await meshOf(['purdue', 'princeton', 'rice'], stack)
   const [purdue, princeton, rice] = hosts
   assert.ok(purdue !== undefined && princeton !== undefined && rice !== undefined)
-  await collect(purdue.changes.apply(oneLan('told', ['purdue', 'princeton']), true, 20_000))
+  await collect(purdue.topologies.apply(oneLan('told', ['purdue', 'princeton']), true, 20_000))
   const violin = purdue.violins.find('told')
   purdue.eventLog.add('door-open', violin, 'first here')
   princeton.eventLog.add('door-shut', violin, 'then there')
@@ -81,7 +81,7 @@ test('a guest sees only its own machines and events of a VIOLIN', async () => {
   const [owner, guest] = hosts as [TestHost, TestHost]
   const wanted = oneLan('net', ['purdue', 'purdue'])
   const lans = wanted.lans.map((lan) => ({ ...lan, services: { dns: 'vhost1' } }))
-  await collect(owner.changes.apply({ ...wanted, lans }, true, 20_000))
+  await collect(owner.topologies.apply({ ...wanted, lans }, true, 20_000))
   const { id } = guest.host.identity
   const changed = await owner.changes.change('net', (spec) => {
     const offered = withOffer(spec, { lan: 'lan1', to: id })
@@ -124,6 +124,6 @@ test('a guest sees only its own machines and events of a VIOLIN', async () => {
   }
   assert.equal(await readEvents(), '[]')
   // After the deletion no host knows who was a guest, so the events stay private.
-  await collect(owner.changes.delete('net', 20_000))
+  await collect(owner.topologies.delete('net', 20_000))
   assert.equal(await readEvents(), '[]')
 })

@@ -15,7 +15,7 @@ const limit = { timeout: 60_000 }
 test('watch reports a change on another host, and ends with the VIOLIN', limit, async () => {
   await using stack = new AsyncDisposableStack()
   const [a, b] = (await meshOf(['a', 'b'], stack)) as [TestHost, TestHost]
-  await collect(a.changes.apply(oneLan('net', ['a', 'b']), true, 20_000))
+  await collect(a.topologies.apply(oneLan('net', ['a', 'b']), true, 20_000))
   const rows = watchViolin(a, 'net')
   stack.defer(async () => void (await rows.return?.()))
   const first = await next(rows)
@@ -45,7 +45,7 @@ test('watch reports a change on another host, and ends with the VIOLIN', limit, 
     )
   }
   recordTime('watch reports a change of another host', Math.min(...delays), promisedMs)
-  await collect(a.changes.delete('net', 20_000))
+  await collect(a.topologies.delete('net', 20_000))
   let last = await rows.next()
   while (last.done !== true) last = await rows.next()
 })
@@ -54,13 +54,15 @@ test('watch reports a changed link without a restart of its entity', limit, asyn
   await using stack = new AsyncDisposableStack()
   const [a] = (await meshOf(['a', 'b'], stack)) as [TestHost]
   const topology = oneLan('net', ['a', 'b'])
-  await collect(a.changes.apply(topology, true, 20_000))
+  await collect(a.topologies.apply(topology, true, 20_000))
   const rows = watchViolin(a, 'net')
   stack.defer(async () => void (await rows.return?.()))
   await next(rows)
   const [first, second] = topology.entities as [TopologyEntity, TopologyEntity]
   const slow = first.nics.map((nic) => ({ ...nic, link: { delayUs: 20_000 } }))
-  await collect(a.changes.apply({ ...topology, entities: [{ ...first, nics: slow }, second] }, true, 20_000))
+  await collect(
+    a.topologies.apply({ ...topology, entities: [{ ...first, nics: slow }, second] }, true, 20_000)
+  )
   const { events } = await next(rows)
   assert.deepEqual(
     events.map(({ kind, to }) => [kind, to]),
@@ -74,7 +76,7 @@ test('watch reports a changed link without a restart of its entity', limit, asyn
 test('stats adds up the counters of all hosts', limit, async () => {
   await using stack = new AsyncDisposableStack()
   const [a] = (await meshOf(['a', 'b'], stack)) as [TestHost, TestHost]
-  await collect(a.changes.apply(oneLan('net', ['a', 'b']), true, 20_000))
+  await collect(a.topologies.apply(oneLan('net', ['a', 'b']), true, 20_000))
   const { nics, lans } = await a.violins.stats('net')
   assert.deepEqual(
     nics.map(({ entity, host, txBytes }) => [entity, host, txBytes]),

@@ -12,7 +12,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Check, CheckReport } from '#core/spec/check.ts'
 import { ConcurrencyLimit } from '#mesh/limits/concurrency-limit.ts'
 import type { TraceParts } from '../trace/trace.ts'
-import type { ViolinEditor } from '../violins/editor.ts'
+import type { Topologies } from '../violins/topologies.ts'
 import { attemptCheck } from './attempt.ts'
 
 /** Simultaneous attempts in one VIOLIN. A slice follows 8 probes and a machine has 8 sessions; users need some, too. */
@@ -21,7 +21,7 @@ const maxAttemptsPerViolin = 6
 const maxAttempts = 64
 
 interface Parts extends TraceParts {
-  readonly changes: ViolinEditor
+  readonly topologies: Topologies
 }
 
 export class Checker {
@@ -35,9 +35,9 @@ export class Checker {
 
   /** Runs checks until they have results, or `cancelled` aborts. Throws ViolinError. */
   async check(request: CheckRequest, cancelled?: AbortSignal): Promise<CheckReport> {
-    const { violins, changes } = this.#parts
+    const { violins, topologies } = this.#parts
     const violin = violins.assertRole(violins.find(request.violin), 'operator')
-    const checks = request.checks ?? changes.checksOf(violin.id)
+    const checks = request.checks ?? topologies.checksOf(violin.id)
     assertValid(violin, checks)
     const ended = new AbortController()
     const signal = AbortSignal.any([ended.signal, ...(cancelled === undefined ? [] : [cancelled])])

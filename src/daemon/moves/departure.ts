@@ -16,7 +16,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
 import { publishHostRecord } from '../peers/host.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
-import type { ViolinEditor } from '../violins/editor.ts'
+import type { Topologies } from '../violins/topologies.ts'
 import { type Move, MoveProgress, moveTimeoutMs, progressCheckMs } from './move-progress.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import type { Statuses } from '../status/statuses.ts'
@@ -33,7 +33,7 @@ const notifyTimeoutMs = 3_000
 interface DepartureParts extends HostParts<'host' | 'records' | 'slices' | 'mesh' | 'eventLog'> {
   readonly reconciler: Reconciler
   readonly violins: Violins
-  readonly changes: ViolinEditor
+  readonly topologies: Topologies
   readonly trash: Pick<TrashCommands, 'reporting' | 'leave'>
   readonly handoffs: Handoffs
   readonly statuses: Statuses
@@ -181,7 +181,7 @@ export class Departure {
       yield { kind: 'warning', text: `deleting ${name}, because its owner leaves` }
       yield* this.#parts.trash.reporting(
         name,
-        this.#parts.changes.delete(name, stopTimeoutMs, true),
+        this.#parts.topologies.delete(name, stopTimeoutMs, true),
         usesTrash
       )
     }

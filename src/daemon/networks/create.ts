@@ -6,6 +6,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { Attachments } from '../attach/attachments.ts'
+import type { Topologies } from '../violins/topologies.ts'
 import { Exits } from './exits.ts'
 import { JoinedNetworks } from './joined-networks.ts'
 import { NetworkAdmission } from './joins/network-admission.ts'
@@ -28,6 +29,7 @@ interface Needs extends HostParts<
   readonly images: Images
   readonly reconciler: Reconciler
   readonly changes: ViolinEditor
+  readonly topologies: Topologies
 }
 
 export interface HostNetworks {
@@ -79,7 +81,7 @@ export function createNetworks(
   const entries = cleanup.adopt(new OwnEntries(attaching), (one) => one.close())
   const joined = new JoinedNetworks({ ...attaching, dir, memberships, names, nameService, entries })
   cleanup.defer(() => joined.close())
-  changes.onApplied((violin) => joined.acceptSubnets(violin))
+  needs.topologies.onApplied((violin) => joined.acceptSubnets(violin))
   const exits = cleanup.adopt(
     new Exits({ ...attaching, dir, settings, memberships, changes, joined, admission }),
     (one) => one.upkeep.close()
@@ -91,6 +93,7 @@ export function createNetworks(
     memberships,
     joined,
     changes,
+    topologies: needs.topologies,
     entries,
     exits: exits.upkeep,
     portals: needs.portals

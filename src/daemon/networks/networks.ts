@@ -25,6 +25,7 @@ import { assertNoOverlap, ownRoutes } from '../doors/attached.ts'
 import { assertHasDriver } from '../peers/drivers.ts'
 import type { AttachmentsParts, Attachments } from '../attach/attachments.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
+import type { Topologies } from '../violins/topologies.ts'
 import { needsOffer, type NetworkAdmission } from './joins/network-admission.ts'
 import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import { enterNetwork, exitNetwork, fetchNetwork } from './entry-changes.ts'
@@ -45,6 +46,7 @@ export interface NetworksParts extends AttachmentsParts {
   readonly memberships: NetworkMemberships
   readonly joined: JoinedNetworks
   readonly changes: ViolinEditor
+  readonly topologies: Topologies
   readonly entries: OwnEntries
   readonly portals: { withdraw(violin: ViolinId): Promise<void> }
   readonly exits: Pick<ExitUpkeep, 'withdraw'>
@@ -71,7 +73,7 @@ export class Networks {
     }
   ): AsyncGenerator<Progress, void, void> {
     const { name, approve = false, ipv6 = true } = request
-    const { changes, memberships, violins, host, records } = this.#parts
+    const { topologies, memberships, violins, host, records } = this.#parts
     assertHasDriver(host, 'tap')
     if (!isName(name))
       throw new ViolinError(
@@ -103,7 +105,8 @@ export class Networks {
       approve ? 'approved' : 'members',
       ipv6 ? randomPrefix() : undefined
     )
-    for await (const row of changes.apply(topology, false, timeoutMs)) if (row.kind === 'warning') yield row
+    for await (const row of topologies.apply(topology, false, timeoutMs))
+      if (row.kind === 'warning') yield row
     const violin = violins.findOwned(name)
     const admits = approve ? 'offered' : 'members'
     await memberships.set(violin.id, { entity: null, version: violin.version, admits, ...options })
@@ -161,7 +164,7 @@ export class Networks {
    * Throws ViolinError.
    */
   async *leave(name: string): AsyncGenerator<Progress, void, void> {
-    const { memberships, doors, changes, violins } = this.#parts
+    const { memberships, doors, topologies, violins } = this.#parts
     const violin =
       joinedOrOwned(this.#parts, name) ?? knownNetworks(this.#parts).find((one) => one.name === name) ?? null
     const row = violin === null ? undefined : (memberships.get(violin.id) ?? this.#restoredRow(violin))
@@ -192,7 +195,7 @@ export class Networks {
       }
     if (row.entity !== null) doors.release(violin.id, row.entity)
     if (isMine && others.length === 0) {
-      for await (const one of changes.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one
+      for await (const one of topologies.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one
       await memberships.delete(violin.id)
     } else {
       const { version, admits } = row

@@ -1,0 +1,288 @@
+/** Plans and applies topologies, and deletes their VIOLINs. Stores the parts of a topology that no record has. */
+import type { Plan, Progress } from '#api/results.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
+import { replacesAll, startedBy } from '#core/run/plan.ts'
+import { namedHosts } from '#core/run/reconcile.ts'
+import type { Check } from '#core/spec/check.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import { asText } from '#store/codecs.ts'
+import { Table } from '#store/table.ts'
+import type { OpenedTopology } from '../images/topology-files.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { signingKeyFor } from '../peers/owner-keys.ts'
+import { entityState } from '../status/show.ts'
+import { refusalError, type StateWaiter } from '../status/state-waiter.ts'
+import { AppliedLabs } from './applied-labs.ts'
+import { DefinedMachines } from './defined-machines.ts'
+import type { ViolinEditor } from './editor.ts'
+import { untilFilesArrive } from './file-arrival.ts'
+import { type Planned, Planner, type PlannerParts } from './planner.ts'
+import { draftVersion } from './version-draft.ts'
+
+/**
+ * Maximum number of other members that keep the deletion of a VIOLIN when its owner leaves the mesh. They pass the
+ * deletion on to hosts that are disconnected now.
+ */
+const maxDeletionHolders = 3
+
+interface Parts extends PlannerParts, HostParts<'store' | 'eventLog'> {
+  readonly waiting: StateWaiter
+}
+
+export class Topologies {
+  readonly #parts: Parts
+  readonly #editor: ViolinEditor
+  readonly #defined: DefinedMachines
+  readonly #planner: Planner
+  /** Labs are often named after their folder, so names clash. */
+  readonly labs: AppliedLabs
+  /** The checks of each topology, as JSON. */
+  readonly #checks: Table<ViolinId, string>
+  #onApplied: (violin: ViolinView) => Promise<void> = () => Promise.resolve()
+
+  constructor(parts: Parts, editor: ViolinEditor) {
+    this.#parts = parts
+    this.#editor = editor
+    this.#defined = new DefinedMachines(parts.store)
+    this.#planner = new Planner(parts, this.#defined)
+    this.labs = new AppliedLabs(parts.store, parts.records.view.violins.values(), parts.images.topologyFiles)
+    this.#checks = new Table(parts.store, 'checks', asText)
+  }
+
+  /** Returns the steps that `apply` would take now. Throws ViolinError if `apply` would. */
+  async plan(requested: Topology, update: boolean = false): Promise<Plan> {
+    const opened = await this.#parts.images.topologyFiles.open(requested)
+    const { topology } = opened
+    const planned = await this.#resolve(opened, update)
+    const { existing } = planned
+    const owner = signingKeyFor(this.#parts.host.ownerKeys, existing).signer
+    const spec = await this.#nextSpec(topology, planned)
+    if (existing === null || !isDeepEqual(existing.spec, spec))
+      this.#parts.records.sign(draftVersion(this.#parts, existing, { spec, ended: null }), owner)
+    const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
+    const plan = {
+      ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
+      ...this.#replacedBy(topology, planned)
+    }
+    if (refusal === null) return plan
+    const { entity, host, reason } = refusal
+    const { message, remedy } = refusalError(
+      this.#parts.peers.nameOf(host),
+      entity,
+      reason,
+      existing ?? { owner: owner.publicKey, sharing: null }
+    )
+    return { ...plan, refused: { message, remedy } }
+  }
+
+  /** Returns what a lab would replace only because it has the same name. */
+  #replacedBy(
+    { labFolder }: Topology,
+    { existing, changes }: Planned
+  ): Pick<Plan, 'replacesLab' | 'replacesViolin'> {
+    if (labFolder === undefined || existing === null) return {}
+    const folder = this.labs.folderOf(existing.id)
+    if (folder !== undefined) return folder === labFolder ? {} : { replacesLab: folder }
+    // Earlier releases stored no folder, so their machines may be those of this lab before an edit.
+    const mayRestart = new Set(this.#defined.others(existing).map(({ name }) => name))
+    return replacesAll(changes, mayRestart) ? { replacesViolin: true } : {}
+  }
+
+  /** Returns the plan with a change of the checks, which is in no version. */
+  #formatPlan(topology: Topology, planned: Planned): Plan {
+    const plan = this.#planner.format(topology, planned)
+    const { name, checks = [] } = topology
+    if (planned.existing?.spec == null || isDeepEqual(checks, this.checksOf(planned.existing.id))) return plan
+    const own = plan.steps.find(({ what, kind }) => what === 'violin' && kind !== 'keep')
+    const why = `${own === undefined ? '' : `${own.why}; `}checks ${checks.length === 0 ? 'removed' : 'changed'}`
+    const step = { kind: 'change', what: 'violin', name, hosts: [], ...own, why } as const
+    return { ...plan, steps: [step, ...plan.steps.filter(({ what }) => what !== 'violin')] }
+  }
+
+  /** Calls back with the version of each file that is applied on this host. */
+  onApplied(listener: (violin: ViolinView) => Promise<void>): void {
+    this.#onApplied = listener
+  }
+
+  /** Returns the checks of the topology that this host applied last. */
+  checksOf(violin: ViolinId): readonly Check[] {
+    return JSON.parse(this.#checks.get(violin) ?? '[]') as Check[]
+  }
+
+  /** Creates or changes a VIOLIN to match the topology; reports the progress until it runs. */
+  async *apply(
+    requested: Topology,
+    wait: boolean,
+    timeoutMs: number,
+    update: boolean = false
+  ): AsyncGenerator<Progress, void, void> {
+    const startedAt = performance.now()
+    const deadline = AbortSignal.timeout(timeoutMs)
+    const opened = await this.#parts.images.topologyFiles.open(requested)
+    const { topology } = opened
+    const { planned, violin } = await this.#sign(opened, update)
+    await this.#onApplied(violin)
+    await this.labs.remember(violin.id, topology)
+    const plan = this.#formatPlan(topology, planned)
+    await this.#checks.update(violin.id, topology.checks && JSON.stringify(topology.checks))
+    yield { kind: 'plan', plan }
+    const unchanged =
+      planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
+    const retries = unchanged && !isDeepEqual(withoutWaiting(violin.spec as Spec), planned.spec)
+    const outcome = violin === planned.existing ? 'is unchanged' : 'is stored'
+    const text = `version ${violin.version} ${outcome}${retries ? '; failed entities are retried' : ''}`
+    yield { kind: 'step', text }
+    const unable = withoutMulticast6(planned.spec)
+    if (unable.length > 0)
+      yield {
+        kind: 'warning',
+        text: `${unable.join(', ')}: no IPv6 multicast, because the kernel of virtual machines does not support it; use \`driver: netns\``
+      }
+    for (const warning of [
+      ...planned.warnings,
+      ...(await this.#parts.images.warningsOf(planned.loaded.entities))
+    ])
+      yield { kind: 'warning', text: warning }
+    yield* this.#editor.distribute(violin, planned.existing)
+    const { away } = planned
+    for (const [name, why] of away) {
+      const host = findByName(planned.spec.entities, name)?.hosts[0]
+      // The host may be reachable but draining, and may be this host.
+      const later =
+        host !== undefined && this.#parts.peers.isConnected(host)
+          ? 'changes that need a restart wait for `violin drain --off` there'
+          : 'it gets this version when it is reachable again'
+      yield { kind: 'warning', text: `${name} ${why}: ${later}` }
+    }
+    if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
+    if (wait && planned.spec.access !== undefined)
+      yield* this.#parts.waiting.waitUntilEnforced(violin, deadline)
+    if (wait) yield* untilFilesArrive(this.#parts, violin, deadline)
+    if (violin.sharing !== null) this.#editor.assertCurrent(violin)
+    const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
+    yield {
+      kind: 'done',
+      text: wait
+        ? `${topology.name} is running${away.size === 0 ? '' : `, except ${[...away.keys()].join(', ')}`} (${seconds} s)`
+        : `${topology.name} is starting`
+    }
+  }
+
+  /** Plans the changes for a topology, and signs the new version. */
+  #sign(
+    opened: OpenedTopology,
+    update: boolean
+  ): Promise<{ readonly planned: Planned; readonly violin: ViolinView }> {
+    const { topology } = opened
+    return this.#editor.inTurn(async () => {
+      for (;;) {
+        const planned = await this.#resolve(opened, update)
+        const { existing } = planned
+        const spec = await this.#nextSpec(topology, planned)
+        if (existing !== null && isDeepEqual(existing.spec, spec))
+          return { planned, violin: this.#editor.acknowledge(existing) }
+        if (
+          existing === null
+            ? this.#planner.findExisting(topology.name) !== null
+            : !this.#editor.isCurrent(existing)
+        )
+          continue
+        const violin = await this.#editor.publish(existing, {
+          spec,
+          ended: null
+        })
+        const others = new Set(
+          existing === null || update ? [] : this.#defined.others(existing).map(({ name }) => name)
+        )
+        const started = startedBy(planned.changes)
+        await this.#defined.update(violin, (name) => started.has(name) || !others.has(name))
+        return { planned, violin }
+      }
+    })
+  }
+
+  /**
+   * Returns the spec to sign. Failed entities get a new generation, so that they are retried, beginning with their first
+   * host. Entities with `after:` wait for those that do not run yet.
+   */
+  async #nextSpec(topology: Topology, { existing, spec, changes, away }: Planned): Promise<Spec> {
+    const statuses = existing === null ? new Map() : await this.#parts.violins.statusesOf(existing)
+    const states = new Map(
+      existing === null
+        ? []
+        : spec.entities.map((entity) => [entity.name, entityState(existing, entity, statuses).state])
+    )
+    const starting = new Set(startedBy(changes))
+    const entities = spec.entities.map((entity): SpecEntity => {
+      const state = states.get(entity.name)
+      if (state !== 'failed' && state !== 'refused') return entity
+      starting.add(entity.name)
+      return { ...entity, generation: entity.generation + 1 }
+    })
+    const isRunning = (name: string): boolean => states.get(name) === 'running'
+    return withStartOrder({ ...spec, entities }, topology, {
+      former: existing?.spec ?? null,
+      starting,
+      away,
+      isRunning
+    })
+  }
+
+  #resolve(opened: OpenedTopology, update: boolean): Promise<Planned> {
+    const existing = this.#planner.findExisting(opened.topology.name)
+    this.#editor.assertOwnerValid(existing)
+    return this.#planner.resolve(opened, existing, update)
+  }
+
+  /**
+   * Deletes a VIOLIN permanently; reports the progress until no reachable host runs any part of it. `isLeaving`: this
+   * host leaves the mesh afterwards, so other members also keep the deletion for hosts that are disconnected.
+   */
+  async *delete(name: string, timeoutMs: number, isLeaving = false): AsyncGenerator<Progress, void, void> {
+    const deadline = AbortSignal.timeout(timeoutMs)
+    // Runs in turn with changes, because a simultaneous change would sign another body for the same version.
+    const { violin, deletionHolders, end } = await this.#editor.inTurn(async () => {
+      const backup = await this.#parts.host.lastBackup()
+      const violin = this.#parts.violins.findOwned(name)
+      const hosts = namedHosts(violin.spec as Spec)
+      // If no other host knew of the deletion, the recovery file would bring the VIOLIN back.
+      const isOnlyHere = violin.holders.size === 1 && backup?.violins.includes(violin.id) === true
+      const deletionHolders =
+        isOnlyHere || (isLeaving && this.#isAnyAway(hosts)) ? this.#deletionHolders(hosts) : []
+      const ended = { name: violin.name, hosts: [...new Set([...hosts, ...deletionHolders])] }
+      const end = await this.#editor.publish(violin, { spec: null, ended })
+      await this.#defined.update(end, () => false)
+      await this.labs.forget(end.id)
+      await this.#checks.update(end.id, undefined)
+      return { violin, deletionHolders, end }
+    })
+    yield { kind: 'step', text: 'the deletion is stored' }
+    const names = deletionHolders.map((host) => this.#parts.peers.nameOf(host)).join(', ')
+    const noHolders = `no other member can pass on the deletion; stop it there with \`violin refuse ${violin.name}\``
+    yield* this.#editor.distribute(
+      end,
+      violin,
+      isLeaving ? (names === '' ? noHolders : `${names} will pass on the deletion`) : undefined
+    )
+    yield* this.#parts.waiting.waitUntilGone(violin, deadline, timeoutMs)
+  }
+
+  #isAnyAway(hosts: readonly HostId[]): boolean {
+    const { peers } = this.#parts
+    return hosts.some((host) => !peers.isConnected(host) && !peers.isFormerMember(host))
+  }
+
+  /** Returns members that keep a deletion, the VIOLIN's own hosts first. */
+  #deletionHolders(hosts: readonly HostId[]): readonly HostId[] {
+    const others = [...this.#parts.records.view.members.keys()].filter(
+      (host) => host !== this.#parts.host.identity.id && this.#parts.peers.isConnected(host)
+    )
+    const isOwn = (host: HostId): number => Number(hosts.includes(host))
+    return others.toSorted((a, b) => isOwn(b) - isOwn(a)).slice(0, maxDeletionHolders)
+  }
+}
