@@ -1,19 +1,16 @@
-/**
- * Runs the entities of a slice: compares the desired state with the running machines, and changes one thing at a time
- * per entity. A machine that fails is restarted with exponential back-off if its `restart` policy allows it. A machine
- * that never came up is not restarted if the entity can run on another host.
- */
+/** Runs the entities of a slice: compares the desired state with the machines, and changes one thing at a time in each. */
 import type { Duplex } from 'node:stream'
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import type { Mac, ViolinId } from '#core/base/ids.ts'
+import type { ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { printable } from '#core/base/printable.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { keptName } from '#core/files/kept-files.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
+import { afterFailure, restartDelayMs } from '#core/run/restarts.ts'
 import {
   bootQueueReason,
   failedChangeNotice,
@@ -26,12 +23,10 @@ import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { type DriverName, isMachine } from '#core/spec/drivers.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
-import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
-import type { TapRequest } from './tap-requests.ts'
+import type { RestartPolicy } from '#core/spec/words.ts'
+import { EntityPorts, type PortOptions } from './entity-ports.ts'
 import { scriptRemedy, type SliceEntity, type SliceSpec } from './contract.ts'
 import type { EntityState, EntityStatus } from './status.ts'
-import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
-import { toPortImpairment } from './port-impairment.ts'
 import { createEntry, type EntityEntry, type MachineRun, statusOf } from './entity-state.ts'
 import { inheritedUsers } from '#process/ids/user-namespace.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
@@ -47,19 +42,12 @@ import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machi
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
 const maxBoots = 4
-/** Pause before the restart of a failed machine, doubled with each failure. */
-const firstRetryMs = 1_000
-const lastRetryMs = 60_000
-/** After this many failures in a row, a machine stays down until the next `configure`. */
-const maxFailures = 8
-/** After a run of this length, a machine's failure count restarts at zero. */
-const failureResetMs = 600_000
 /** Time after which a `run` script is named as the reason of a long boot. */
 const slowScriptMs = 5_000
 /** Longest output of a guest in a warning. */
 const maxReasonLength = 300
 
-export interface EntitiesOptions {
+export interface EntitiesOptions extends PortOptions {
   readonly violin: ViolinId
   readonly folder: string
   readonly images: string
@@ -72,15 +60,6 @@ export interface EntitiesOptions {
   readonly contents: string
   readonly shared: SharedFolders
   readonly machines: Partial<Record<DriverName, StartMachine>>
-  readonly macOf: (entity: string, nic: string) => Mac
-  readonly addPort: (lan: string, mac: Mac, source: PortSource, link: PortImpairment | null) => number
-  /** Changes the impairments of a port's link. */
-  readonly setLink: (port: number, link: PortImpairment | null) => void
-  readonly setInterfaceState: (port: number, up: boolean) => void
-  /** Opens a port under a claim. */
-  readonly claimPort: (port: number, claim: number) => void
-  readonly removePort: (port: number) => void
-  readonly tap: (request: TapRequest) => Promise<number>
   readonly sysfs: (entity: string, namespaceFd: number) => Promise<number>
   /** Rejects the open requests for TAPs of an entity, and forgets its lease. */
   readonly cancelTaps: (entity: string) => void
@@ -95,7 +74,7 @@ export class Entities {
   readonly copies: OutgoingCopies
   readonly #options: EntitiesOptions
   readonly #entries = new Map<string, EntityEntry>()
-  readonly #portUp = new Map<number, boolean>()
+  readonly #ports: EntityPorts
   #names: SliceSpec['names'] = []
   #version = 0
   #keptMiB = defaultKeptMiB
@@ -111,12 +90,13 @@ export class Entities {
     this.hold = new Hold({
       ...{ kept: options.kept, log: options.log, entries: () => this.#entries.values() },
       onChange: (entry) => {
-        this.#setLinks(entry)
+        this.#ports.setLinks(entry)
         if (entry.run !== null) this.#updateNames(entry, entry.run)
         void this.#reconcile(entry)
       },
       onFailure: (entry, run, reason) => this.#handleFailure(entry, run, reason)
     })
+    this.#ports = new EntityPorts(options, this.hold)
     this.copies = new OutgoingCopies({
       hold: this.hold,
       entryOf: (name) => this.#entries.get(name),
@@ -155,8 +135,8 @@ export class Entities {
       entry.desired = spec
       if (changed || entry.failedVersion !== version) this.#resetRetries(entry, changed)
       if (spec.claim > (entry.superseded?.claim ?? 0)) entry.superseded = null
-      this.#setLinks(entry)
-      if (entry.run?.isNetworkUp === true) this.#openPorts(entry, entry.run)
+      this.#ports.setLinks(entry)
+      if (entry.run?.isNetworkUp === true) this.#ports.open(entry, entry.run)
     }
     for (const entry of this.#entries.values()) {
       if (namesChanged && entry.run !== null) this.#updateNames(entry, entry.run)
@@ -213,7 +193,7 @@ export class Entities {
   handlePortState(port: number, up: boolean, reason: string): void {
     const entry = this.#entryOf(port)
     if (entry === undefined || entry.run === null || entry.run.removedPorts.has(port)) return
-    this.#portUp.set(port, up)
+    this.#ports.isUp.set(port, up)
     // A machine that has lost a vNIC no longer works correctly, so restart it.
     if (!up && entry.state === 'running') this.#handleFailure(entry, entry.run, `a vNIC was lost: ${reason}`)
     else this.#options.onChange(this.#status(entry))
@@ -258,33 +238,10 @@ export class Entities {
     this.#options.onChange(this.#status(entry))
   }
 
-  /** Applies the link settings of all vNICs. */
-  #setLinks(entry: EntityEntry): void {
-    for (const { name } of entry.desired?.nics ?? []) {
-      const port = entry.run?.ports.get(name)
-      if (port !== undefined) this.#options.setLink(port, this.#impairmentOf(entry, name))
-    }
-  }
-
-  #impairmentOf(entry: EntityEntry, nic: string): PortImpairment | null {
-    const link = entry.desired?.nics.find(({ name }) => name === nic)?.link ?? null
-    return toPortImpairment(this.hold.linkOf(entry, link), `${entry.name}:${nic}`)
-  }
-
-  #setInterfaceStates(ports: ReadonlyMap<string, number>, down: readonly string[]): void {
-    for (const [nic, port] of ports) this.#options.setInterfaceState(port, !down.includes(nic))
-  }
-
   #handleKills(entry: EntityEntry, run: MachineRun | null, killed: MachineRun['killed']): void {
     if (run === null || entry.run !== run) return
     run.killed = killed
     this.#options.onChange(this.#status(entry))
-  }
-
-  #openPorts(entry: EntityEntry, run: MachineRun): void {
-    const claim = entry.desired?.claim ?? run.spec.claim
-    if (entry.superseded !== null) return
-    for (const port of run.ports.values()) this.#options.claimPort(port, claim)
   }
 
   #entryOf(port: number): EntityEntry | undefined {
@@ -454,36 +411,30 @@ export class Entities {
     const options = this.#options
     const ports = new Map<string, number>()
     let run: MachineRun | null = null
-    const nicSettings = (nic: string): { lan: string; mac: Mac; mtu: number } => {
-      const nicSpec = (run?.spec ?? spec).nics.find(({ name }) => name === nic)
-      if (nicSpec === undefined) throw new Error(`${entry.name} has no vNIC ${nic}`)
-      return { lan: nicSpec.lan, mac: options.macOf(entry.name, nic), mtu: nicSpec.mtu ?? lanMtu }
-    }
     // A driver may report its state before it returns the machine.
     let earlyReport: Parameters<MachineEvents['state']> | null = null
     let up = false
     const { identity, ...files } = filesAtStart(options.moved, spec)
     const { violin, images, acceleration } = options
     const machine = start({
-      ...{ violin, images, acceleration, saved, entity: spec, macs: this.#macsOf(spec), names: this.#names },
+      ...{
+        violin,
+        images,
+        acceleration,
+        saved,
+        entity: spec,
+        macs: this.#ports.macsOf(spec),
+        names: this.#names
+      },
       ...files,
-      attach: (nic, source) => {
-        const { lan, mac } = nicSettings(nic)
-        ports.set(nic, options.addPort(lan, mac, source, this.#impairmentOf(entry, nic)))
-      },
-      detach: (nic) => this.#detach(ports, nic),
-      tap: (namespaceFd, nic) => {
-        const { mac, mtu } = nicSettings(nic)
-        return options.tap({ entity: entry.name, nic, mac, mtu, namespaceFd })
-      },
+      ...this.#ports.wiring(entry, ports, () => run?.spec ?? spec),
       sysfs: (namespaceFd) => options.sysfs(entry.name, namespaceFd),
-      interfacesDown: (nics) => this.#setInterfaceStates(ports, nics),
       events: {
         up: () => {
           up = true
           if (run === null) return
           run.isNetworkUp = true
-          this.#openPorts(entry, run)
+          this.#ports.open(entry, run)
           this.#watchScript(entry, run)
         },
         state: (...report) => {
@@ -509,7 +460,7 @@ export class Entities {
       killed: null
     }
     entry.run = run
-    if (up) this.#openPorts(entry, run)
+    if (up) this.#ports.open(entry, run)
     const first = earlyReport as Parameters<MachineEvents['state']> | null
     if (first !== null) this.#handleState(entry, run, ...first)
     return run
@@ -524,9 +475,9 @@ export class Entities {
     const notice = failedChangeNotice(this.#version)
     run.spec = desired
     try {
-      await run.machine.change(desired, this.#macsOf(desired))
+      await run.machine.change(desired, this.#ports.macsOf(desired))
       // The machine may have been replaced meanwhile.
-      if (entry.run === run && run.isNetworkUp) this.#openPorts(entry, run)
+      if (entry.run === run && run.isNetworkUp) this.#ports.open(entry, run)
     } catch (error: unknown) {
       if (entry.run !== run) return
       await this.#stopMachine(entry, run)
@@ -542,28 +493,13 @@ export class Entities {
     this.#options.onChange(this.#status(entry))
   }
 
-  #macsOf({ name, nics }: SliceEntity): Map<string, Mac> {
-    return new Map(nics.map((nic) => [nic.name, this.#options.macOf(name, nic.name)]))
-  }
-
-  #detach(ports: Map<string, number>, nic: string): void {
-    const port = ports.get(nic)
-    if (port === undefined) return
-    ports.delete(nic)
-    this.#portUp.delete(port)
-    this.#options.removePort(port)
-  }
-
   async #stopMachine(entry: EntityEntry, run: MachineRun): Promise<void> {
     if (!entry.hasFailed) this.#setState(entry, 'stopped', 'stopping')
     this.#options.cancelTaps(entry.name)
     run.freeze?.cancel()
     run.copy?.stream.destroy()
     await run.machine.stop(run.freeze !== null)
-    for (const port of run.ports.values()) {
-      this.#options.removePort(port)
-      this.#portUp.delete(port)
-    }
+    this.#ports.remove(run)
     entry.run = null
     if (run.runningSince !== null) entry.failedChange = null
     await removeGuestFiles(join(this.#options.folder, entry.name))
@@ -620,15 +556,12 @@ export class Entities {
       return void this.#reconcile(entry)
     }
     const ranMs = run.runningSince === null ? null : performance.now() - run.runningSince
-    if (ranMs !== null && ranMs > failureResetMs) entry.failures = 0
-    entry.failures++
-    // After a failed move the former machine continues, and a later start would have outdated files.
-    const hasOtherHost = restart === 'failover' || run.identity.origin !== null
-    const neverCameUp = ranMs === null && entry.failures === 1 && hasOtherHost
+    const hasOrigin = run.identity.origin !== null
+    const { failures, restarts } = afterFailure(entry.failures, { restart, ranMs, hasOrigin })
+    entry.failures = failures
     if (entry.retryTimer === null) {
-      if (neverCameUp || restart === 'never' || entry.failures > maxFailures)
-        entry.failedVersion = this.#version
-      else this.#retryLater(entry)
+      if (restarts) this.#retryLater(entry)
+      else entry.failedVersion = this.#version
     }
     const again = entry.retryTimer === null ? '' : retryNotice
     this.#setState(entry, 'failed', `${reason}${again}`)
@@ -636,11 +569,10 @@ export class Entities {
   }
 
   #retryLater(entry: EntityEntry): void {
-    const delayMs = Math.min(firstRetryMs * 2 ** Math.max(0, entry.failures - 1), lastRetryMs)
     entry.retryTimer = setTimeout(() => {
       entry.retryTimer = null
       void this.#reconcile(entry)
-    }, delayMs)
+    }, restartDelayMs(entry.failures))
   }
 
   #updateNames(entry: EntityEntry, run: MachineRun): void {
@@ -687,7 +619,7 @@ export class Entities {
   #status(entry: EntityEntry): EntityStatus {
     return statusOf(entry, {
       macOf: this.#options.macOf,
-      isUp: (port) => this.#portUp.get(port) === true
+      isUp: (port) => this.#ports.isUp.get(port) === true
     })
   }
 }

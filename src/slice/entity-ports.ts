@@ -1,0 +1,100 @@
+/** Connects the vNICs of machines to the ports of the forwarder. */
+import type { Mac } from '#core/base/ids.ts'
+import { lanMtu } from '#core/spec/words.ts'
+import type { SliceEntity } from './contract.ts'
+import type { EntityEntry, MachineRun } from './entity-state.ts'
+import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
+import type { MachineSetup } from './machines/contract.ts'
+import type { Hold } from './machines/hold.ts'
+import { toPortImpairment } from './port-impairment.ts'
+import type { TapRequest } from './tap-requests.ts'
+
+export interface PortOptions {
+  readonly macOf: (entity: string, nic: string) => Mac
+  readonly addPort: (lan: string, mac: Mac, source: PortSource, link: PortImpairment | null) => number
+  /** Changes the impairments of a port's link. */
+  readonly setLink: (port: number, link: PortImpairment | null) => void
+  readonly setInterfaceState: (port: number, up: boolean) => void
+  /** Opens a port under a claim. */
+  readonly claimPort: (port: number, claim: number) => void
+  readonly removePort: (port: number) => void
+  readonly tap: (request: TapRequest) => Promise<number>
+}
+
+export class EntityPorts {
+  /** Whether the machine of each port is connected. */
+  readonly isUp: Map<number, boolean> = new Map()
+  readonly #options: PortOptions
+  readonly #hold: Hold
+
+  constructor(options: PortOptions, hold: Hold) {
+    this.#options = options
+    this.#hold = hold
+  }
+
+  /** Returns the callbacks by which a driver adds and removes vNICs. They keep `ports` current. */
+  wiring(
+    entry: EntityEntry,
+    ports: Map<string, number>,
+    specNow: () => SliceEntity
+  ): Pick<MachineSetup, 'attach' | 'detach' | 'tap' | 'interfacesDown'> {
+    const options = this.#options
+    const nicSettings = (nic: string): { lan: string; mac: Mac; mtu: number } => {
+      const nicSpec = specNow().nics.find(({ name }) => name === nic)
+      if (nicSpec === undefined) throw new Error(`${entry.name} has no vNIC ${nic}`)
+      return { lan: nicSpec.lan, mac: options.macOf(entry.name, nic), mtu: nicSpec.mtu ?? lanMtu }
+    }
+    return {
+      attach: (nic, source) => {
+        const { lan, mac } = nicSettings(nic)
+        ports.set(nic, options.addPort(lan, mac, source, this.#impairmentOf(entry, nic)))
+      },
+      detach: (nic) => this.#detach(ports, nic),
+      tap: (namespaceFd, nic) => {
+        const { mac, mtu } = nicSettings(nic)
+        return options.tap({ entity: entry.name, nic, mac, mtu, namespaceFd })
+      },
+      interfacesDown(down) {
+        for (const [nic, port] of ports) options.setInterfaceState(port, !down.includes(nic))
+      }
+    }
+  }
+
+  remove({ ports }: MachineRun): void {
+    for (const port of ports.values()) {
+      this.#options.removePort(port)
+      this.isUp.delete(port)
+    }
+  }
+
+  /** Applies the link settings of all vNICs. */
+  setLinks(entry: EntityEntry): void {
+    for (const { name } of entry.desired?.nics ?? []) {
+      const port = entry.run?.ports.get(name)
+      if (port !== undefined) this.#options.setLink(port, this.#impairmentOf(entry, name))
+    }
+  }
+
+  #impairmentOf(entry: EntityEntry, nic: string): PortImpairment | null {
+    const link = entry.desired?.nics.find(({ name }) => name === nic)?.link ?? null
+    return toPortImpairment(this.#hold.linkOf(entry, link), `${entry.name}:${nic}`)
+  }
+
+  open(entry: EntityEntry, run: MachineRun): void {
+    const claim = entry.desired?.claim ?? run.spec.claim
+    if (entry.superseded !== null) return
+    for (const port of run.ports.values()) this.#options.claimPort(port, claim)
+  }
+
+  macsOf({ name, nics }: SliceEntity): Map<string, Mac> {
+    return new Map(nics.map((nic) => [nic.name, this.#options.macOf(name, nic.name)]))
+  }
+
+  #detach(ports: Map<string, number>, nic: string): void {
+    const port = ports.get(nic)
+    if (port === undefined) return
+    ports.delete(nic)
+    this.isUp.delete(port)
+    this.#options.removePort(port)
+  }
+}
