@@ -20,6 +20,7 @@ const jail = {
   pid: process.pid,
   tools: folder,
   nsenter,
+  entered: new Set(),
   groups: [],
   ended: new Promise<void>(() => undefined)
 } as unknown as Jail

@@ -591,6 +591,16 @@ test(
   }
 )
 
+test('an entity stops although SIGSTOP has stopped the program of a session', options, async (context) => {
+  const { machine, settled } = await start(context)
+  await settled
+  const script = '(sleep 0.5; echo stopped) & kill -STOP $$'
+  const session = await Caller.open(machine, { argv: ['sh', '-c', script] })
+  await session.until('it', () => session.stdout.includes('stopped'))
+  await machine.stop()
+  assert.equal(await session.end(), 137)
+})
+
 /** Returns the command lines of this machine that contain a text. */
 async function commandsWith(text: string): Promise<string[]> {
   const left = []

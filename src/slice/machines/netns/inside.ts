@@ -17,6 +17,30 @@ export const keptOutputLength: number = 64 * 1024
 /** Maximum number of characters of output in an error. */
 const errorOutputLength = 4_000
 
+export interface Jail {
+  /** Process id of the jail's first process, as seen in this process's PID namespace. */
+  readonly pid: number
+  /** Open descriptors of the jail's network namespace and /dev/pts. They are closed when the jail ends. */
+  readonly network: number
+  readonly terminals: number
+  /** Folder with busybox's commands, inside the jail. */
+  readonly tools: string
+  /** The program that enters the jail. */
+  readonly nsenter: string
+  /** Its running processes. Each is outside of the jail, and the parent of a program in it. */
+  readonly entered: Set<ChildProcess>
+  /** Control groups of the programs in the jail. */
+  readonly groups: readonly string[]
+  /** The first file of its image that did not get its owner; empty: all did. */
+  readonly unowned: string
+  /** Resolves when all its processes have ended. */
+  readonly ended: Promise<void>
+  /** Kills all its processes. */
+  kill(): void
+  /** Whether {@link kill} was called. */
+  isKilled(): boolean
+}
+
 /** Environment of a program in the jail. */
 export interface ProgramContext {
   readonly env: Record<string, string>
@@ -42,7 +66,8 @@ export function spawnInside(
   const options = { stdio, env: launch.env, detached: true, cwd: '/' }
   const child = spawnInGroups(jail.groups, jail.nsenter, [...join, ...inside], options)
   if (child.pid !== undefined) preferForOomKill(child.pid)
-  return child
+  jail.entered.add(child)
+  return child.once('close', () => jail.entered.delete(child))
 }
 
 /** A program in the jail, and this side's ends of the pipes to its standard streams. */
@@ -154,26 +179,4 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
 
 function lastLines(text: string): string {
   return text.slice(-errorOutputLength).trim().split('\n').slice(-3).join(' | ')
-}
-
-export interface Jail {
-  /** Process id of the jail's first process, as seen in this process's PID namespace. */
-  readonly pid: number
-  /** Open descriptors of the jail's network namespace and /dev/pts. They are closed when the jail ends. */
-  readonly network: number
-  readonly terminals: number
-  /** Folder with busybox's commands, inside the jail. */
-  readonly tools: string
-  /** The program that enters the jail. */
-  readonly nsenter: string
-  /** Control groups of the programs in the jail. */
-  readonly groups: readonly string[]
-  /** The first file of its image that did not get its owner; empty: all did. */
-  readonly unowned: string
-  /** Resolves when all its processes have ended. */
-  readonly ended: Promise<void>
-  /** Kills all its processes. */
-  kill(): void
-  /** Whether {@link kill} was called. */
-  isKilled(): boolean
 }

@@ -3,6 +3,7 @@
  * busybox, or an image's /usr and a copy of the image's other files. Its first process is a shell that reaps the
  * processes of ended programs.
  */
+import type { ChildProcess } from 'node:child_process'
 import { closeSync, constants, existsSync, openSync, readdirSync, readlinkSync } from 'node:fs'
 import { mkdir, rename, rm, symlink } from 'node:fs/promises'
 import { Socket } from 'node:net'
@@ -84,10 +85,12 @@ export async function startJail(options: JailOptions): Promise<Jail> {
       return removeMemoryGroup(options.hostname)
     })
     const tools = options.image === null ? '/bin' : `/${toolsFolder}`
+    const entered = new Set<ChildProcess>()
     let isKilled = false
     const kill = (): void => {
       isKilled = true
       if (init.isRunning()) killPid(pid)
+      void continueUntil(init.ended, entered)
     }
     return {
       pid,
@@ -95,6 +98,7 @@ export async function startJail(options: JailOptions): Promise<Jail> {
       terminals,
       tools,
       nsenter,
+      entered,
       groups,
       unowned,
       ended: closed,
@@ -109,6 +113,14 @@ export async function startJail(options: JailOptions): Promise<Jail> {
     // A slice has thousands of jails, and each start of a program copies its descriptors.
     for (const output of init.outputs) output.destroy()
   }
+}
+
+/** nsenter stops itself when its program is stopped. A killed jail ends only when nsenter continues, and reaps that program. */
+async function continueUntil(ended: Promise<unknown>, entered: ReadonlySet<ChildProcess>): Promise<void> {
+  using _timer = setInterval(() => {
+    for (const child of entered) child.kill('SIGCONT')
+  }, 250)
+  await ended
 }
 
 function spawnInit(groups: readonly string[], program: string, args: readonly string[]): Init {
