@@ -147,16 +147,18 @@ async function play(
   const action = await drawAction(context, options)
   options.log(action.text)
   const [name, fault] = drawWeighted(random, faults)
-  if (random.chance(faultShare) && !options.skip.includes(name)) {
+  const hasFault = random.chance(faultShare) && !options.skip.includes(name)
+  const wasFull = hasFault && name === 'full-disk'
+  if (hasFault) {
     options.count(name)
     const failure = await runWithFault(context, action, name, fault, options.log)
     if (failure !== null) {
       options.log(`  ${failure.message}; typing it again after the recovery`)
-      await settle(world, model, recovery)
+      await settle(world, model, recovery, wasFull)
       await action.run()
     }
   } else await action.run()
-  const now = await settle(world, model, { ...recovery, ...effects })
+  const now = await settle(world, model, { ...recovery, ...effects }, wasFull)
   await Promise.all(writers.map((collect) => collect()))
   const contents = await Promise.all(
     running(model).map(async (one) => [one, await readContents(world, one)] as const)
@@ -252,13 +254,30 @@ async function runWithFault(
 }
 
 /** Returns the first observation in which the invariants hold. */
-async function settle(world: World, model: Model, invariants: typeof recovery): Promise<Observation> {
+async function settle(
+  world: World,
+  model: Model,
+  invariants: typeof recovery,
+  wasFull = false
+): Promise<Observation> {
   let now!: Observation
   await eventually(async () => {
     now = await observe(world, model)
+    if (wasFull) await restartAfterFullDisk(world, model, now)
     return violationsOf(invariants, (check) => check(now, model))
   })
   return now
+}
+
+/** A host stops a machine whose files have grown on a full disk. Its remedy must bring back all kept files. */
+async function restartAfterFullDisk(world: World, model: Model, { show }: Observation): Promise<void> {
+  for (const machine of running(model)) {
+    const { state, reason = '' } = entityIn(show, machine.name) ?? {}
+    if (machine.entry.keep !== true || state !== 'failed' || !reason.includes('free some space there'))
+      continue
+    allowEnd(machine)
+    await world.violin('restart', `${violin}/${machine.name}`)
+  }
 }
 
 /** Waits until there are no violations; throws the last ones after a time-out. */
