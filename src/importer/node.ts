@@ -25,8 +25,8 @@ export interface Node {
   /** Addresses by the names of vNICs in the lab: from its commands, otherwise from FRR. */
   readonly addresses: ReadonlyMap<string, Address>
   readonly ipv6: ReadonlyMap<string, Address6>
-  /** Also those that line-patterns.ts misses. They give a vLAN no prefix, which would change the images of its machines. */
-  readonly shownIpv6: ReadonlyMap<string, Address6>
+  /** Also the addresses that line-patterns.ts misses. They choose no subnet, which could restart an unchanged lab. */
+  readonly shown: Pick<Node, 'addresses' | 'ipv6'>
   /** FRR configuration for the image of VIOLIN; null: none. */
   readonly frr: ForeignFile | null
   /** All other files. */

@@ -71,9 +71,9 @@ export function readNode(
     image,
     nics,
     commands,
-    addresses: new Map([...found.addresses, ...addresses, ...commands.addresses]),
+    addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
-    shownIpv6: found.ipv6,
+    shown: found,
     frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
     files: withHostsFile(all, foreign, name, tool)
   }

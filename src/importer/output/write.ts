@@ -297,7 +297,8 @@ function nicsOf(node: Node, { tool, networks, lanNames, addressPool }: Draft) {
   const nics = node.nics.map(({ name, foreign, network, link }, index) => {
     const lan = lanNames.get(network) as string
     const [subnet, prefix] = [networks.subnets.get(network), networks.prefixes.get(network)]
-    const [v4, v6] = [node.addresses.get(foreign), node.ipv6.get(foreign) ?? node.shownIpv6.get(foreign)]
+    const v4 = node.addresses.get(foreign) ?? node.shown.addresses.get(foreign)
+    const v6 = node.ipv6.get(foreign) ?? node.shown.ipv6.get(foreign)
     const none = (known: object | undefined) => ({
       text: known === undefined ? null : noAddress,
       replaces: null

@@ -19,11 +19,11 @@ function imported(script: string) {
     filesFolder: 'f',
     missingImages: new Map([['kathara/base', 'gone']])
   })
-  const { entities } = parseTopology(yaml, {
+  const { entities, lans } = parseTopology(yaml, {
     file: 'x',
     readFile: (path) => files.get(path) ?? assert.fail(path)
   })
-  return { entities, notes: notes.all.map(({ line, text }) => `${line}: ${text}`).join('\n') }
+  return { entities, lans, notes: notes.all.map(({ line, text }) => `${line}: ${text}`).join('\n') }
 }
 
 const add = 'ip addr add 10.0.0.1/24 dev eth0'
@@ -59,4 +59,8 @@ test('missing programs and services are noted with their lines', () => {
 test('an IPv6 address that release 0.3.0 missed changes no image of a neighbour', () => {
   const [a, b] = imported('ip addr add fd00::1/64 dev eth0 # six').entities
   assert.deepEqual([a?.assigns, b?.image], [['eth0=fd00::1/64'], 'tiny'])
+})
+
+test('an IPv4 address that release 0.3.0 missed changes no subnet', () => {
+  assert.deepEqual(imported('ip addr add 192.168.1.1/24 dev eth0 # four').lans, imported('true').lans)
 })
