@@ -155,7 +155,7 @@ export class Violin implements AsyncDisposable {
   /** Returns to a checkpoint, by default the last one, as `violin rollback`. The default time limit is 10 minutes. */
   async rollback(name?: string, { timeoutMs = checkpointTimeoutMs }: TimeoutOptions = {}): Promise<void> {
     await collect(
-      this.#service.rollback({ violin: this.#id, ...(name === undefined ? {} : { name }), timeoutMs })
+      await this.#lifecycle.rollback({ violin: this.#id, ...(name === undefined ? {} : { name }), timeoutMs })
     )
   }
 

@@ -164,7 +164,7 @@ test(`a folder of src has at most ${maxFiles} modules, unless it lists like thin
 })
 
 test('only the lifecycle asks the daemon to start, stop, move or delete machines', () => {
-  const call = /\b(?:service|api)\s*\.(?:apply|power|move|delete|drain|leave)\(/
+  const call = /\b(?:service|api)\s*\.(?:apply|power|move|rollback|delete|drain|leave)\(/
   const callers = [...sources].flatMap(([file, text]) =>
     call.test(text) && !file.startsWith('src/daemon/') ? file : []
   )

@@ -6,6 +6,7 @@ import { table } from '#terminal/table.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from '../base/flags.ts'
+import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag {
   readonly yes?: boolean
@@ -93,7 +94,7 @@ export const rollback: Command<Context> = buildCommand<Flags, Arguments, Context
       )
     const name = chosen?.name ?? given
     const request = { violin, ...(name === undefined ? {} : { name }), timeoutMs: timeout }
-    await showProgress(this.service.rollback(request), json, `rolling back ${violin}`)
+    await showProgress(await lifecycleOf(this).rollback(request), json, `rolling back ${violin}`)
   }
 })
 

@@ -77,6 +77,14 @@ export class Lifecycle {
     return this.#service.move(request)
   }
 
+  /** Runs no shutdown scripts, because the state of the machines is discarded. A checkpoint has no shared folders. */
+  async rollback(request: Request<'rollback'>): Change {
+    const lab = await this.labOf(request.violin)
+    if ((await lab.foldersInUse()).length > 0) await this.#save(lab)
+    this.keepInSync(lab)
+    return this.#service.rollback(request)
+  }
+
   /** Calls `confirmUnsaved` if shared files could not be saved. Its rejection prevents the deletion. */
   async delete(request: Request<'delete'>, confirmUnsaved?: () => Promise<void>): Change {
     if (!(await this.#beforeStop(request.name))) await confirmUnsaved?.()
