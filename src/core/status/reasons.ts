@@ -67,3 +67,8 @@ export function withoutDoctorAdvice(
     remedy: remedy.includes('violin doctor') ? null : remedy
   }
 }
+
+/** Returns whether a reason ends with the progress of a download. */
+export function hasSizeText(text: string): boolean {
+  return /: \d+ of \d+ MiB$/.test(text)
+}

@@ -43,11 +43,6 @@ export function sizeText({ bytes, totalBytes }: PullProgress): string {
   return `${mib(bytes)} of ${mib(totalBytes)} MiB`
 }
 
-/** Returns whether a text ends with a {@link sizeText}. */
-export function hasSizeText(text: string): boolean {
-  return /: \d+ of \d+ MiB$/.test(text)
-}
-
 export function mib(bytes: number): number {
   return Math.ceil(bytes / 2 ** 20)
 }

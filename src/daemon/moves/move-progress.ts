@@ -4,8 +4,9 @@
  */
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { hasSizeText } from '#core/status/reasons.ts'
 import type { SentFiles, Transfer } from '../files/sent-files.ts'
-import { hasSizeText, mib } from '../images/image-progress.ts'
+import { mib } from '../images/image-progress.ts'
 import type { Statuses } from '../status/statuses.ts'
 
 export const progressCheckMs = 5_000
