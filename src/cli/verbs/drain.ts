@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag {
@@ -17,7 +17,7 @@ export const drain: Command<Context> = buildCommand<Flags, [], Context>({
   },
   parameters: {
     flags: {
-      off: { kind: 'boolean', optional: true, withNegated: false, brief: 'Accept entities again' },
+      off: switchFlag('Accept entities again'),
       timeout: durationFlag('Longest time to wait', '120s'),
       ...jsonFlag
     }

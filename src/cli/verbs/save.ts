@@ -26,7 +26,14 @@ import {
   topologyFilesIn,
   type TopologyPath
 } from '#client/input/topology-file.ts'
-import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from '../base/flags.ts'
+import {
+  type JsonFlag,
+  jsonFlag,
+  setFlag,
+  switchFlag,
+  type TopologyFlags,
+  violinArgument
+} from '../base/flags.ts'
 import { readFileAt, writeInside, writeUserFile } from '#client/base/user-file.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
@@ -51,12 +58,7 @@ export const save: Command<Context> = buildCommand<
     flags: {
       ...setFlag,
       ...jsonFlag,
-      force: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Use a topology with another name, as after `up --name`'
-      }
+      force: switchFlag('Use a topology with another name, as after `up --name`')
     },
     positional: {
       kind: 'tuple',

@@ -11,7 +11,7 @@ import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { Context } from '../../base/context.ts'
 import { cannotWrite } from '#client/base/user-file.ts'
 import { ownMachines } from '#client/input/names.ts'
-import { durationFlag, type JsonFlag, jsonFlag } from '../../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, textFlag } from '../../base/flags.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { getCopy, stateOf, type Warn } from '#class/copies.ts'
 import { forEachCopy, reportOutcomes } from './outcomes.ts'
@@ -35,13 +35,7 @@ export const collect: Command<Context> = buildCommand<Flags, [name: string], Con
   },
   parameters: {
     flags: {
-      output: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'FOLDER',
-        brief: "Gets the students' folders (default: CLASS.work)"
-      },
+      output: textFlag('FOLDER', "Gets the students' folders (default: CLASS.work)"),
       path: {
         kind: 'parsed',
         parse: absolutePath,

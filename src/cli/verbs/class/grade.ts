@@ -13,7 +13,7 @@ import type { Context } from '../../base/context.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 import { ownMachines } from '#client/input/names.ts'
-import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
+import { type JsonFlag, jsonFlag, textFlag } from '../../base/flags.ts'
 import { checksFlag, chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { getCopy, stateOf } from '#class/copies.ts'
 import { readCopyChecks } from '#class/exercise.ts'
@@ -37,13 +37,7 @@ export const grade: Command<Context> = buildCommand<Flags, [name: string], Conte
   },
   parameters: {
     flags: {
-      output: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'FILE',
-        brief: 'Write the points of each check to this CSV file'
-      },
+      output: textFlag('FILE', 'Write the points of each check to this CSV file'),
       ...checksFlag,
       deadline: {
         kind: 'parsed',

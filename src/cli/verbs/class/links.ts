@@ -10,7 +10,7 @@ import { parseDuration } from '#client/base/duration.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { classFolder, readClass } from '#class/store.ts'
-import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
+import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../../base/flags.ts'
 import { type Address, addressFlag, chooseAddress, storeAddress, urlOf } from '#web/class/address.ts'
 import { LinkFiles } from '#class/link-files.ts'
 
@@ -39,20 +39,9 @@ export const links: Command<Context> = buildCommand<Flags, [name: string], Conte
         placeholder: 'TIME',
         brief: `Let the links end after this time (new links: ${formatDuration(defaultLinkMs)})`
       },
-      output: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'FILE',
-        brief: 'Write the CSV to this file'
-      },
+      output: textFlag('FILE', 'Write the CSV to this file'),
       ...studentFlag,
-      teacher: {
-        kind: 'boolean',
-        optional: true,
-        withNegated: false,
-        brief: 'Only the teacher’s link, which opens all copies'
-      },
+      teacher: switchFlag('Only the teacher’s link, which opens all copies'),
       ...jsonFlag
     },
     aliases: { o: 'output' },

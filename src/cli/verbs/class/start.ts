@@ -24,6 +24,7 @@ import {
   jsonFlag,
   type LabRootFlag,
   labRootFlag,
+  listFlag,
   type LocalFlag,
   localFlag,
   pullFlag,
@@ -58,14 +59,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
   parameters: {
     flags: {
       name: { ...violinNameFlag.name, brief: 'Name of the class (default: that of the file or lab)' },
-      on: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        variadic: true,
-        placeholder: 'HOST',
-        brief: "A host for the copies (default: all but the students' own)"
-      },
+      on: listFlag('HOST', "A host for the copies (default: all but the students' own)"),
       ...localFlag,
       ...checksFlag,
       ...topologyFlags,
