@@ -1,6 +1,6 @@
 # Two machines that reach the real network of a host, once its owner opens the jetway and that host's operator lets him:
 #   on purdue:  violin jetway allow princeton
-#   violin apply examples/jetway.yaml; violin jetway on doors/out
+#   violin up examples/jetway.yaml; violin jetway on doors/out
 name: doors
 lans:
   lan1: { subnet: 10.40.0.0/24 }

@@ -1,5 +1,5 @@
 # A file to three machines at once over multicast, by a program that was there before (uftp):
-#   violin apply examples/multicast/reliable.violin.yaml
+#   violin up examples/multicast/reliable.violin.yaml
 #   violin exec reliable/source -- uftp -t 4 -R 20000 -I eth0 /etc/services
 #   violin exec reliable/far1 -- ls -l /var/received
 name: reliable
