@@ -68,7 +68,8 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   async rejoin(dir) {
     const { token, ...rest } = await options(joining)
     await resumeGuard(dir)
-    return replaceIdentity(dir, token, rest)
+    const { trashCloneFiles } = await import('./recovery/clone-files.ts')
+    return replaceIdentity(dir, token, rest, () => trashCloneFiles(dir))
   },
   build: (dir) => options(building).then(({ image, own }) => buildImage(dir, image, own)),
   kernel: buildKernelImage,

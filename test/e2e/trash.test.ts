@@ -186,7 +186,7 @@ test('it also keeps them if the winning change moves it', async () => {
   await apply(home, topology('n: { lan: lan1, on: p2 }'))
 })
 
-test('the files of a host that has left return in its next mesh, unless it skips the trash', async () => {
+test('the files of a host that has left return in its next mesh', async () => {
   assert.match(await run('leave --yes', other), /keeps the kept files of net\/n/)
   await until(
     'the end of the daemon',
@@ -198,6 +198,20 @@ test('the files of a host that has left return in its next mesh, unless it skips
   await apply(other, topology('n: { lan: lan1 }'))
   await run(`trash restore ${(await idsOf('kept', 'n', other)).at(-1)}`, other)
   assert.equal(await inside(other, 'net/n', 'cat', '/root/file'), 'newest')
+})
+
+test('the files and checkpoints of a clone return after `rejoin`', async () => {
+  await inside(other, 'net/n', 'sh', '-c', 'echo clone >/root/file')
+  await run('checkpoint net cloned', other)
+  const { token } = await clientOf(home).api.invite({ expiresMs: 600_000, uses: 1, role: 'member' })
+  assert.match(await run(`rejoin ${token} --name p3 --yes`, other), /stay in the trash/)
+  assert.equal((await idsOf('checkpoint', 'cloned', other)).length, 1)
+  await apply(other, topology('n: { lan: lan1, on: p3 }').replace('name: net', 'name: next'))
+  await run(`trash restore ${(await idsOf('kept', 'n', other)).at(-1)} next/n`, other)
+  assert.equal(await inside(other, 'next/n', 'cat', '/root/file'), 'clone')
+})
+
+test('`leave --no-trash` leaves no files', async () => {
   await run('leave --yes --no-trash', other)
   assert.deepEqual(globSync(join(other.folder, 'trash/*/*')), [])
   assert.ok(!existsSync(join(other.folder, 'kept')))

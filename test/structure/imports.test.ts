@@ -79,7 +79,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'violins',
       'attach'
     ],
-    recovery: ['local', 'records', 'peers', 'membership', 'status', 'violins', 'networks'],
+    recovery: ['local', 'slices', 'records', 'peers', 'membership', 'files', 'status', 'violins', 'networks'],
     moves: ['local', 'records', 'peers', 'images', 'files', 'runtime', 'status', 'violins'],
     share: ['local', 'events', 'records', 'peers', 'membership', 'runtime', 'status', 'violins']
   }

@@ -1,4 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
+import { trashNotice } from '#client/base/trash-notice.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
@@ -23,7 +24,7 @@ export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Con
   docs: {
     brief: 'Give the clone of a host an identity of its own',
     fullDescription:
-      'Joins with an invite and new keys, and sends nothing with the copied keys, so the original stays as it is. Stops the entities of this host, and deletes its records and the files of its machines. Settings and images stay.'
+      'Joins with an invite and new keys, and sends nothing with the copied keys, so the original stays as it is. Stops the entities of this host, and deletes its records. Kept files, shared folders and checkpoints go to the trash. Settings and images stay.'
   },
   parameters: {
     flags: {
@@ -41,7 +42,7 @@ export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Con
   },
   async func({ json, yes = false, 'network-key': networkKey, ...options }, text) {
     const token = await readToken(text)
-    await confirm(`replace the host in ${this.dir}, and delete the files of its machines?`, yes)
+    await confirm(`replace the host in ${this.dir}, and stop its machines?`, yes)
     const wasRunning = await stopDaemon(this)
     const rejoining = runDaemonTask('rejoin', this.dir, {
       token,
@@ -58,6 +59,7 @@ export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Con
     if (json === true) return printJson(joined)
     printLine(`${joined.name} (${joined.id}) joined the mesh as a new host`)
     reportLine(`the copied keys are in ${joined.formerKeys}; delete them if the original still has its own`)
+    if (joined.trashed > 0) reportLine(trashNotice)
     reportLine('this host is in no private network; see `violin network list`')
   }
 })

@@ -25,7 +25,7 @@ import {
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { keptName, reservedDiskMiB } from '#core/files/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import type { TrashItem } from '#core/files/trash.ts'
+import type { TrashContent, TrashItem } from '#core/files/trash.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
 import { atRest } from '#process/copy/rounds.ts'
@@ -281,10 +281,8 @@ export class CheckpointStore {
 
   async #discard(violin: ViolinId, id: string, view: ViolinView | undefined): Promise<void> {
     const path = this.#folderOf(violin, id)
-    const bytes = await readFile(join(path, manifestName)).catch(() => Buffer.alloc(0))
-    const { data: checkpoint } = checkpointManifest.safeParse(parseJsonBytes(bytes))
-    if (checkpoint === undefined) return rm(path, { recursive: true, force: true })
-    const content = { kind: 'checkpoint', name: checkpoint.name, checkpoint } as const
+    const content = await readManifest(path)
+    if (content === null) return rm(path, { recursive: true, force: true })
     await this.#parts.trash.put({ folder: dirname(path), name: id }, originOf(violin, view), content)
   }
 
@@ -349,6 +347,13 @@ function damagedError(entity: string): ViolinError {
   return new ViolinError('refused', `the saved state of ${entity} is damaged`, 'use another checkpoint')
 }
 
-function namesIn(folder: string): string[] {
+/** Returns what the folder of a part contains; null: no record has committed it. */
+export async function readManifest(folder: string): Promise<TrashContent | null> {
+  const bytes = await readFile(join(folder, manifestName)).catch(() => Buffer.alloc(0))
+  const { data: checkpoint } = checkpointManifest.safeParse(parseJsonBytes(bytes))
+  return checkpoint === undefined ? null : { kind: 'checkpoint', name: checkpoint.name, checkpoint }
+}
+
+export function namesIn(folder: string): string[] {
   return lstatSync(folder, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(folder)
 }

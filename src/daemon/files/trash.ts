@@ -75,7 +75,7 @@ export const trashItem = z.union([
 export interface TrashParts {
   readonly folder: string
   readonly records: Pick<Records, 'clockIsWrong'>
-  readonly eventLog: EventLog
+  readonly eventLog: Pick<EventLog, 'add'>
   readonly log: Log
 }
 

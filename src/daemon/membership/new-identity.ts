@@ -11,13 +11,9 @@ import { eventsFolderName, loadIdentity } from '../local/identity.ts'
 import { pendingJoinsName } from '../local/pending-joins-file.ts'
 import { joinMesh, nameOf } from './founding.ts'
 
-/**
- * What belongs to the former host. A slice ends when its folder is removed. The next daemon ends the leases in `doors`,
- * and removes the names from the hosts file.
- */
+/** The state of the former host. The next daemon ends the leases in `doors`, and removes the names from the hosts file. */
 const formerState = [
   'store',
-  'slices',
   'kept',
   'checkpoints',
   'moved',
@@ -29,7 +25,12 @@ const formerState = [
 ]
 
 /** Joins with new keys, and changes the folder only if that succeeds. No daemon may run. Throws ViolinError. */
-export async function replaceIdentity(dir: string, token: string, options: JoinOptions): Promise<Rejoined> {
+export async function replaceIdentity(
+  dir: string,
+  token: string,
+  options: JoinOptions,
+  trashFiles: () => Promise<number>
+): Promise<Rejoined> {
   const former = await loadIdentity(dir)
   const name = nameOf(options.name)
   if (name === former.name)
@@ -47,6 +48,9 @@ export async function replaceIdentity(dir: string, token: string, options: JoinO
     await rm(staging, { recursive: true, force: true })
     throw error
   })
+  // A slice ends when its folder is removed.
+  await discardGuestFiles(join(dir, 'slices'))
+  const trashed = await trashFiles()
   // First, so that an interruption never leaves the new keys with the records of the former host.
   for (const folder of formerState) await discardGuestFiles(join(dir, folder))
   // Kept, because they can be the only copy of a root key or an owner key.
@@ -54,5 +58,5 @@ export async function replaceIdentity(dir: string, token: string, options: JoinO
   await renameDurably(join(dir, 'identity'), formerKeys)
   await renameDurably(join(staging, 'identity'), join(dir, 'identity'))
   await rm(staging, { recursive: true, force: true })
-  return { ...joined, formerKeys }
+  return { ...joined, formerKeys, trashed }
 }

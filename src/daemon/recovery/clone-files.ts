@@ -1,0 +1,44 @@
+/** Moves the files of a clone's machines to the trash. They can be newer than those of the original. */
+import { join } from 'node:path'
+import { silentLog } from '#core/base/log.ts'
+import type { TrashContent } from '#core/files/trash.ts'
+import { sharedNamePattern } from '#slice/shared-name.ts'
+import { namesIn, readManifest } from '../files/checkpoint-store.ts'
+import { storedViolins } from '../files/last-runs.ts'
+import { originOf, Trash } from '../files/trash.ts'
+import { keptFilesFolder } from '../slices/kept-folder.ts'
+
+/** Returns the number of new items. They have the id of their VIOLIN as its name. No daemon may run. */
+export async function trashCloneFiles(dir: string): Promise<number> {
+  const [kept, checkpoints] = [join(dir, 'kept'), join(dir, 'checkpoints')]
+  const trash = new Trash({
+    folder: join(dir, 'trash'),
+    records: { clockIsWrong: false },
+    eventLog: { add: () => undefined },
+    log: silentLog
+  })
+  const former = new Set(trash.all())
+  try {
+    for (const violin of new Set([...storedViolins(kept), ...storedViolins(checkpoints)])) {
+      const [files, parts] = [keptFilesFolder(kept, violin), join(checkpoints, violin)]
+      const origin = originOf(violin, undefined)
+      for (const name of namesIn(files)) {
+        const content = contentOf(name)
+        if (content !== null) await trash.put({ folder: files, name }, origin, content)
+      }
+      for (const name of namesIn(parts)) {
+        const content = await readManifest(join(parts, name))
+        if (content !== null) await trash.put({ folder: parts, name }, origin, content)
+      }
+    }
+  } finally {
+    await trash.close()
+  }
+  return trash.all().filter((item) => !former.has(item)).length
+}
+
+function contentOf(entry: string): TrashContent | null {
+  if (sharedNamePattern.test(entry)) return { kind: 'shared', name: '(unknown)' }
+  const [, name, since] = /^([^.]+)\.(\d+)$/.exec(entry) ?? []
+  return name === undefined ? null : { kind: 'kept', name, since: Number(since) }
+}
