@@ -10,12 +10,12 @@ import { hasVersion, holdLeaseMs, isCommitted, ownMachinesOf, savesMemory } from
 import { specLimits } from '#core/spec/limits.ts'
 import { type Checkpoint, operationIdPattern, type SpecEntity } from '#core/spec/spec.ts'
 import type { HoldStep } from '#slice/contract.ts'
-import { jsonProtocol } from '../local/wire.ts'
-import type { HostParts } from '../peers/host-parts.ts'
-import { signingKeyFor } from '../peers/owner-keys.ts'
-import { RequestVerifier, signedRequest, signRequest } from '../peers/owner-request.ts'
-import type { Archive, CheckpointStore, Operation } from './checkpoint-store.ts'
-import type { KeptId } from './kept-store.ts'
+import { jsonProtocol } from '../../local/wire.ts'
+import type { HostParts } from '../../peers/host-parts.ts'
+import { signingKeyFor } from '../../peers/owner-keys.ts'
+import { RequestVerifier, signedRequest, signRequest } from '../../peers/owner-request.ts'
+import type { Archive, CheckpointStore, Operation } from './store.ts'
+import type { KeptId } from '../kept-store.ts'
 
 /** `hash`, `version`: the record on which the operation begins. `machines`: those whose state is on the asked host. */
 export type Step =
