@@ -300,3 +300,23 @@ test('a shared folder ends when no machine names it, and with its VIOLIN', async
     []
   )
 })
+
+test('a second set of kept files goes to the trash, and no machine starts from it', async () => {
+  const on = (host: string): string =>
+    `name: twice\nlans: { a: {} }\nhosts: { n: { lan: a, driver: netns, keep: true, on: ${host} } }`
+  await other.violin('drain', '--off')
+  await until(
+    'the end of the drain',
+    () => home.runViolin(['plan', '-'], { input: on('p2') }),
+    ({ status }) => status === 0
+  )
+  await apply(home, on('p2'))
+  // The state after both hosts have created the files.
+  await home.stopDaemon()
+  succeeded(await home.run(['cp', '-a', join(other.folder, 'kept'), home.folder]))
+  await home.startDaemon()
+  await inside(home, 'twice/n', 'touch', '/root/newer')
+  await apply(home, on('p1'))
+  await inside(home, 'twice/n', 'ls', '/root/newer')
+  assert.match(await home.violin('trash', 'list', 'twice'), /kept/)
+})

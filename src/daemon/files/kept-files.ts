@@ -16,6 +16,7 @@ import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
+import { KeptDuplicates } from './kept-duplicates.ts'
 import { createEntry, keptKindOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
 import { type KeptId, type KeptStore, keyOf } from './kept-store.ts'
@@ -66,12 +67,22 @@ interface Attempts {
 export class KeptFiles {
   readonly #parts: KeptFilesParts
   readonly #attempts = new Map<string, Attempts>()
+  readonly #duplicates: KeptDuplicates
   readonly #removals = new Map<string, Promise<void>>()
   /** The last machine that a record named for each set of files. */
   readonly #machines = new Map<string, SpecEntity>()
 
   constructor(parts: KeptFilesParts) {
     this.#parts = parts
+    this.#duplicates = new KeptDuplicates({
+      ...parts,
+      keeperOf: (id) => {
+        const [violin, machine] = [parts.records.view.violins.get(id.violin), this.#machineOf(id)]
+        return violin && machine && expectedKeeper(machine, violin.runs)
+      },
+      // No record names version 0, so no merge reclaims these files.
+      discard: (id) => this.#discard(id, parts.records.view.violins.get(id.violin), 0)
+    })
     for (const id of parts.store.all()) this.#noteMachine(id)
     reclaimProtocol.serve(parts.mesh, (id, from) => this.#reclaim(id as KeptId, from))
   }
@@ -109,7 +120,10 @@ export class KeptFiles {
     const slice = slices.get(violin.id)
     if (slice?.supports('keptFiles') === false)
       return `an older release started ${violin.name} on this host, and cannot keep files; delete ${violin.name} and apply it again`
-    if (store.has(id)) return this.#removals.has(keyOf(id)) ? 'prepares its files' : null
+    if (store.has(id))
+      return this.#removals.has(keyOf(id)) || !this.#duplicates.admits(id, entity.claim)
+        ? 'prepares its files'
+        : null
     const former = this.#attempts.get(keyOf(id))
     // A new claim, as after another move, does not wait for the pause.
     const attempts: Attempts =
@@ -124,8 +138,10 @@ export class KeptFiles {
   /** Moves the files that the records no longer need to the trash. Resolves when those of `violin` are there. */
   async prune(violin?: ViolinId): Promise<void> {
     for (const id of this.#parts.store.all())
-      if (this.#isNeeded(id)) this.#noteMachine(id)
-      else if (!this.#removals.has(keyOf(id))) this.#removals.set(keyOf(id), this.#remove(id))
+      if (this.#isNeeded(id)) {
+        this.#noteMachine(id)
+        this.#duplicates.check(id)
+      } else if (!this.#removals.has(keyOf(id))) this.#removals.set(keyOf(id), this.#remove(id))
     if (violin !== undefined) await this.settled(violin)
   }
 
@@ -238,16 +254,17 @@ export class KeptFiles {
   }
 
   /** Must be called in turn. Received files can be the only ones, if their sender has released them. */
-  async #discard(id: KeptId, violin: ViolinView | undefined): Promise<void> {
+  async #discard(id: KeptId, violin: ViolinView | undefined, since: number = id.since): Promise<void> {
     const { store, trash } = this.#parts
     const machine = this.#machines.get(keyOf(id))
     if (store.has(id) || store.has(id, 'received'))
       await trash.put(store.entryOf(id), originOf(id.violin, violin), {
-        ...{ kind: 'kept', name: id.entity, since: id.since },
+        ...{ kind: 'kept', name: id.entity, since },
         ...(machine && { format: await this.formatOf(machine) })
       })
     await store.remove(id)
     this.#machines.delete(keyOf(id))
+    this.#duplicates.forget(id)
   }
 
   async #attempt(violin: ViolinView, entity: SpecEntity, id: KeptId, attempts: Attempts): Promise<void> {
@@ -296,6 +313,7 @@ export class KeptFiles {
     }
     attempts.reason = `fetches its files from ${nameOf(place.from)}`
     attempts.transfers++
+    this.#duplicates.noteSender(id, place.from)
     onChange()
     await handover
       .fetch(place.from, id, entity, maxCopyFactor * limitMiB * 2 ** 20)
