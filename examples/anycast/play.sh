@@ -1,5 +1,5 @@
 # A web server at one address in two places, of which the nearer one dies.
-say violin apply
+say violin up
 for name in near far; do
   violin exec anycast/$name -- sh -c 'mkdir /srv/www; echo "this is $(hostname)" >/srv/www/index.html; httpd -h /srv/www'
 done

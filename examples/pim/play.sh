@@ -1,6 +1,6 @@
 # One sender, two listeners at either side of two routers, and one who does not listen.
 group=239.1.2.3
-say violin apply
+say violin up
 say violin check pim
 for name in near far; do
   violin exec pim/$name -- iperf -s -u -B $group >$name.out &

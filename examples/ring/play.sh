@@ -1,5 +1,5 @@
 # A ring converges, and heals when a router on the way dies.
-say violin apply
+say violin up
 say violin check ring
 say violin exec ring/r1 -- vtysh -c 'show ip route ospf'
 say violin exec ring/a -- traceroute -n 10.2.0.1

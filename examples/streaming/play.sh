@@ -1,6 +1,6 @@
 # Five seconds of video, ten pictures a second, to four receivers; each prints what it received, and one shows its last picture.
 group=239.1.1.1
-say violin apply
+say violin up
 # Repeats a command inside an entity until it says something.
 wait_for() { violin exec streaming/$1 -- sh -c "until $2 | grep -q '$3'; do sleep 0.2; done"; }
 say violin check streaming
