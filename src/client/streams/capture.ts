@@ -6,6 +6,7 @@ import { Readable, Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import type { Service } from '#api/contract.ts'
 import type { Show, CaptureHostsRow } from '#api/results.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { CaptureRequest } from '#core/base/session.ts'
 import {
@@ -255,6 +256,9 @@ async function captureOnHost(
 class BlockMerger {
   readonly #write: (bytes: Uint8Array) => Promise<void>
   #interfaces = 0
+  readonly #writes = new SerialQueue()
+  /** No block follows a failed write, which may have been partial. */
+  readonly #failure = new AbortController()
   #frames = 0
   #dropped = 0
   /** Number of hosts that sent blocks. */
@@ -307,8 +311,11 @@ class BlockMerger {
   }
 
   #append(bytes: Uint8Array): Promise<void> {
-    this.written = this.written.then(() => this.#write(bytes))
-    return this.written
+    return (this.written = this.#writes.run(async () => {
+      if (!this.#failure.signal.aborted)
+        await this.#write(bytes).catch((error: unknown) => this.#failure.abort(error))
+      this.#failure.signal.throwIfAborted()
+    }))
   }
 }
 
