@@ -76,6 +76,21 @@ export interface ForeignCommand {
   readonly chosenAddress?: string
 }
 
+/** A simple command, and the line on which it begins. */
+export interface Call {
+  readonly words: readonly string[]
+  readonly source: ForeignCommand
+}
+
+/** Reads the scripts of a lab. Its results decide the script and the image of a machine. */
+export interface ScriptReader {
+  /** Returns all commands. A here-document counts, because it can be a script. */
+  calls(lines: readonly ForeignCommand[]): Call[]
+  unconditional(lines: readonly ForeignCommand[]): Call[]
+  background(script: readonly ForeignCommand[]): { program: string; line: number }[]
+  mentionsIpv6(lines: readonly ForeignCommand[]): boolean
+}
+
 export interface ForeignNic {
   /** Name in the lab, such as `eth0`. */
   readonly name: string
@@ -213,6 +228,8 @@ export interface ForeignLab {
   readonly nodes: readonly ForeignNode[]
   /** Returns the lab as release 0.2.0 read it; absent: the same. Throws `topology-invalid`. */
   readonly readFormer?: () => ForeignLab
+  /** Reads the lab again; absent: no reader changes it. */
+  readonly readWith?: (reader: ScriptReader) => ForeignLab
   /** Absent: none. */
   readonly outside?: readonly OutsideLink[]
   /** Absent: none. */

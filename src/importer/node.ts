@@ -3,9 +3,9 @@ import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityKind } from '#core/spec/spec.ts'
 import type { MissingImages } from './container.ts'
-import type { ForeignFile, ForeignNode } from './foreign.ts'
+import type { ForeignFile, ForeignNode, ScriptReader } from './foreign.ts'
 import type { Address, Address6 } from './network/subnets.ts'
-import type { Commands } from './startup/line-patterns.ts'
+import type { Commands } from './startup/commands.ts'
 
 export interface Node {
   readonly foreign: ForeignNode
@@ -25,8 +25,7 @@ export interface Node {
   /** Addresses by the names of vNICs in the lab: from its commands, otherwise from FRR. */
   readonly addresses: ReadonlyMap<string, Address>
   readonly ipv6: ReadonlyMap<string, Address6>
-  /** Also the addresses that line-patterns.ts misses. They choose no subnet, which could restart an unchanged lab. */
-  readonly shown: Pick<Node, 'addresses' | 'ipv6'>
+  readonly reader: ScriptReader
   /** FRR configuration for the image of VIOLIN; null: none. */
   readonly frr: ForeignFile | null
   /** All other files. */
@@ -40,4 +39,6 @@ export interface NodeOptions {
   readonly missingImages: MissingImages
   /** Converts as release 0.2.0 did (former/script.ts). */
   readonly isFormer?: true
+  /** Absent: the lexer. */
+  readonly reader?: ScriptReader
 }

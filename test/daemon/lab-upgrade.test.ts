@@ -1,9 +1,12 @@
-/** What `apply` keeps of a lab that release 0.2.0 imported. */
+/** What `apply` keeps of a lab that an earlier release imported. */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import type { Service } from '#api/contract.ts'
 import { readTopology } from '#client/input/topology-file.ts'
+import { type PlanRequest, readRequest } from '#client/lifecycle/source.ts'
+import { topologyOfSpec } from '#core/layout/editable-topology.ts'
 import { findInherited, withInherited } from '#core/layout/inherited.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
@@ -138,4 +141,35 @@ test('a lab counts as another VIOLIN only if it has none of the former machines'
   assert.equal((await owner.topologies.plan(edited)).replacesViolin, undefined)
   const other = await read({ 'lab.conf': 'b[0]=A\n' }, 'week2/clash')
   assert.equal((await owner.topologies.plan(other)).replacesViolin, true)
+})
+
+test('a lab keeps the reading of release 0.3.0 while that avoids a restart', async () => {
+  const name = 'patterns'
+  const service = {
+    images: () => Promise.resolve([]),
+    list: () => Promise.resolve([{ name }]),
+    show: () => Promise.resolve({ entities: [] }),
+    topology: () => Promise.resolve(topologyOfSpec(owner.violins.find(name).spec as Spec)),
+    plan: ({ topology }: PlanRequest) => owner.topologies.plan(topology)
+  } as unknown as Service
+  const up = async (update = false): Promise<string[]> => {
+    const { topology } = await readRequest(service, join(owner.dir, name), { update })
+    const names = await restarted(topology, update)
+    await apply(topology)
+    return names
+  }
+  const conf = 'a[0]=wire\nb[0]=wire\n'
+  await apply(await read({ 'lab.conf': conf, 'a.startup': 'sleep 9 & # wait\n' }, name))
+  const { topology: lab } = await readRequest(service, join(owner.dir, name), {})
+  // That release did not check a program before a comment.
+  const entities = lab.entities.map((one) => ({
+    ...one,
+    run: one.run?.replace(/\n\ncommand -v .*/, '') ?? ''
+  }))
+  await apply({ ...lab, entities })
+  assert.deepEqual(await up(), [])
+  await read({ 'b.startup': 'echo edited\n' }, name)
+  assert.deepEqual(await up(), ['b'])
+  assert.deepEqual(await up(true), ['a'])
+  assert.deepEqual(await up(), [])
 })

@@ -63,7 +63,6 @@ const own = new Set([
   'client/input/topology-file.ts parseWithImages',
   'client/streams/session.ts parseTarget',
   'cli/verbs/invite.ts parseUses',
-  'importer/startup/line-patterns.ts parseCommand',
   'daemon/membership/founding.ts parseEndpoints',
   'core/class/roster.ts parseRoster',
   'core/base/text-file.ts decodeSpreadsheetText',

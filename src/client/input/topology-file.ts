@@ -14,6 +14,7 @@ import type { ImageRow } from '#api/results.ts'
 import { type DeclaredFile, type FileAccess, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { withFormerFiles } from '#importer/former/files.ts'
+import { linePatterns } from '#importer/former/line-patterns.ts'
 import { imagesOf } from '#importer/container.ts'
 import { appliedFilesFolder } from '#core/files/lab-paths.ts'
 import { violinNameOf, type WriteOptions, writeTopology } from '#importer/output/write.ts'
@@ -88,6 +89,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly onLab?: (places: ExecPlaces) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
+  /** With it, a lab is read as release 0.3.0 did if fewer machines restart then. */
+  readonly countRestarts?: (next: Topology) => Promise<number>
   /** Writes the certificates of a lab to its folder; absent: nothing is written. */
   readonly issuesCertificates?: true
   /** Gets the real path of each file from outside the folder of the topology file. */
@@ -110,6 +113,7 @@ export async function readTopology(
     labRoot,
     onLab,
     followLab,
+    countRestarts,
     issuesCertificates,
     onOutside,
     name,
@@ -143,15 +147,25 @@ export async function readTopology(
   else if (lab.certificates !== undefined && followLab === undefined)
     notes.add(lab.certificates.place, 'settings', 'only `violin up` and `violin import` issue certificates')
   reportNotes(notes)
-  const parsed = {
-    ...(await parse(converted)),
-    ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
+  const former = lab.tool === undefined ? null : formerTopology(opened, options)
+  const complete = async (text: TopologyText, source: ForeignLab): Promise<Topology> => {
+    const parsed = { ...(await parse(text)), ...(opened.folder === undefined ? {} : { labFolder: folder }) }
+    const topology = (await followLab?.(parsed, source)) ?? parsed
+    if (former === null) return topology
+    const entities = withNeededMemory(former.entities, await images.images({}))
+    return { ...topology, former: { lans: former.lans, entities } }
   }
-  const topology = (await followLab?.(parsed, lab)) ?? parsed
-  const former = opened.lab.tool === undefined ? null : formerTopology(opened, options)
-  if (former === null) return topology
-  const entities = withNeededMemory(former.entities, await images.images({}))
-  return { ...topology, former: { lans: former.lans, entities } }
+  const current = await complete(converted, lab)
+  const restarts = (await countRestarts?.(current)) ?? 0
+  if (countRestarts === undefined || restarts === 0) return current
+  try {
+    const again = { ...opened, lab: lab.readWith?.(linePatterns) ?? lab, notes: new Notes() }
+    const earlier = await complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
+    return (await countRestarts(earlier)) < restarts ? earlier : current
+  } catch (error: unknown) {
+    if (error instanceof ViolinError) return current
+    throw error
+  }
 }
 
 /** Returns the names of the variables that a topology file declares; null: it is a lab. Throws ViolinError. */

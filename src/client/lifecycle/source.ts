@@ -2,6 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { onHost } from '#core/layout/placement/whole.ts'
+import type { Topology } from '#core/spec/spec.ts'
 import type { Host } from '../base/host.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
@@ -38,18 +39,24 @@ export async function readRequest(
     ...options
   }: SourceOptions
 ): Promise<PlanRequest> {
+  const place = async (next: Topology): Promise<Topology> =>
+    local === true ? onHost(next, (await service.about({})).id) : next
   const topology = await readTopology(
     source,
     { images: () => setUp().then(() => service.images({})) },
     {
       ...options,
       getImages: (images) => setUp().then(() => getImages(images)),
-      followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab))
+      followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab)),
+      countRestarts: async (next) => {
+        if (update === true || !(await service.list({})).some(({ name }) => name === next.name)) return 0
+        const { steps } = await service.plan({ topology: await place(next) })
+        return steps.filter(({ kind }) => kind === 'restart').length
+      }
     }
   )
   await setUp()
-  const placed = local === true ? onHost(topology, (await service.about({})).id) : topology
-  return { topology: placed, ...(update === true ? { update } : {}) }
+  return { topology: await place(topology), ...(update === true ? { update } : {}) }
 }
 
 /** Reads a source, gets its images and issues its certificates. With `setUp`, it also builds images. Throws ViolinError. */

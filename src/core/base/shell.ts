@@ -13,14 +13,14 @@ export function isUnfinished(command: string, word: RegExp = wordPattern): boole
   return command.replaceAll(word, '').trim() !== ''
 }
 
-/** Splits a command into its words, as the shell does, but without replacing variables and patterns. */
-export function splitWords(command: string): string[] {
+/** Splits a command into its words, without replacing variables and patterns. `escape` applies in double quotes. */
+export function splitWords(command: string, escape: RegExp = /\\(["\\$`])/g): string[] {
   const part = /'([^']*)'|"((?:[^"\\]|\\[^])*)"|\\([^])/g
   return Array.from(command.matchAll(wordPattern), ([text]) =>
     text.replaceAll(
       part,
       (_, single?: string, double?: string, escaped?: string) =>
-        single ?? double?.replaceAll(/\\(["\\$`])/g, '$1') ?? (escaped as string)
+        single ?? double?.replaceAll(escape, '$1') ?? (escaped as string)
     )
   )
 }
@@ -39,8 +39,12 @@ export interface SimpleCommand {
 }
 
 /** Returns the simple commands of a script in the order of their ends. Accepts any text, in linear time. */
-export function parseScript(script: string): SimpleCommand[] {
-  return new Lexer(`${script}\n`).read()
+export function parseScript(script: string, entersHereDocuments = false): SimpleCommand[] {
+  return new Lexer(script, entersHereDocuments).commands
+}
+
+export function withoutComments(script: string): string {
+  return new Lexer(script, false).code
 }
 
 const quotedToken = /\\[^]|\$\(|[^\\$"`]+|[^]/y
@@ -67,8 +71,10 @@ class Scope {
 }
 
 class Lexer {
+  readonly commands: SimpleCommand[] = []
+  code = ''
   readonly #text: string
-  readonly #commands: SimpleCommand[] = []
+  readonly #entersHereDocuments: boolean
   readonly #outer: Scope[] = []
   /** End markers of the here-documents that begin on the next line. */
   readonly #markers: string[] = []
@@ -77,13 +83,12 @@ class Lexer {
   #line = 1
   #depth = 0
 
-  constructor(text: string) {
-    this.#text = text
-  }
-
-  read(): SimpleCommand[] {
+  constructor(text: string, entersHereDocuments: boolean) {
+    this.#text = `${text}\n`
+    this.#entersHereDocuments = entersHereDocuments
     while (this.#at < this.#text.length) {
       const scope = this.#scope
+      if (scope.word === null && this.#text[this.#at] === '#') this.#at = this.#text.indexOf('\n', this.#at)
       const token = this.#next(scope.isQuoted ? quotedToken : plainToken)
       if (token === '\\\n') continue
       if (token === '"') scope.isQuoted = !scope.isQuoted
@@ -92,20 +97,19 @@ class Lexer {
       else if (scope.isQuoted) this.#append(token.replace(/^\\(?=["\\$`])/, ''))
       else this.#readPlain(token, scope)
     }
-    return this.#commands
   }
 
   #next(pattern: RegExp): string {
     pattern.lastIndex = this.#at
     const token = pattern.exec(this.#text)?.[0] ?? ''
     this.#at += token.length
+    this.code += token
     this.#line += token.split('\n').length - 1
     return token
   }
 
   #readPlain(token: string, scope: Scope): void {
-    if (token === '#' && scope.word === null) this.#next(/[^\n]*/y)
-    else if (/^[<>]?\($/.test(token) && scope.mode !== 'pattern') this.#open(token)
+    if (/^[<>]?\($/.test(token) && scope.mode !== 'pattern') this.#open(token)
     else if (/^[ \t\r(]$/.test(token)) this.#endWord(scope)
     // `()` follows the name of a function.
     else if (token.startsWith('(')) Object.assign(scope, { words: [], word: null })
@@ -151,12 +155,16 @@ class Lexer {
     this.#endWord(scope)
     const { words, line, redirections, mode } = scope
     const isNested = this.#depth + this.#outer.length > 0
-    if (words.length > 0) this.#commands.push({ words, line, redirections, end, isNested })
+    if (words.length > 0) this.commands.push({ words, line, redirections, end, isNested })
     Object.assign(scope, { words: [], redirections: [], awaitsTarget: false })
     if (mode === 'head' || (mode === 'pattern' && end === ')')) scope.mode = 'command'
     else if (end === scope.closer) this.#scope = this.#outer.pop() as Scope
     else if (mode === 'command' && /^;./.test(end)) scope.mode = 'pattern'
-    for (const marker of end === '\n' ? this.#markers.splice(0) : [])
+    for (const marker of end === '\n' ? this.#markers.splice(0) : []) {
+      const [start, linesBefore] = [this.#at, this.#line - 1]
       while (this.#at < this.#text.length) if (this.#next(/[^\n]*\n/y).trim() === marker) break
+      for (const one of this.#entersHereDocuments ? parseScript(this.#text.slice(start, this.#at)) : [])
+        this.commands.push({ ...one, line: linesBefore + one.line, isNested: true })
+    }
   }
 }

@@ -3,13 +3,13 @@
  * an unchanged lab restarts none of them (core/layout/inherited.ts). The text must not change. New machines run it only if
  * their lab is too large otherwise.
  */
-import { prefixOf } from '../startup/commands.ts'
+import { meaningOf, prefixOf } from '../startup/commands.ts'
 import type { LabTool } from '../foreign.ts'
 import { macLines } from '../network/mac.ts'
 import type { Node } from '../node.ts'
 import { isStartedByFiles, startCommandOf } from '../services/services.ts'
 import type { Address, Address6 } from '../network/subnets.ts'
-import { configuresIpv6, isCommand, plainWords } from '../startup/line-patterns.ts'
+import { configuresIpv6, isCommand, plainWords, withHereDocs } from './line-patterns.ts'
 
 const inBash = '[ -n "$BASH_VERSION" ] || ! command -v bash >/dev/null || exec bash "$0"'
 const forwardIpv6 = 'echo 1 >/proc/sys/net/ipv6/conf/all/forwarding'
@@ -34,14 +34,15 @@ export function formerScript(
 }
 
 export function rewrittenLines(node: Node, replaced: ReadonlySet<Address | Address6> = new Set()): string[] {
-  return node.commands.lines.flatMap(({ text, parsed, isInHereDoc, address }) => {
+  return withHereDocs(node.commands.lines).flatMap(([{ text, address }, isInHereDoc]) => {
     if (isInHereDoc) return [text]
     if (text.startsWith('#!') || (address !== null && replaced.has(address))) return []
+    const words = plainWords(text)
+    const parsed = meaningOf(words)
     if (parsed.kind === 'service' && node.image === null) {
       const start = isStartedByFiles(node, parsed.service) ? undefined : startCommandOf(parsed.service)
       return [start ?? `: ${text.trim()}`]
     }
-    const words = plainWords(text)
     const raised = /^(?:ip (?:-[46] )?l(?:i(?:nk?)?)? s(?:et)? (?:dev )?|ifconfig )(\S+) up$/.exec(
       words.join(' ')
     )?.[1]

@@ -10,6 +10,7 @@ import { type ForeignFile, type ForeignNode, type LabTool, Notes } from '../fore
 import {
   configOfDaemons,
   findFrr,
+  isFrr,
   isGeneratedFrrFile,
   noteAddedDaemons,
   withChecksum
@@ -19,10 +20,9 @@ import { withInterfaces } from '../startup/ifupdown.ts'
 import { NameAllocator } from '../name-allocator.ts'
 import { portNetwork } from '../network/real-network.ts'
 import { shutdownFile } from './script.ts'
-import { startsFrr } from '../services/services.ts'
 import type { Node, NodeOptions } from '../node.ts'
-import { readCommands } from '../startup/line-patterns.ts'
-import { addressesIn, commandsIn } from '../startup/commands.ts'
+import { linePatterns } from '../former/line-patterns.ts'
+import { lexer, readCommands, servicesIn } from '../startup/commands.ts'
 
 /** Reads a node, and adds notes for unsupported parts. */
 export function readNode(
@@ -30,7 +30,12 @@ export function readNode(
   tool: LabTool | null,
   naming: NameAllocator,
   notes: Notes,
-  { driver: chosen = defaultDriver, missingImages, isFormer }: NodeOptions
+  {
+    driver: chosen = defaultDriver,
+    missingImages,
+    isFormer,
+    reader = isFormer ? linePatterns : lexer
+  }: NodeOptions
 ): Node {
   const foreign = withDisk(node, missingImages, notes)
   const driver = foreign.disk === undefined ? chosen : 'qemu'
@@ -49,7 +54,8 @@ export function readNode(
     ipv6,
     rest
   } = findFrr({ ...foreign, files }, keepsFiles ? new Notes() : notes, isFormer === true)
-  const startsBare = isFormer !== true && image === null && startsFrr(foreign.commands)
+  const services = servicesIn(reader.calls(foreign.commands))
+  const startsBare = isFormer !== true && image === null && services.some(({ service }) => isFrr(service))
   const conf = own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
   if (own !== null && tool !== null && !keepsFiles) noteAddedDaemons(foreign, own, notes)
   const kept = keepsFiles
@@ -58,9 +64,8 @@ export function readNode(
         .map(withoutComments)
     : rest
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
-  const lines = [...withInterfaces(foreign, isFormer), ...(foreign.implied ?? [])]
-  const commands = readCommands(lines, names)
-  const found = addressesIn(isFormer === true ? [] : commandsIn(lines), names)
+  const lines = [...withInterfaces(foreign, reader, isFormer), ...(foreign.implied ?? [])]
+  const commands = readCommands(lines, names, reader)
   const shutdown = isFormer === true ? null : shutdownFile(foreign)
   const name = naming.entityName(foreign.name, 'node')
   const all = [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
@@ -73,7 +78,7 @@ export function readNode(
     commands,
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
-    shown: found,
+    reader,
     frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
     files: withHostsFile(all, foreign, name, tool)
   }

@@ -1,7 +1,7 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
-import { quote } from '#core/base/shell.ts'
+import { quote, withoutComments } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
-import type { ForeignCommand, ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
+import type { ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
 import { healthScript, healthTool, hereDocument, toolsFolder } from '../startup/lab-functions.ts'
 import { shutdownPath } from '#core/files/lab-paths.ts'
 import { macLines } from '../network/mac.ts'
@@ -9,7 +9,7 @@ import type { Node } from '../node.ts'
 import { withoutAddressRace } from '../services/frr.ts'
 import { type Tools, toolsOf } from '../services/service-tools.ts'
 import type { Address, Address6 } from '../network/subnets.ts'
-import { configuresIpv6, readCommands } from '../startup/line-patterns.ts'
+import { asWord } from '../startup/commands.ts'
 
 const containerBusybox = '/usr/lib/violin/busybox'
 const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
@@ -39,7 +39,7 @@ export function labScript(
       ? []
       : [[isTool(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
   })
-  const scripts = scriptCalls(commands)
+  const scripts = scriptCalls(node)
   return [
     `. ${labFunctionsPath}`,
     ...(programsMiB === null ? [] : limitLines(node, programsMiB)),
@@ -97,38 +97,30 @@ export function execPlaces({ foreign }: Node): Place[] {
 }
 
 /** Returns whether the commands or the FRR configuration of a node configure IPv6. */
-export function usesIpv6({ commands, ipv6 }: Node): boolean {
-  return ipv6.size > 0 || commands.lines.some(({ text }) => configuresIpv6(text))
-}
-
-function asWord(word: string): string {
-  return /^[\w./:=,+-]+$/.test(word) ? word : quote(word)
+export function usesIpv6({ commands, ipv6, reader }: Node): boolean {
+  return ipv6.size > 0 || reader.mentionsIpv6(commands.lines)
 }
 
 /** Returns the calls of the script files in their order, and then one for all `exec` lines that need a shell. */
-function scriptCalls(commands: readonly ForeignCommand[]): string[] {
+function scriptCalls({ foreign: { commands }, reader }: Node): string[] {
   const scripts = Map.groupBy(
     commands.filter(({ role, words }) => role !== 'setting' && words === undefined),
     ({ role, place }) => (role === 'exec' ? 'exec' : place.file.slice(place.file.lastIndexOf('/') + 1))
   )
   return [...scripts].flatMap(([name, own]) => {
     const lines = own.map(({ text }) => text)
-    if (lines.every((line) => /^\s*(?:#|$)/.test(line))) return []
+    if (withoutComments(lines.map((line) => line.trim()).join('\n')).trim() === '') return []
     const text = lines.at(-1) === '' ? lines.slice(0, -1) : lines
-    return hereDocument(`script ${name}`, [...text, ...backgroundChecks(own)])
+    return hereDocument(`script ${name}`, [...text, ...backgroundChecks(reader.background(own))])
   })
 }
 
 /** Returns lines that report missing programs of commands in the background, which have no status. */
-function backgroundChecks(script: readonly ForeignCommand[]): string[] {
-  const checks = readCommands(script, new Set()).lines.flatMap(({ text, isInHereDoc }, index) => {
-    const program = /^(?:nohup )?([\w/-][\w./-]{0,99}) /.exec(text)?.[1]
-    const isInBackground = !isInHereDoc && /[^&\\]&$/.test(text.trimEnd()) && !text.includes(';')
-    // The trap is line 1 of the stored script.
-    return program !== undefined && isInBackground
-      ? [`command -v ${program} >/dev/null || _w 127 ${index + 2}`]
-      : []
-  })
+function backgroundChecks(commands: readonly { program: string; line: number }[]): string[] {
+  // The trap is line 1 of the stored script.
+  const checks = commands
+    .filter(({ program }) => /^[\w/-][\w./-]{0,99}$/.test(program))
+    .map(({ program, line }) => `command -v ${program} >/dev/null || _w 127 ${line + 1}`)
   return checks.length === 0 ? [] : ['', ...checks]
 }
 

@@ -5,7 +5,6 @@ import { type EntityKind, maxCableEnds, noAddress, noGateway } from '#core/spec/
 import { lanMtu, type LanWords } from '#core/spec/words.ts'
 import { maxRecordBytes } from '#core/records/record.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
-import { featuresOf } from '#core/run/kernel-needs.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { formatYaml } from '#topology/output/format.ts'
 import { maxEntities } from '#topology/schema.ts'
@@ -14,6 +13,7 @@ import { diskWords } from '../disk.ts'
 import { type ForeignLab, type LabTool, Notes, type Place } from '../foreign.ts'
 import { noteSharedFolders } from '../formats/shared-folders.ts'
 import { chooseGateway } from '../former/gateways.ts'
+import { lineNeedsRouterImage, linePatterns, neededRouterImage } from '../former/line-patterns.ts'
 import { formerScript } from '../former/script.ts'
 import { AddressPool } from '../network/address-pool.ts'
 import { OutputFiles } from './output-files.ts'
@@ -30,14 +30,7 @@ import {
 } from '../network/numbering.ts'
 import { hasBridge, hostLinksOf, jetwaysOf, noteOutsideLinks, portNetwork } from '../network/real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
-import {
-  exceedsBusybox,
-  startsServicesLater,
-  isBashScript,
-  needsRouterImage,
-  noteRootOnly,
-  startCommandOf
-} from '../services/services.ts'
+import { startsServicesLater, isBashScript, needsRouterImage, noteRootOnly } from '../services/services.ts'
 import { noteMissingPrograms } from '../services/stand-in.ts'
 import { memoryOf, noteCpuLimit } from '../startup/resources.ts'
 import { startOrderOf } from '../startup/start-order.ts'
@@ -297,8 +290,8 @@ function nicsOf(node: Node, { tool, networks, lanNames, addressPool }: Draft) {
   const nics = node.nics.map(({ name, foreign, network, link }, index) => {
     const lan = lanNames.get(network) as string
     const [subnet, prefix] = [networks.subnets.get(network), networks.prefixes.get(network)]
-    const v4 = node.addresses.get(foreign) ?? node.shown.addresses.get(foreign)
-    const v6 = node.ipv6.get(foreign) ?? node.shown.ipv6.get(foreign)
+    const v4 = node.addresses.get(foreign)
+    const v6 = node.ipv6.get(foreign)
     const none = (known: object | undefined) => ({
       text: known === undefined ? null : noAddress,
       replaces: null
@@ -367,30 +360,14 @@ function replacementImage(
     ({ path, data }) =>
       Object.hasOwn(ownFiles, path) && isBashScript(new TextDecoder().decode(data.subarray(0, 100)))
   )
+  // A virtual machine has its own kernel, whose module for IPv6 only the image `router` contains.
+  const needsIpv6 = options.driver !== 'netns' && usesIpv6(node)
+  const exceedsBusybox = node.reader === linePatterns ? neededRouterImage : needsRouterImage
   const needsPrograms =
     Object.hasOwn(ownFiles, dnsmasqPath) ||
     hasBashScript ||
-    (tool === null
-      ? script.some(needsRouterImage)
-      : exceedsBusybox(node) || commandsNeedRouterImage(node, options.driver !== 'netns'))
+    (tool === null ? script.some(lineNeedsRouterImage) : needsIpv6 || exceedsBusybox(node))
   return needsPrograms ? { image: 'router' } : {}
-}
-
-/** `isVirtual`: the node has its own kernel, whose module for IPv6 only the image `router` contains. */
-function commandsNeedRouterImage(node: Node, isVirtual: boolean): boolean {
-  return (
-    (isVirtual && usesIpv6(node)) ||
-    node.commands.lines.some(({ text, parsed, isInHereDoc }) => {
-      if (text.startsWith('#!') && !isInHereDoc) return false
-      const command = parsed.kind === 'service' ? (startCommandOf(parsed.service) ?? text) : text
-      // `tiny` has no modules. Its `tc` cannot add a queue, and its `ip` ignores options of devices.
-      return (
-        needsRouterImage(command) ||
-        /^[^#]*\btc\s+(?:qdisc|class|filter)\s/.test(text) ||
-        featuresOf(text, 'command').length > 0
-      )
-    })
-  )
 }
 
 /** Returns the words for the container image of a node. Its own programs start its services. */

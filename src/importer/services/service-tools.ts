@@ -1,14 +1,13 @@
 /** Gives a node with an image of VIOLIN `systemctl`, `service`, `ifup` and /etc/init.d, as far as its commands need them. */
 import { quote } from '#core/base/shell.ts'
-import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
+import type { LabTool, Notes } from '../foreign.ts'
 import { frrServices, frrSourcesOf, isFrr } from './frr.ts'
 import { frrTool, frrToolLines } from './frr-tool.ts'
-import { dhcpInterfaces, noteIgnoredOptions, unchangedCheck, withInterfaces } from '../startup/ifupdown.ts'
+import { dhcpInterfaces, ifupSteps, noteIgnoredOptions, unchangedCheck } from '../startup/ifupdown.ts'
 import type { Node } from '../node.ts'
 import { startsServicesLater, isStartedByFiles, startCommandOf } from './services.ts'
 import { toolsFolder } from '../startup/lab-functions.ts'
-import { isCommand, parseCommand, plainWords, simpleCommands } from '../startup/line-patterns.ts'
-import { servicesIn } from '../startup/commands.ts'
+import { commandsIn, meaningOf, servicesIn } from '../startup/commands.ts'
 
 /** Programs by their names or paths in the lab, each with the lines of a shell script. */
 export type Tools = ReadonlyMap<string, readonly string[]>
@@ -17,13 +16,13 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   const { foreign } = node
   const calls = new Map<string, string>()
   let previous = ''
-  for (const command of foreign.commands.flatMap(simpleCommands)) {
-    const parsed = parseCommand(command.text)
+  for (const { words } of node.reader.calls(foreign.commands)) {
+    const parsed = meaningOf(words)
     const service = parsed.kind === 'service' ? parsed.service : null
     const start =
-      interfacesStart(node, tool, command, notes) ?? (service === null ? null : startOf(node, tool, service))
-    const call = plainWords(command.text).join(' ')
-    if (start !== null && call !== '') {
+      interfacesStart(node, tool, words, notes) ?? (service === null ? null : startOf(node, tool, service))
+    const call = words.join(' ').replace(/^\/(?:usr\/)?s?bin\//, '')
+    if (start !== null) {
       // `stop` and then `start` is a restart.
       const isStopped = previous === call.replace(/\bstart\b/, 'stop')
       if (isStopped) calls.set(previous, start.endsWith(frrTool) ? `${start} stop` : ':')
@@ -31,7 +30,7 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
     }
     previous = call
   }
-  for (const { service, place } of servicesIn(foreign.commands))
+  for (const { service, place } of servicesIn(commandsIn(foreign.commands)))
     if (startOf(node, tool, service) === null)
       notes.add(place, 'services', `${service} is not started: no image has such a service`)
   const tools = new Map<string, readonly string[]>()
@@ -60,15 +59,15 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
 }
 
 /** Returns the commands that configure interfaces, which continue after a failure; null: it is another command. */
-function interfacesStart(node: Node, tool: LabTool, command: ForeignCommand, notes: Notes): string | null {
-  const steps = withInterfaces({ commands: [command], files: node.foreign.files })
-  if (steps[0] === command) return null
+function interfacesStart(node: Node, tool: LabTool, words: readonly string[], notes: Notes): string | null {
+  const steps = ifupSteps(words, node.foreign.files)
+  if (steps === null) return null
   noteIgnoredOptions(node.foreign, notes)
   // If FRR starts before the script, it can have set the same address.
   const isFirst = node.frr === null || startsServicesLater(node, tool)
   const lines = steps
     .map(({ text }) => (isFirst ? text : text.replace(/^ip address add /, 'ip address replace ')))
-    .filter(isCommand)
+    .filter((text) => !['', '#', ':'].includes(text.charAt(0)))
     .concat(unchangedCheck(node.foreign))
   return ['s=0', ...lines.map((line) => `${line}\ns=$((s|$?))`), 'exit $s'].join('\n')
 }

@@ -3,7 +3,7 @@ import type { LabTool, Notes } from '../foreign.ts'
 import type { Node } from '../node.ts'
 import { noteMissingNetmasks } from '../startup/ifupdown.ts'
 import { calledScripts } from './services.ts'
-import { commandsIn } from '../startup/commands.ts'
+import { commandsIn, programOf } from '../startup/commands.ts'
 
 /** Programs of usual lab images. */
 const programs = [
@@ -39,18 +39,12 @@ export function noteMissingPrograms(node: Node, tool: LabTool | null, notes: Not
       : "import the lab's own image: violin image import FILE"
   const known = new Set(files.map(({ path }) => path.slice(path.lastIndexOf('/') + 1)))
   // A script that a command runs reports only the status of its last line.
-  const called = calledScripts(node).flatMap(commandsIn)
+  const called = calledScripts(node).flatMap((script) => commandsIn(script))
   if (called.some((one) => programOf(one.words) === 'ifup')) noteMissingNetmasks(foreign, notes)
-  for (const { words, place } of [...commandsIn(commands.lines), ...called]) {
+  for (const { words, source } of [...commandsIn(commands.lines), ...called]) {
     const program = programOf(words)
     if (!missingProgram.test(program) || known.has(program)) continue
     known.add(program)
-    notes.add(place, 'programs', `${name} runs ${program}, which the images of VIOLIN lack; ${remedy}`)
+    notes.add(source.place, 'programs', `${name} runs ${program}, which the images of VIOLIN lack; ${remedy}`)
   }
-}
-
-/** Returns the name of the program that a command runs. */
-function programOf(words: readonly string[]): string {
-  const path = words.find((word) => word !== 'exec' && word !== 'nohup') ?? ''
-  return path.slice(0, 300).replace(/^\/[\w/]+\//, '')
 }

@@ -1,11 +1,11 @@
 /** Reads addresses and services from the start-up commands of a node. */
-import { parseScript, quote, type SimpleCommand } from '#core/base/shell.ts'
+import { parseScript, quote, type SimpleCommand, withoutComments } from '#core/base/shell.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
-import type { ForeignCommand, Place } from '../foreign.ts'
+import type { Call, ForeignCommand, Place, ScriptReader } from '../foreign.ts'
 import { type Address, type Address6, parseAddress, parseAddress6 } from '../network/subnets.ts'
 
 /** Meaning of a command. */
-export type ParsedCommand =
+type ParsedCommand =
   | { readonly kind: 'address'; readonly nic: string; readonly address: Address }
   | { readonly kind: 'ipv6'; readonly nic: string; readonly address: Address6 }
   /** Starts a service; `service` is the name of its unit. */
@@ -14,41 +14,84 @@ export type ParsedCommand =
 
 const other: ParsedCommand = { kind: 'other' }
 
-export interface PlacedCommand extends SimpleCommand {
-  readonly place: Place
+/** The lines of one file are one script; other lines stand alone. */
+function scriptsIn(lines: readonly ForeignCommand[]): ForeignCommand[][] {
+  return [...Map.groupBy(lines, (line) => (line.role === undefined ? line.place.file : line)).values()]
 }
 
-/** Returns the simple commands of a node. The lines of one file are one script; other lines stand alone. */
-export function commandsIn(lines: readonly ForeignCommand[]): PlacedCommand[] {
-  const scripts = Map.groupBy(lines, (line) => (line.role === undefined ? line.place.file : line))
-  return [...scripts.values()].flatMap((script) => {
-    const text = script.map((line) => line.words?.map(quote).join(' ') ?? line.text).join('\n')
-    const { place } = script.at(-1) as ForeignCommand
-    return parseScript(text).map((one) => ({ ...one, place: script[one.line - 1]?.place ?? place }))
+function textOf(script: readonly ForeignCommand[]): string {
+  return script.map((line) => line.words?.map(asWord).join(' ') ?? line.text).join('\n')
+}
+
+export function asWord(word: string): string {
+  return /^[\w./:=,+-]+$/.test(word) ? word : quote(word)
+}
+
+/** Returns the simple commands of a node in the order of its lines. */
+export function commandsIn(lines: readonly ForeignCommand[], inDocuments = false): (SimpleCommand & Call)[] {
+  const all = scriptsIn(lines).flatMap((script) => {
+    const last = script.at(-1) as ForeignCommand
+    return parseScript(textOf(script), inDocuments).map((one) => ({
+      ...one,
+      source: script[one.line - 1] ?? last
+    }))
+  })
+  const byLine = Map.groupBy(all, ({ source }) => source)
+  return lines.flatMap((line) => byLine.get(line) ?? [])
+}
+
+/** Returns the lines without comments, for the search of a text that can also be in a variable or a redirection. */
+export function codeOf(lines: readonly ForeignCommand[]): string[] {
+  return scriptsIn(lines).flatMap((script) => withoutComments(textOf(script)).split('\n'))
+}
+
+function unconditional(lines: readonly ForeignCommand[]): (SimpleCommand & Call)[] {
+  let isConditional = false
+  return commandsIn(lines).filter(({ words, end, isNested }) => {
+    const runs = !isNested && !isConditional
+    // Before `&&`, these programs are steps and not tests.
+    const isStep = !isConditional && /\b(?:ip|ifconfig|sysctl|sleep)$/.test(words[0] ?? '')
+    isConditional = end === '||' || (end === '&&' && !isStep)
+    return runs
   })
 }
 
-/** The first address of each vNIC, by its name in the lab. */
-export interface NicAddresses {
+export const ipv6Text: RegExp = /\s-6\s|inet6|\bipv6\b|\s[\da-fA-F]{0,4}:[\da-fA-F:]*:[\da-fA-F]{0,4}\/\d/
+
+export const lexer: ScriptReader = {
+  calls: (lines) => commandsIn(lines, true),
+  unconditional,
+  background: (script) =>
+    unconditional(script).flatMap(({ words, end, line }) =>
+      end === '&' ? [{ program: words.find((word) => word !== 'nohup') ?? '', line }] : []
+    ),
+  mentionsIpv6: (lines) => codeOf(lines).some((line) => ipv6Text.test(line))
+}
+
+/** The lines of a node, and the first address that they set on each vNIC, by its name in the lab. */
+export interface Commands {
+  readonly lines: readonly (ForeignCommand & { readonly address: Address | Address6 | null })[]
   readonly addresses: ReadonlyMap<string, Address>
   readonly ipv6: ReadonlyMap<string, Address6>
 }
 
-/** Returns the addresses that commands set on `nics` without a condition. */
-export function addressesIn(commands: readonly SimpleCommand[], nics: ReadonlySet<string>): NicAddresses {
+export function readCommands(lines: ForeignCommand[], nics: Set<string>, reader: ScriptReader): Commands {
   const [addresses, ipv6] = [new Map<string, Address>(), new Map<string, Address6>()]
-  let isConditional = false
-  for (const { words, end, isNested } of commands) {
-    const parsed = isNested || isConditional ? other : meaningOf(words)
-    if ('nic' in parsed && nics.has(parsed.nic)) {
-      if (parsed.kind === 'address' && !addresses.has(parsed.nic)) addresses.set(parsed.nic, parsed.address)
-      if (parsed.kind === 'ipv6' && !ipv6.has(parsed.nic)) ipv6.set(parsed.nic, parsed.address)
-    }
-    // Before `&&`, these programs are steps and not tests.
-    const isStep: boolean = !isConditional && /\b(?:ip|ifconfig|sysctl|sleep)$/.test(words[0] ?? '')
-    isConditional = end === '||' || (end === '&&' && !isStep)
+  const byLine = new Map<ForeignCommand, Address | Address6>()
+  for (const { words, source } of reader.unconditional(lines)) {
+    const parsed = meaningOf(words)
+    const known: Map<string, Address | Address6> = parsed.kind === 'address' ? addresses : ipv6
+    if (!('nic' in parsed) || !nics.has(parsed.nic) || known.has(parsed.nic)) continue
+    known.set(parsed.nic, parsed.address)
+    byLine.set(source, parsed.address)
   }
-  return { addresses, ipv6 }
+  return { addresses, ipv6, lines: lines.map((line) => ({ ...line, address: byLine.get(line) ?? null })) }
+}
+
+/** Returns the name of the program that a command runs, after the programs of `wrappers`. */
+export function programOf(words: readonly string[], wrappers: RegExp = /^(?:exec|nohup)$/): string {
+  const path = words.find((word) => !wrappers.test(word)) ?? ''
+  return path.slice(0, 300).replace(/^\/[\w/]+\//, '')
 }
 
 /** Returns the meaning of a simple command. That of a command with variables is not known. */
@@ -61,9 +104,9 @@ export function meaningOf([path = '', ...rest]: readonly string[]): ParsedComman
   return started === null ? other : { kind: 'service', service: started.replace(/\.service$/, '') }
 }
 
-/** Returns the services that the lines of a node start. */
-export function servicesIn(lines: readonly ForeignCommand[]): { service: string; place: Place }[] {
-  return commandsIn(lines).flatMap(({ words, place }) => {
+/** Returns the services that these commands start. */
+export function servicesIn(calls: readonly Call[]): { service: string; place: Place }[] {
+  return calls.flatMap(({ words, source: { place } }) => {
     const parsed = meaningOf(words)
     return parsed.kind === 'service' ? [{ service: parsed.service, place }] : []
   })

@@ -1,10 +1,9 @@
 /** Converts /etc/network/interfaces (interfaces(5)) to the commands with which `ifup` configures the interfaces. */
 import { hash } from 'node:crypto'
 import { contentAt } from '#core/spec/line-ends.ts'
-import { prefixOf } from './commands.ts'
-import type { ForeignCommand, ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
+import { meaningOf, prefixOf } from './commands.ts'
+import type { ForeignCommand, ForeignFile, ForeignNode, Notes, Place, ScriptReader } from '../foreign.ts'
 import { parseMac } from '../network/mac.ts'
-import { parseCommand } from './line-patterns.ts'
 
 const interfacesPath = '/etc/network/interfaces'
 /** Words that begin a part of the file. */
@@ -21,26 +20,33 @@ interface Interface {
   readonly options: (readonly [word: string, value: string])[]
 }
 
-/**
- * Returns the commands of a node, with the contents of its interfaces file in place of `ifup` and of the service
- * `networking`. `isBasic`: only addresses, gateways and hooks, as in release 0.2.0.
- */
-export function withInterfaces(
-  { commands, files }: Pick<ForeignNode, 'commands' | 'files'>,
-  isBasic = false
-): readonly ForeignCommand[] {
-  const file = files.find(({ path }) => path === interfacesPath)
-  if (file === undefined) return commands
-  const { interfaces, automatic } = readInterfaces(file)
-  return commands.flatMap((command) => {
-    const nics = startedNics(command.text, automatic)
-    if (nics === null) return [command]
-    return interfaces
-      .filter(({ nic }) => nics.has(nic))
-      .flatMap((one) =>
-        (isBasic ? basicCommandsOf : commandsOf)(one).map((text) => ({ text, place: file.place }))
-      )
+/** Returns the lines of a node, each with its {@link ifupSteps}. With `isBasic`, these replace the line. */
+export function withInterfaces(node: ForeignNode, reader: ScriptReader, isBasic = false): ForeignCommand[] {
+  const calls = Map.groupBy(reader.calls(node.commands), ({ source }) => source)
+  return node.commands.flatMap((line) => {
+    const steps = (calls.get(line) ?? []).map(({ words }) => ifupSteps(words, node.files, isBasic))
+    return isBasic ? (steps[0] ?? line) : [line, ...steps.flatMap((some) => some ?? [])]
   })
+}
+
+/**
+ * Returns the commands of `ifup` or of the service `networking`; null: it is another command, or has no file.
+ * `isBasic`: only addresses, gateways and hooks, as in release 0.2.0.
+ */
+export function ifupSteps(
+  words: readonly string[],
+  files: readonly ForeignFile[],
+  isBasic = false
+): ForeignCommand[] | null {
+  const parsed = meaningOf(words)
+  const isService = parsed.kind === 'service' && parsed.service === 'networking'
+  if (!isService && !/^(?:\/sbin\/)?ifup [\w .:-]+$/.test(words.join(' '))) return null
+  const file = files.find(({ path }) => path === interfacesPath)
+  if (file === undefined) return null
+  const { interfaces, automatic } = readInterfaces(file)
+  const nics = isService || words.includes('-a') ? automatic : new Set(words.slice(1))
+  const lines = interfaces.filter(({ nic }) => nics.has(nic)).flatMap(isBasic ? basicCommandsOf : commandsOf)
+  return lines.map((text) => ({ text, place: file.place }))
 }
 
 /** Returns the interfaces of a node that ask for DHCP, with the place of its file. */
@@ -89,15 +95,6 @@ export function unchangedCheck({ files }: ForeignNode): string {
       ? `! grep -s '^ *iface ' ${interfacesPath} | grep -qv loopback`
       : `sha1sum ${interfacesPath} | grep -q ${hash('sha1', contentAt(file.path, file.data))}`
   return `${test} || { echo "changes of ${interfacesPath} are not applied: edit it in the lab, or use its image" >&2; false; }`
-}
-
-/** Returns the interfaces that a command brings up; null: it is another command. */
-function startedNics(line: string, automatic: ReadonlySet<string>): ReadonlySet<string> | null {
-  const parsed = parseCommand(line)
-  if (parsed.kind === 'service') return parsed.service === 'networking' ? automatic : null
-  const words = /^\s*(?:\/sbin\/)?ifup\s+([\w\s.:-]+)$/.exec(line)?.[1]?.trim().split(/\s+/)
-  if (words === undefined) return null
-  return words.includes('-a') ? automatic : new Set(words)
 }
 
 function readInterfaces(file: ForeignFile): {

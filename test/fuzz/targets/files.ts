@@ -35,6 +35,7 @@ import { coreImn, coreXml, gns3, zipOf } from '../../topology/import/drawn-sampl
 import { folderOf, graphml } from '../../topology/import/samples.ts'
 import { bytesOf, same, type Target, text } from '../target.ts'
 import { parseScript, quote } from '#core/base/shell.ts'
+import { lexer } from '#importer/startup/commands.ts'
 
 /** Returns whether a reader accepts a file; checks that an error is one line with the place. */
 function taken(read: () => void): boolean {
@@ -304,7 +305,13 @@ const texts: Target = {
   }
 }
 
-const emptyLab = new ContainerlabFile('name: l\ntopology: { nodes: {} }', 'l.clab.yml', new Notes(), false)
+const emptyLab = new ContainerlabFile(
+  'name: l\ntopology: { nodes: {} }',
+  'l.clab.yml',
+  new Notes(),
+  false,
+  lexer
+)
 
 const binds: Target = {
   name: 'binds of containerlab',

@@ -7,10 +7,10 @@ import { writeTopology } from '#importer/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { folderOf } from './samples.ts'
 
-function imported(script: string) {
+function imported(script: string, others: Readonly<Record<string, string>> = {}) {
   const notes = new Notes()
   const lab = readKathara(
-    folderOf({ 'lab.conf': 'a[0]=A\nb[0]=A\n', 'a.startup': script }),
+    folderOf({ 'lab.conf': 'a[0]=A\nb[0]=A\n', 'a.startup': script, ...others }),
     '.',
     notes,
     'lab'
@@ -56,11 +56,45 @@ test('missing programs and services are noted with their lines', () => {
   assert.match(notes, /^3: nginx is not started/m)
 })
 
-test('an IPv6 address that release 0.3.0 missed changes no image of a neighbour', () => {
-  const [a, b] = imported('ip addr add fd00::1/64 dev eth0 # six').entities
-  assert.deepEqual([a?.assigns, b?.image], [['eth0=fd00::1/64'], 'tiny'])
+test('an address before a comment chooses the subnet', () => {
+  assert.equal(imported('ip addr add 192.168.1.1/24 dev eth0 # four').lans[0]?.subnet, '192.168.1.0/24')
 })
 
-test('an IPv4 address that release 0.3.0 missed changes no subnet', () => {
-  assert.deepEqual(imported('ip addr add 192.168.1.1/24 dev eth0 # four').lans, imported('true').lans)
+test('the image follows from commands, and not from comments or messages', () => {
+  for (const [script, image] of [
+    ['if curl x; then :; fi', 'router'],
+    ['LANG=C dig x', 'router'],
+    ['sh -c "iperf3 -s"', 'router'],
+    ['cat >x <<E\ncurl x\nE', 'router'],
+    ['echo "#" > /home/x', 'router'],
+    ['# a; curl x', 'tiny'],
+    ['echo "now do curl x"', 'tiny'],
+    ['true # no ipv6', 'tiny']
+  ] as const)
+    assert.equal(imported(script).entities[0]?.image, image, script)
+})
+
+test('a service starts in any form of its command', () => {
+  for (const script of [
+    'systemctl start radvd >/dev/null',
+    'if true; then systemctl start "radvd"; fi',
+    'sh <<E\nsystemctl start radvd\nE'
+  ])
+    assert.match(imported(script).entities[0]?.run ?? '', /'start radvd'\) radvd/, script)
+  assert.equal(
+    imported('service frr start || true').entities.find(({ name }) => name === 'a')?.kind,
+    'router'
+  )
+})
+
+test('`ifup` applies the interfaces file in any form of its command', () => {
+  const files = { 'a/etc/network/interfaces': 'iface eth0 inet static\n address 10.0.0.1/24\n' }
+  const [a] = imported('ifup eth0 2>/dev/null\nip addr add 10.9.0.1/24 dev eth0', files).entities
+  assert.deepEqual(a?.assigns, ['eth0=10.0.0.1/24'])
+  assert.match(a.run ?? '', /^tool ifup /m)
+})
+
+test('a program in the background is checked with its line', () => {
+  const [a] = imported('# <<E\ncd /; server \\\n -p 80 & # web').entities
+  assert.match(a?.run ?? '', /^command -v server .* 127 3$/m)
 })

@@ -1,5 +1,5 @@
 /** Reads the commands that containerlab runs in a node, in their order. */
-import { isUnfinished, quote, wordPattern } from '#core/base/shell.ts'
+import { isUnfinished, quote, splitWords, wordPattern } from '#core/base/shell.ts'
 import type { ForeignCommand } from '../../foreign.ts'
 import { healthCommands } from './docker.ts'
 import type { ContainerlabFile, Found } from './file.ts'
@@ -78,14 +78,6 @@ function withoutUnfinished(lab: ContainerlabFile, commands: readonly Found<strin
 
 /** Splits a command as containerlab does: `#` begins a comment, and a backslash also escapes any character in double quotes. */
 function splitCommand(command: string): string[] {
-  const part = /'([^']*)'|"((?:[^"\\]|\\[^])*)"|\\([^])/g
-  return Array.from(command.matchAll(wordOrComment), ([text]) => text)
-    .filter((text) => !text.startsWith('#'))
-    .map((text) =>
-      text.replaceAll(
-        part,
-        (_, single?: string, double?: string, escaped?: string) =>
-          single ?? double?.replaceAll(/\\([^])/g, '$1') ?? (escaped as string)
-      )
-    )
+  const words = (command.match(wordOrComment) ?? []).filter((text) => !text.startsWith('#'))
+  return words.flatMap((text) => splitWords(text, /\\([^])/g))
 }

@@ -27,6 +27,7 @@ import {
   type Place,
   type ForeignPort
 } from '../../foreign.ts'
+import { lexer } from '../../startup/commands.ts'
 import { portNetwork } from '../../network/real-network.ts'
 import { withSharedBinds } from '../shared-folders.ts'
 
@@ -78,7 +79,9 @@ export function readContainerlab(
       new Notes(),
       true
     )
-  return { ...readExpanded(expandVariables(text, env), file, folder, notes, false), readFormer }
+  const readWith = (reader = lexer, own = new Notes()): ForeignLab =>
+    readExpanded(expandVariables(text, env), file, folder, own, false, reader)
+  return { ...readWith(lexer, notes), readFormer, readWith }
 }
 
 function readExpanded(
@@ -86,9 +89,10 @@ function readExpanded(
   file: string,
   folder: Folder,
   notes: Notes,
-  isFormer: boolean
+  isFormer: boolean,
+  reader = lexer
 ): ForeignLab {
-  const lab = new ContainerlabFile(expanded, file, notes, isFormer)
+  const lab = new ContainerlabFile(expanded, file, notes, isFormer, reader)
   const { topology } = lab.content
   lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
   lab.noteUnsupported(['topology'], topology, new Set(['defaults', 'kinds', 'groups', 'nodes', 'links']))

@@ -2,7 +2,7 @@
 import * as z from 'zod'
 import { maxEntities } from '#topology/schema.ts'
 import { type Path, Source } from '#topology/yaml/source.ts'
-import type { Notes, Place } from '../../foreign.ts'
+import type { Notes, Place, ScriptReader } from '../../foreign.ts'
 
 const text = z.union([z.string(), z.number()]).transform(String)
 const texts = z.array(text).nullish()
@@ -217,15 +217,17 @@ export class ContainerlabFile {
   readonly notes: Notes
   /** Whether the lab is read as release 0.2.0 did. */
   readonly isFormer: boolean
+  readonly reader: ScriptReader
   readonly #file: string
 
   /** Throws `topology-invalid`. */
-  constructor(yaml: string, file: string, notes: Notes, isFormer: boolean) {
+  constructor(yaml: string, file: string, notes: Notes, isFormer: boolean, reader: ScriptReader) {
     const limit = { paths: ['topology.nodes'], max: maxEntities, remedy: 'split it into several labs' }
     this.source = new Source(yaml, file, limit)
     this.#file = file
     this.notes = notes
     this.isFormer = isFormer
+    this.reader = reader
     const parsed = schema.safeParse(withCurrentKeys(this.source.value()))
     if (parsed.success) this.content = parsed.data
     else {

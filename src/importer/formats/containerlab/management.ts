@@ -5,7 +5,6 @@ import type { ForeignCommand } from '../../foreign.ts'
 import { portNetwork } from '../../network/real-network.ts'
 import type { ContainerlabFile } from './file.ts'
 import type { LinkedNode } from './links.ts'
-import { configuresIpv6 } from '../../startup/line-patterns.ts'
 
 const nic = 'eth0'
 const defaultSubnets = { ipv4: '172.20.20.0/24', ipv6: '3fff:172:20:20::/64' } as const
@@ -63,7 +62,7 @@ function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<strin
   const isMentioned = nodes.some(
     (node) =>
       statedAddress(lab, node, 'ipv6') !== null ||
-      lab.all(node, 'exec').some(({ value }) => configuresIpv6(value))
+      lab.all(node, 'exec').some(({ value }) => lab.reader.mentionsIpv6([{ text: value, place: lab.at([]) }]))
   )
   const subnet = parseSubnet6(stated ?? (ipv4 == null && isMentioned ? defaultSubnets.ipv6 : ''))
   if (subnet === null) return new Map()

@@ -10,7 +10,7 @@ import type {
   Notes,
   Place
 } from '../../foreign.ts'
-import { dhcpInterfaces, withInterfaces } from '../../startup/ifupdown.ts'
+import { dhcpInterfaces, ifupSteps } from '../../startup/ifupdown.ts'
 import { parseMac } from '../../network/mac.ts'
 import { dhcpScript } from '../dhcp-client.ts'
 import type { Gns3Node, Gns3Project } from './file.ts'
@@ -41,7 +41,7 @@ export function dockerParts(
   const place = context.project.placeOf(node.node_id)
   const files = filesOf(node, context)
   const command = programWords(start ?? '', place, context.notes)
-  const implied = withInterfaces({ commands: [{ text: 'ifup -a', place }], files }, true)
+  const implied = ifupSteps(['ifup', '-a'], files, true) ?? []
   const interfaces = files.find(({ path }) => path === '/etc/network/interfaces')
   const configures = interfaces === undefined ? [] : ifup.map((text) => ({ text, place: interfaces.place }))
   return {
