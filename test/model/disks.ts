@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Lab } from '#lab/lab.ts'
 
-/** Leaves room above the reserve below which machines with `keep:` are stopped. */
-const diskMiB = 768
+/** Leaves room for the checkpoints of a `uml` disk, above the reserve below which machines with `keep:` are stopped. */
+const diskMiB = 1_280
 
 export class Disks implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'vm-'))
