@@ -5,11 +5,14 @@ import { withMove, withReset } from '#core/layout/edits.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
 import {
   type KeptState,
+  laterRunner,
   locateKeptFiles,
   strandedMachines,
   usageProblem,
   withKeptPlaces
 } from '#core/files/kept-files.ts'
+import type { RunsRecord } from '#core/records/record.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { entity, host, id, lan, rank, settle, topology } from './topologies.ts'
 
 const [a, b, c] = ['A', 'B', 'C'].map(id) as [HostId, HostId, HostId]
@@ -123,4 +126,23 @@ test('a machine above a limit may run while it does not grow', () => {
   assert.equal(problem(150, 10, 140), '')
   assert.match(problem(50, 10, 0), /only 10 MiB free/)
   assert.match(problem(201, 1_000, 201), /raise keptMiB/)
+})
+
+test('only one of two hosts with files finds a later run on the other', () => {
+  const machine = { name: 'm', generation: 0, hosts: [a, b] } as unknown as SpecEntity
+  const rivals = (rows: [HostId, number, string][], ownClaim = 1) => {
+    const runs = new Map(
+      rows.map(([one, claim, state]) => [
+        one,
+        { body: { entities: [{ name: 'm', claim, state }] } } as unknown as RunsRecord
+      ])
+    )
+    return [a, b].map((self) => laterRunner(machine, runs, self, ownClaim)?.host)
+  }
+  const first: [HostId, number, string] = [a, 1, 'running']
+  assert.deepEqual(rivals([first, [b, 2, 'running']]), [b, undefined])
+  assert.deepEqual(rivals([[b, 1, 'running'], first]), [undefined, a], 'equal claims')
+  assert.deepEqual(rivals([first, [b, 2, 'pending']]), [undefined, a], 'the target of a move')
+  assert.deepEqual(rivals([first], 2), [undefined, undefined], 'a run before the files')
+  assert.deepEqual(rivals([[c, 9, 'running']]), [undefined, undefined], 'a host that is not listed')
 })

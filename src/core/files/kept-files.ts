@@ -55,13 +55,37 @@ export function expectedKeeper(
   { name, generation, keptOn }: SpecEntity,
   runs: ReadonlyMap<HostId, RunsRecord>
 ): HostId | undefined {
+  return runsWithFiles(name, runs).find(({ claim }) => generationOf(claim) === generation)?.host ?? keptOn
+}
+
+/**
+ * Returns another host that has run a machine after this one got its files under `ownClaim`, and after its last run here.
+ * That host must have a second set. Undefined: there is none.
+ */
+export function laterRunner(
+  { name, generation, hosts, keptOn }: SpecEntity,
+  runs: ReadonlyMap<HostId, RunsRecord>,
+  self: HostId,
+  ownClaim: number
+): { readonly host: HostId; readonly claim: number } | undefined {
+  const [last] = runsWithFiles(name, runs)
+    .filter(
+      ({ host, claim }) => generationOf(claim) <= generation && (hosts.includes(host) || host === keptOn)
+    )
+    .toSorted((a, b) => b.claim - a.claim || hosts.indexOf(a.host) - hosts.indexOf(b.host))
+  return last !== undefined && last.host !== self && last.claim >= ownClaim ? last : undefined
+}
+
+/** Returns the hosts that have started a machine, from the highest claim down. */
+function runsWithFiles(
+  name: string,
+  runs: ReadonlyMap<HostId, RunsRecord>
+): { host: HostId; claim: number }[] {
   const rows = [...runs].flatMap(([host, { body }]) => {
     const row = findByName(body.entities, name)
-    const counts =
-      row !== undefined && statesWithFiles.has(row.state) && generationOf(row.claim) === generation
-    return counts ? [{ host, claim: row.claim }] : []
+    return row !== undefined && statesWithFiles.has(row.state) ? [{ host, claim: row.claim }] : []
   })
-  return rows.toSorted((a, b) => b.claim - a.claim)[0]?.host ?? keptOn
+  return rows.toSorted((a, b) => b.claim - a.claim)
 }
 
 /**

@@ -3,20 +3,27 @@
  * one version both adds `keep:` and moves the machine. The set of the host that has run the machine last counts.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { errorData } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
+import { laterRunner } from '#core/files/kept-files.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { KeptHandover } from './kept-handover.ts'
 import { type KeptId, type KeptStore, keyOf } from './kept-store.ts'
 
 const retryMs = 2_000
+const syncTimeoutMs = 60_000
 
-interface Parts {
+type Rival = NonNullable<ReturnType<typeof laterRunner>>
+
+interface Parts extends HostParts<'records' | 'log'> {
   readonly self: HostId
   readonly store: KeptStore
   readonly handover: KeptHandover
   readonly isConnected: (host: HostId) => boolean
+  readonly hasLeft: (host: HostId) => boolean
   readonly isUnused: (id: KeptId) => Promise<boolean>
-  /** Returns the host that has the files according to the records. */
-  readonly keeperOf: (id: KeptId) => HostId | undefined
+  readonly machineOf: (id: KeptId) => SpecEntity | undefined
   /** Is called in turn. */
   readonly discard: (id: KeptId) => Promise<void>
   readonly onChange: () => void
@@ -25,59 +32,64 @@ interface Parts {
 export class KeptDuplicates {
   readonly #parts: Parts
   readonly #checking = new Set<string>()
-  /** The host that is known not to have the files, although the records may still name it. */
-  readonly #formerKeepers = new Map<string, HostId>()
-  /** The claim under which a machine got the files. A check delays a start, but stops no machine. */
-  readonly #claims = new Map<string, number>()
+  readonly #discarding = new Map<string, Rival>()
+  /** The runs up to this claim are known to have left no second set. */
+  readonly #clearedClaims = new Map<string, number>()
 
   constructor(parts: Parts) {
     this.#parts = parts
   }
 
-  /** Starts to ask the keeper if the records name another host for files that are here. */
+  /** Returns the host that may have newer files than those here, so that the machine must wait; undefined: none. */
+  rivalOf(id: KeptId): Rival | undefined {
+    const { self, records, store, machineOf, isConnected, hasLeft } = this.#parts
+    if (this.#discarding.has(keyOf(id))) return this.#discarding.get(keyOf(id))
+    const [note, machine, violin] = [store.noteOf(id), machineOf(id), records.view.violins.get(id.violin)]
+    if (note.kind !== 'here' || machine === undefined || violin === undefined) return undefined
+    const rival = laterRunner(machine, violin.runs, self, note.claim ?? 0)
+    if (rival === undefined || hasLeft(rival.host)) return undefined
+    if (rival.claim <= (this.#clearedClaims.get(keyOf(id)) ?? 0)) return undefined
+    // Files without a claim may have come from that host, whose record is then outdated.
+    return note.claim !== undefined || isConnected(rival.host) ? rival : undefined
+  }
+
+  /** Starts to ask the rival, if there is one. */
   check(id: KeptId): void {
-    const { self, store, isConnected, keeperOf, onChange } = this.#parts
-    const [key, keeper = self] = [keyOf(id), keeperOf(id)]
-    if (keeper === self || keeper === this.#formerKeepers.get(key) || this.#checking.has(key)) return
-    if (!isConnected(keeper) || !store.has(id)) return
-    this.#checking.add(key)
-    const pause = (): Promise<void> => sleep(retryMs, undefined, { ref: false })
-    void this.#resolve(id, keeper)
-      .then((isResolved) => (isResolved ? undefined : pause()), pause)
-      .then(() => {
-        this.#checking.delete(key)
+    const { log, onChange } = this.#parts
+    const rival = this.rivalOf(id)
+    if (rival === undefined || this.#checking.has(keyOf(id))) return
+    this.#checking.add(keyOf(id))
+    void this.#resolve(id, rival)
+      .catch((error: unknown) =>
+        log.warn('kept files not compared', { ...id, reason: errorData(error).message })
+      )
+      .then(async () => {
+        this.#discarding.delete(keyOf(id))
+        if (this.rivalOf(id) !== undefined) await sleep(retryMs, undefined, { ref: false })
+        this.#checking.delete(keyOf(id))
         onChange()
       })
   }
 
-  /** Returns whether a machine can use the files of this host now. */
-  admits(id: KeptId, claim: number): boolean {
-    if (!this.#checking.has(keyOf(id))) this.#claims.set(keyOf(id), claim)
-    return this.#claims.get(keyOf(id)) === claim
-  }
-
-  /** Spares the check of a host that hands its files over. */
-  noteSender(id: KeptId, host: HostId): void {
-    this.#formerKeepers.set(keyOf(id), host)
+  /** Spares the check of the runs up to a claim. */
+  clear(id: KeptId, claim: number): void {
+    this.#clearedClaims.set(keyOf(id), claim)
   }
 
   forget(id: KeptId): void {
-    this.#formerKeepers.delete(keyOf(id))
-    this.#claims.delete(keyOf(id))
+    this.#clearedClaims.delete(keyOf(id))
   }
 
-  async #resolve(id: KeptId, keeper: HostId): Promise<boolean> {
-    const { store, handover, isUnused, keeperOf, discard } = this.#parts
+  async #resolve(id: KeptId, rival: Rival): Promise<void> {
+    const { records, store, handover, isConnected, isUnused, discard } = this.#parts
+    if (!isConnected(rival.host)) return
     const note = store.noteOf(id)
-    if ((await handover.stateOn(keeper, id)).kind !== 'here') {
-      this.noteSender(id, keeper)
-      return true
-    }
-    if (!(await isUnused(id))) return false
-    this.#claims.delete(keyOf(id))
-    await store.inTurn(id, async () => {
-      if (store.noteOf(id) === note && keeperOf(id) === keeper) await discard(id)
-    })
-    return true
+    if ((await handover.stateOn(rival.host, id)).kind !== 'here') return this.clear(id, rival.claim)
+    // With the same records, only one of both hosts gives up its set.
+    await records.sync.run(rival.host, [id.violin], AbortSignal.timeout(syncTimeoutMs))
+    if (this.rivalOf(id)?.host !== rival.host) return
+    this.#discarding.set(keyOf(id), rival)
+    if (await isUnused(id))
+      await store.inTurn(id, async () => (store.noteOf(id) === note ? discard(id) : undefined))
   }
 }

@@ -76,10 +76,7 @@ export class KeptFiles {
     this.#parts = parts
     this.#duplicates = new KeptDuplicates({
       ...parts,
-      keeperOf: (id) => {
-        const [violin, machine] = [parts.records.view.violins.get(id.violin), this.#machineOf(id)]
-        return violin && machine && expectedKeeper(machine, violin.runs)
-      },
+      machineOf: (id) => this.#machineOf(id),
       // No record names version 0, so no merge reclaims these files.
       discard: (id) => this.#discard(id, parts.records.view.violins.get(id.violin), 0)
     })
@@ -120,10 +117,9 @@ export class KeptFiles {
     const slice = slices.get(violin.id)
     if (slice?.supports('keptFiles') === false)
       return `an older release started ${violin.name} on this host, and cannot keep files; delete ${violin.name} and apply it again`
-    if (store.has(id))
-      return this.#removals.has(keyOf(id)) || !this.#duplicates.admits(id, entity.claim)
-        ? 'prepares its files'
-        : null
+    const rival = this.#duplicates.rivalOf(id)
+    if (rival !== undefined) return `waits for ${nameOf(rival.host)}, which may have newer files`
+    if (store.has(id)) return this.#removals.has(keyOf(id)) ? 'prepares its files' : null
     const former = this.#attempts.get(keyOf(id))
     // A new claim, as after another move, does not wait for the pause.
     const attempts: Attempts =
@@ -308,12 +304,15 @@ export class KeptFiles {
       const lostOn = place.lostOn ?? (last !== null && hasLeft(last) ? last : null)
       if (lostOn !== null) losses.expect(violin.id, entity.name, `on ${nameOf(lostOn)}`)
       return store.inTurn(id, () =>
-        store.add(id, (entry) => createEntry(entry, keptKindOf(entity), limitMiB), { kind: 'here' })
+        store.add(id, (entry) => createEntry(entry, keptKindOf(entity), limitMiB), {
+          kind: 'here',
+          claim: attempts.claim
+        })
       )
     }
     attempts.reason = `fetches its files from ${nameOf(place.from)}`
     attempts.transfers++
-    this.#duplicates.noteSender(id, place.from)
+    this.#duplicates.clear(id, attempts.claim)
     onChange()
     await handover
       .fetch(place.from, id, entity, maxCopyFactor * limitMiB * 2 ** 20)

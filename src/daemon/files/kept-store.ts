@@ -22,15 +22,15 @@ export interface KeptId {
   readonly since: number
 }
 
-/** `transfer` is the random id of the hand-over. */
+/** `transfer` is the random id of the hand-over. `claim`: the claim under which this host has created the files. */
 export type KeptNote =
-  | { readonly kind: 'none' | 'here' }
+  | { readonly kind: 'none' | 'here'; readonly claim?: number }
   | { readonly kind: 'received'; readonly from: HostId; readonly transfer: string }
   | { readonly kind: 'moved'; readonly to: HostId; readonly transfer: string }
 
 export const hostIdText: z.ZodType<HostId> = z.string().max(128) as unknown as z.ZodType<HostId>
 const keptNote: z.ZodType<KeptNote> = z.union([
-  z.object({ kind: z.enum(['none', 'here']) }),
+  z.object({ kind: z.enum(['none', 'here']), claim: z.int().exactOptional() }),
   z.object({ kind: z.literal('received'), from: hostIdText, transfer: z.string() }),
   z.object({ kind: z.literal('moved'), to: hostIdText, transfer: z.string() })
 ])
