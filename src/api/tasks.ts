@@ -93,8 +93,8 @@ export interface RestoreOptions extends Pick<FoundOptions, 'listen' | 'announce'
 export interface Rejoined extends Joined {
   /** The folder to which the former identity was moved. */
   readonly formerKeys: string
-  /** Number of the items that went to the trash. */
-  readonly trashed: number
+  /** What went to the trash, and what was deleted for lack of space. */
+  readonly trashed: readonly string[]
 }
 
 export interface BuiltImage {

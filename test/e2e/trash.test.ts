@@ -204,7 +204,10 @@ test('the files and checkpoints of a clone return after `rejoin`', async () => {
   await inside(other, 'net/n', 'sh', '-c', 'echo clone >/root/file')
   await run('checkpoint net cloned', other)
   const { token } = await clientOf(home).api.invite({ expiresMs: 600_000, uses: 1, role: 'member' })
-  assert.match(await run(`rejoin ${token} --name p3 --yes`, other), /stay in the trash/)
+  assert.match(
+    await run(`rejoin ${token} --name p3 --yes`, other),
+    /moved the kept files of \w+\/n to the trash/
+  )
   assert.equal((await idsOf('checkpoint', 'cloned', other)).length, 1)
   await apply(other, topology('n: { lan: lan1, on: p3 }').replace('name: net', 'name: next'))
   await run(`trash restore ${(await idsOf('kept', 'n', other)).at(-1)} next/n`, other)

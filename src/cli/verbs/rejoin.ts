@@ -1,5 +1,4 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { trashNotice } from '#client/base/trash-notice.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
@@ -59,7 +58,7 @@ export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Con
     if (json === true) return printJson(joined)
     printLine(`${joined.name} (${joined.id}) joined the mesh as a new host`)
     reportLine(`the copied keys are in ${joined.formerKeys}; delete them if the original still has its own`)
-    if (joined.trashed > 0) reportLine(trashNotice)
+    for (const text of joined.trashed) reportLine(text)
     reportLine('this host is in no private network; see `violin network list`')
   }
 })

@@ -3,8 +3,6 @@ import type { Service } from '#api/contract.ts'
 import { trashDays } from '#core/files/trash.ts'
 import { reportLine } from '#terminal/print.ts'
 
-export const trashNotice: string = `the files stay in the trash for up to ${trashDays} days; see \`violin trash\``
-
 /** Runs a change, and prints one line if it has added to the trash. */
 export async function withTrashNotice<T>(service: Service, change: () => Promise<T>): Promise<T> {
   // A daemon of an earlier release has no trash.
@@ -15,6 +13,7 @@ export async function withTrashNotice<T>(service: Service, change: () => Promise
     )
   const before = new Set(await ids())
   const result = await change()
-  if ((await ids()).some((id) => !before.has(id))) reportLine(trashNotice)
+  if ((await ids()).some((id) => !before.has(id)))
+    reportLine(`the files stay in the trash for up to ${trashDays} days; see \`violin trash\``)
   return result
 }

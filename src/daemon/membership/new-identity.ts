@@ -29,7 +29,7 @@ export async function replaceIdentity(
   dir: string,
   token: string,
   options: JoinOptions,
-  trashFiles: () => Promise<number>
+  trashFiles: () => Promise<string[]>
 ): Promise<Rejoined> {
   const former = await loadIdentity(dir)
   const name = nameOf(options.name)

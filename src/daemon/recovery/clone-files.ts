@@ -8,16 +8,16 @@ import { storedViolins } from '../files/last-runs.ts'
 import { originOf, Trash } from '../files/trash.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 
-/** Returns the number of new items. They have the id of their VIOLIN as its name. No daemon may run. */
-export async function trashCloneFiles(dir: string): Promise<number> {
+/** Returns the events of the trash. Its items have the id of their VIOLIN as its name. No daemon may run. */
+export async function trashCloneFiles(dir: string): Promise<string[]> {
+  const events: string[] = []
   const [kept, checkpoints] = [join(dir, 'kept'), join(dir, 'checkpoints')]
   const trash = new Trash({
     folder: join(dir, 'trash'),
     records: { clockIsWrong: false },
-    eventLog: { add: () => undefined },
+    eventLog: { add: (_kind, _violin, text) => void events.push(text) },
     log: silentLog
   })
-  const former = new Set(trash.all())
   try {
     for (const violin of new Set([...storedViolins(kept), ...storedViolins(checkpoints)])) {
       const [files, parts] = [keptFilesFolder(kept, violin), join(checkpoints, violin)]
@@ -34,7 +34,7 @@ export async function trashCloneFiles(dir: string): Promise<number> {
   } finally {
     await trash.close()
   }
-  return trash.all().filter((item) => !former.has(item)).length
+  return events
 }
 
 function contentOf(entry: string): TrashContent | null {
