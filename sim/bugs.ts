@@ -9,6 +9,7 @@ export const bugs = {
   'standby-asks-nobody': 'a standby takes every answer of a witness as confirmation that the active is lost',
   'edge-forwards': 'an edge sends received frames back to its vSwitch',
   'sources-unchecked': 'an edge accepts any source on a shortcut',
+  'cached-flows-stay': 'a worker leaves the flows of a closed port in the cache',
   'nothing-passed-on': 'a relay drops the traffic between two other hosts',
   'copy-for-every-host': 'a vSwitch sends each host of a distant site its own copy of a broadcast frame',
   'replicator-trusted': 'a vSwitch lets a host send frames on although the host has failed',

@@ -70,6 +70,13 @@ export type WorldEvent =
       readonly frame: Frame
       readonly isDirect: boolean
     }
+  /** The flow cache has chosen `port` for a frame, and the fabric `targets`. */
+  | {
+      readonly kind: 'flow-cached'
+      readonly host: number
+      readonly port: number
+      readonly targets: readonly number[]
+    }
   | { readonly kind: 'trunk'; readonly host: number; readonly peer: number; readonly up: boolean }
   | { readonly kind: 'record'; readonly host: number; readonly record: SignedRecord }
   /** A host changed its view of another host's liveness. */

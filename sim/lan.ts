@@ -12,6 +12,7 @@ import { formatMac, parseMac } from '#frame/ethernet.ts'
 import { DropCounters } from '#frame/drops.ts'
 import { Fabric } from '#frame/fabric.ts'
 import type { ShortcutMessage } from '#core/shortcuts/message.ts'
+import { VirtualCachedFlows } from './cached-flows.ts'
 import { VirtualShortcuts } from './shortcuts.ts'
 import type { Frame } from './events.ts'
 import { machineMac } from './frame-bytes.ts'
@@ -53,6 +54,7 @@ export class VirtualLan implements Lan {
   readonly #replication: Replication
   /** Null: the scenario has no flows. */
   readonly #shortcuts: VirtualShortcuts | null
+  readonly #cachedFlows: VirtualCachedFlows | null
   #isSwitch = false
   #tickAt = Infinity
   #nextPort = 1
@@ -81,6 +83,7 @@ export class VirtualLan implements Lan {
     this.fabric = new Fabric(new DropCounters(), Math.max(fabricEntries, 2 * this.plan.hosts.length))
     this.#shortcuts =
       world.scenario.flows === undefined ? null : new VirtualShortcuts(world, host, slice, this)
+    this.#cachedFlows = this.#shortcuts && new VirtualCachedFlows(world, host, this)
     if (this.#shortcuts !== null)
       this.fabric.shortcuts.onDetour = (mac) =>
         this.#shortcuts?.run((one, now) => one.noteDetour(mac as Mac, now))
@@ -114,6 +117,7 @@ export class VirtualLan implements Lan {
     if (open === undefined || parsed === null) return
     this.fabric.removePort(open.port, parsed.high, parsed.low)
     this.ports.delete(mac)
+    this.#cachedFlows?.portClosed()
     this.#reportPorts()
   }
 
@@ -174,6 +178,7 @@ export class VirtualLan implements Lan {
   sendFromPort(frame: Frame, port: number = 0): void {
     if (this.#isSwitch) this.fabric.setDistant(this.#replication.check())
     const count = this.fabric.fromPort(frame.bytes, 0, port, this.#slice.now)
+    this.#cachedFlows?.handle(frame, port, [...this.fabric.targets.subarray(0, count)])
     this.#switchFrame(count, frame, [this.#host.index])
   }
 

@@ -83,6 +83,7 @@ function traceEvent(world: World, event: WorldEvent): void {
     case 'frame-received':
     case 'frame-sent':
     case 'flow-sent':
+    case 'flow-cached':
     case 'flow-delivered':
     case 'frame-delivered':
     case 'record':

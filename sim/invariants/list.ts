@@ -17,6 +17,7 @@ import { noLoop } from './no-loop.ts'
 import { noStranger } from './no-stranger.ts'
 import { oneCopy } from './one-copy.ts'
 import { oneSwitch } from './one-switch.ts'
+import { sameAsCached } from './same-as-cached.ts'
 import { settled } from './settled.ts'
 import { shutOut } from './shut-out.ts'
 import { stays } from './stays.ts'
@@ -28,6 +29,7 @@ export const invariants: readonly Invariant[] = [
   endedTerms,
   noLoop,
   granted,
+  sameAsCached,
   noCrossing,
   noFalseTakeover,
   noFalseDeath,

@@ -34,6 +34,7 @@ const found: Record<
   'tags-never-retired': ['one-switch', 'ended-tags', 'ended-terms', 'bounded'],
   'edge-forwards': ['no-loop'],
   'sources-unchecked': ['granted'],
+  'cached-flows-stay': ['same-as-cached'],
   'copy-for-every-host': ['one-copy'],
   'lower-version-wins': ['converged', 'entities-up'],
   'slots-unsettled': ['invites'],
