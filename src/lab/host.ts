@@ -24,12 +24,11 @@ const daemonTimeoutMs = 60_000
 /** Maximum output of a command, for stdout and stderr each. */
 const maxOutputBytes = 8 * 2 ** 20
 
-const { NODE_COMPILE_CACHE: compileCache, VIOLIN_ACCEL: acceleration } = process.env
-/** Programs of a lab share Node's cache of compiled code with their caller, and its choice of acceleration. */
+/** Programs of a lab share these variables with their caller. */
+const inherited = new Set(['NODE_COMPILE_CACHE', 'VIOLIN_ACCEL', 'VIOLIN_FLOW_CACHE'])
 const environment = {
   ...systemEnvironment,
-  ...(compileCache === undefined ? {} : { NODE_COMPILE_CACHE: compileCache }),
-  ...(acceleration === undefined ? {} : { VIOLIN_ACCEL: acceleration })
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => inherited.has(name)))
 }
 
 export interface Outcome {

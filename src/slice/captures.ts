@@ -35,6 +35,8 @@ export interface CaptureSource {
     memory: SharedArrayBuffer,
     events: CaptureEvents
   ): { end(): void }
+  /** Resolves when no frame can bypass the captures. */
+  applied(): Promise<void>
 }
 
 export interface CaptureEvents {
@@ -155,7 +157,7 @@ class Capture {
     })
     // The first session frame reports that the capture has started.
     this.#sendInterfaces()
-    this.#send()
+    void source.applied().then(() => this.#sendFrames())
   }
 
   /** Stops capturing; the remaining frames and the statistics follow. */

@@ -66,6 +66,8 @@ export interface SliceStart {
   readonly images: string
   /** With `kvm`, the jail gets that device with its first `qemu` machine. Absent: a daemon of an older release. */
   readonly acceleration?: Acceleration
+  /** Whether `netns` machines may use the flow cache. Absent: a daemon of an older release. */
+  readonly hasFlowCache?: boolean
 }
 
 /** Descriptors of the UDP sockets of one forwarding thread. */
@@ -81,6 +83,12 @@ export interface ThreadSockets {
  * a daemon of an older release refuses the request.
  */
 export const sysfsRequest = '/sys'
+
+/**
+ * Maximum number of frames that wait in the kernel for the forwarder. It is low, so that further frames wait in managed
+ * queues.
+ */
+export const txQueueLength = 500
 
 /** Returns the name of the archive with an entity's programs in {@link SliceStart.moved}. No entity has such a name. */
 export function movedMemoryName(entity: string): string {
@@ -169,7 +177,7 @@ export type HoldStep = 'pause' | 'save' | 'check' | 'hold' | 'renew' | 'release'
 export interface SliceMethods {
   /** The first request of a connection. A slice refuses generations below the highest that connected. */
   hello: [{ readonly contract: number; readonly generation: number; readonly violin: ViolinId }, SliceStatus]
-  /** Sets the desired state. Replies at once; events report the progress. */
+  /** Sets the desired state. Replies when the links have their conditions; events report the progress. */
   configure: [SliceSpec, Record<string, never>]
   status: [Record<string, never>, SliceStatus]
   /** Needs the capability `counters`. */

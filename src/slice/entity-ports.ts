@@ -3,7 +3,8 @@ import type { Mac } from '#core/base/ids.ts'
 import { lanMtu } from '#core/spec/words.ts'
 import type { SliceEntity } from './contract.ts'
 import type { EntityEntry, MachineRun } from './entity-state.ts'
-import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
+import type { Veths } from './flow-cache/veths.ts'
+import type { PortImpairment, PortSource, VethSource } from './forwarder/base/contract.ts'
 import type { MachineSetup } from './machines/contract.ts'
 import type { Hold } from './machines/hold.ts'
 import { toPortImpairment } from './port-impairment.ts'
@@ -19,6 +20,8 @@ export interface PortOptions {
   readonly claimPort: (port: number, claim: number) => void
   readonly removePort: (port: number) => void
   readonly tap: (request: TapRequest) => Promise<number>
+  /** Absent: all vNICs of `netns` machines are TAPs. */
+  readonly veths?: Veths
 }
 
 export class EntityPorts {
@@ -26,6 +29,7 @@ export class EntityPorts {
   readonly isUp: Map<number, boolean> = new Map()
   readonly #options: PortOptions
   readonly #hold: Hold
+  readonly #veths = new Map<number, VethSource>()
 
   constructor(options: PortOptions, hold: Hold) {
     this.#options = options
@@ -37,7 +41,7 @@ export class EntityPorts {
     entry: EntityEntry,
     ports: Map<string, number>,
     specNow: () => SliceEntity
-  ): Pick<MachineSetup, 'attach' | 'detach' | 'tap' | 'interfacesDown'> {
+  ): Pick<MachineSetup, 'attach' | 'detach' | 'tap' | 'veth' | 'interfacesDown'> {
     const options = this.#options
     const nicSettings = (nic: string): { lan: string; mac: Mac; mtu: number } => {
       const nicSpec = specNow().nics.find(({ name }) => name === nic)
@@ -47,13 +51,17 @@ export class EntityPorts {
     return {
       attach: (nic, source) => {
         const { lan, mac } = nicSettings(nic)
-        ports.set(nic, options.addPort(lan, mac, source, this.#impairmentOf(entry, nic)))
+        const port = options.addPort(lan, mac, source, this.#impairmentOf(entry, nic))
+        ports.set(nic, port)
+        if (source.kind === 'veth') this.#veths.set(port, source)
       },
       detach: (nic) => this.#detach(ports, nic),
       tap: (namespaceFd, nic) => {
         const { mac, mtu } = nicSettings(nic)
         return options.tap({ entity: entry.name, nic, mac, mtu, namespaceFd })
       },
+      veth: async (namespaceFd, nic) =>
+        (await options.veths?.create({ entity: entry.name, nic, namespaceFd, ...nicSettings(nic) })) ?? null,
       interfacesDown(down) {
         for (const [nic, port] of ports) options.setInterfaceState(port, !down.includes(nic))
       }
@@ -61,10 +69,7 @@ export class EntityPorts {
   }
 
   remove({ ports }: MachineRun): void {
-    for (const port of ports.values()) {
-      this.#options.removePort(port)
-      this.isUp.delete(port)
-    }
+    for (const port of ports.values()) this.#removePort(port)
   }
 
   /** Applies the link settings of all vNICs. */
@@ -94,7 +99,14 @@ export class EntityPorts {
     const port = ports.get(nic)
     if (port === undefined) return
     ports.delete(nic)
+    this.#removePort(port)
+  }
+
+  #removePort(port: number): void {
+    const veth = this.#veths.get(port)
+    this.#veths.delete(port)
     this.isUp.delete(port)
     this.#options.removePort(port)
+    if (veth !== undefined) this.#options.veths?.delete(veth)
   }
 }

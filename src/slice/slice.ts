@@ -14,6 +14,7 @@ import type { DriverName } from '#core/spec/drivers.ts'
 import { sliceFlags } from '#core/spec/capabilities.ts'
 import { close } from '#syscalls/libc.ts'
 import { boundPort } from '#syscalls/sockets/udp.ts'
+import { Veths } from './flow-cache/veths.ts'
 import { TrunkPaths } from './trunks/paths.ts'
 import { TrunkSessions } from './trunks/sessions.ts'
 import { Captures } from './captures.ts'
@@ -58,6 +59,7 @@ export class Slice {
   readonly #trunks: TrunkSessions
   readonly #trunkPaths = new TrunkPaths()
   readonly #tapRequests: TapRequests
+  readonly #veths: Veths
   readonly #tapLeases = new TapLeases((entity) => {
     this.#entities.handleLeaseEnd(entity)
     this.#stopIfUnused()
@@ -94,6 +96,12 @@ export class Slice {
       onLease: (entity, fd) => this.#tapLeases.add(entity, fd),
       emit: (event) => this.#control.emit(event)
     })
+    this.#veths = new Veths({
+      isEnabled: start.hasFlowCache === true,
+      threads: this.#sockets.length,
+      tap: (request) => this.#tapRequests.request(request),
+      log: parts.log
+    })
     this.#forwarder = this.#startForwarder()
     this.#entities = this.#makeEntities()
     this.#captures = new Captures({
@@ -129,6 +137,7 @@ export class Slice {
     this.#captures.end()
     await this.#entities.stop()
     await this.#forwarder.stop()
+    await this.#veths.close()
     for (const { shared, own } of this.#sockets) {
       close(shared)
       if (own !== undefined) close(own)
@@ -203,6 +212,7 @@ export class Slice {
       claimPort: (port, claim) => this.#forwarder.claimPort(port, claim),
       removePort: (port) => this.#forwarder.removePort(port),
       tap: (request) => this.#tapRequests.request(request),
+      veths: this.#veths,
       sysfs: (entity, namespaceFd) => this.#tapRequests.requestSysfs(entity, namespaceFd),
       cancelTaps: (entity) => {
         this.#tapRequests.cancel(entity)
@@ -224,8 +234,9 @@ export class Slice {
       },
       status: () => this.#status(),
       counters: () => this.#counters(),
-      configure: (spec) => {
+      configure: async (spec) => {
         this.#configure(spec)
+        await this.#forwarder.applied()
         return none
       },
       trunkOffer: ({ peer, answers }) => this.#trunks.createHalf(peer, answers),
@@ -263,7 +274,11 @@ export class Slice {
         this.#tapRequests.handleRefusal(entity, nic, errorFrom(error))
         return none
       },
-      hold: async ({ id, step }) => ({ isDone: await this.#entities.hold.step(id, step) }),
+      hold: async ({ id, step }) => {
+        const isDone = await this.#entities.hold.step(id, step)
+        await this.#forwarder.applied()
+        return { isDone }
+      },
       thaw: ({ entity, freeze }) => {
         this.#entities.copies.thaw(entity, freeze)
         return none
@@ -289,6 +304,7 @@ export class Slice {
     this.#forwarder.setLans(spec.lans.map((lan) => this.#lanSpec(spec, lan)))
     this.#forwarder.setRelaying(spec.relays !== false)
     this.#updatePeers()
+    this.#veths.configure(spec)
     this.#entities.configure(spec)
   }
 

@@ -7,6 +7,7 @@ import { allocate, check, close, free, libc, SyscallError, writeFrom } from './l
 
 const O_RDWR_NONBLOCK_CLOEXEC = 2 | 0o4000 | 0o2000000
 const TUNSETIFF = 0x400454ca
+const TUNSETPERSIST = 0x400454cb
 const TUNGETIFF = 0x800454d2
 const TUNSETOFFLOAD = 0x400454d0
 const TUNSETVNETHDRSZ = 0x400454d8
@@ -84,6 +85,14 @@ export function createTap(fd: number, name: string, { offload = false }: TapOpti
     close(fd)
     throw error
   }
+}
+
+/**
+ * Makes the interface outlive its descriptor. Linux then deletes it with its namespace, many at once and in the background.
+ * Otherwise closing the descriptor would take 20 ms.
+ */
+export function persistTap(fd: number): void {
+  ioctlCall(fd, TUNSETPERSIST, 1)
 }
 
 /** Returns the length of the header before each frame of a TAP: 0 without offload. */

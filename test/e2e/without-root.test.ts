@@ -9,6 +9,7 @@ import type { Check } from '#api/tasks.ts'
 import type { Outcome } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { argumentsOf } from '#lab/processes.ts'
+import { assertCached } from './cache-namespace.ts'
 import { apply, exec, inside, nearMs, refused, remove, show, succeeded, until, workload } from './world.ts'
 
 const lab = await Lab.create(['home', 'guest'].map((name) => ({ name, delayMs: nearMs })))
@@ -86,6 +87,12 @@ test('the host of an ordinary user runs `netns` machines only with its setting',
     (await exec(home, 'net/far', 'sh', '-c', 'mount -o remount,bind,rw /usr/bin/busybox')).status,
     1
   )
+})
+
+test('the kernel forwards between the machines of the user', async () => {
+  await apply(home, topology('  m: { lan: a, on: guest, count: 2 }'))
+  await assertCached(guest, 'net/m1', 'm2', home)
+  await apply(home, plain)
 })
 
 test('the user can copy a folder that its owner may not read', async () => {

@@ -15,6 +15,7 @@ test('captures frames of any length and truncates the longest', { timeout: 20_00
   const lengths = [60, 65_492, 65_493, maxFrameBytes, 60]
   const captures = new Captures({
     source: {
+      applied: () => Promise.resolve(),
       capture: (_what, memory, events) => {
         const writer = new CaptureWriter(memory)
         setImmediate(() => {

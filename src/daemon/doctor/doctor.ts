@@ -6,6 +6,7 @@ import { failedBy } from './check.ts'
 import {
   checkClock,
   checkDoors,
+  checkFlowCache,
   checkKernel,
   checkOptionalFeatures,
   checkPrograms,
@@ -37,7 +38,9 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   signal.throwIfAborted()
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
   const optional = [
-    ...(missing.has('netns') ? [] : [await checkKernel(), await checkNeighbourTables(), checkUsers()]),
+    ...(missing.has('netns')
+      ? []
+      : [await checkKernel(), await checkNeighbourTables(), checkUsers(), await checkFlowCache()]),
     ...(await checkOptionalFeatures())
   ]
   return [

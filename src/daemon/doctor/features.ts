@@ -7,6 +7,7 @@ import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
 import { findAcceleration, findUefi, kvmDevice } from '#process/qemu.ts'
 import { idsProblem } from '#process/ids/subordinate-ids.ts'
+import { CacheNamespace } from '#slice/flow-cache/namespace.ts'
 import { isResolvedHere } from '../dns/resolved.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/owned-table.ts'
@@ -85,6 +86,20 @@ export function checkUsers(): Check {
     `${problem.cause}, so machines with \`users: true\` run on other hosts`,
     `${problem.remedy}, or use \`driver: uml\``
   )
+}
+
+export async function checkFlowCache(): Promise<Check> {
+  const name = 'flow cache'
+  try {
+    await using _ = new CacheNamespace()
+    return passed(name, 'the kernel can forward between netns machines of this host')
+  } catch (error: unknown) {
+    return limited(
+      name,
+      `all frames pass the forwarder, which is slower: ${errorData(error).message}`,
+      'use Linux 5.7 or later, and load its modules: sudo modprobe -a veth nft_fwd_netdev'
+    )
+  }
 }
 
 export function checkClock(): Check {

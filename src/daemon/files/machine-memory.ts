@@ -3,7 +3,7 @@
  * they are sent. They end when the machine runs on the new host, and continue here if that fails.
  */
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readdir, rm, utimes } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -130,7 +130,9 @@ export class MachineMemory {
     const { firstProcess = null, claim = 0 } = entities.find((one) => one.name === name) ?? {}
     if (firstProcess === null || slice.user === null)
       throw new ViolinError('refused', 'its memory cannot be saved', 'its programs start again')
-    await runInside(networkStateScript(tools), archiveNames.network)
+    // A host of release 0.3.0 compares the discipline with that of its TAPs.
+    const qdisc = await readFile('/proc/sys/net/core/default_qdisc', 'utf8').catch(() => 'pfifo_fast')
+    await runInside(networkStateScript(tools, qdisc.trim()), archiveNames.network)
     const frozen = await freezeMachine({ slice: slice.pid, user: slice.user, first: firstProcess }, folder)
     let hasMoved = false
     try {

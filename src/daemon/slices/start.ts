@@ -144,6 +144,7 @@ export async function spawnJail(
       candidates: localCandidates(port),
       images: inside.images,
       acceleration: findAcceleration(),
+      hasFlowCache: process.env['VIOLIN_FLOW_CACHE'] !== 'off',
       moved: join(inside.daemon, movedFolder),
       contents: join(inside.daemon, contentsFolder),
       ...(kept === null ? {} : { kept: inside.kept }),

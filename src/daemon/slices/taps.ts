@@ -6,21 +6,16 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
-import { sliceFiles, sysfsRequest } from '#slice/contract.ts'
+import { sliceFiles, sysfsRequest, txQueueLength } from '#slice/contract.ts'
 import type { SliceEvent } from '#slice/status.ts'
 import { close } from '#syscalls/libc.ts'
 import { isNetworkNamespace, namespaceOwner } from '#syscalls/namespace-owner.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
-import { openNetworkSysfs, openRouteSocket, openTunDevice } from '#syscalls/jails/enter.ts'
+import { openNetworkSysfs, openNetlinkSocket, openTunDevice } from '#syscalls/jails/enter.ts'
 import { configureLink, openOwnRouteSocket } from '#syscalls/jails/rtnetlink.ts'
 import { createTap, openTap } from '#syscalls/tap.ts'
 import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 
-/**
- * Maximum number of frames that wait in the kernel for the forwarder. It is low, so that further frames wait in managed
- * queues.
- */
-const txQueueLength = 500
 /** Maximum number of namespaces that wait for a request. Above it, the oldest is dropped. */
 const maxNamespaces = 64
 
@@ -145,7 +140,7 @@ function openConfigured(namespace: number, wanted: Extract<SliceEvent, { kind: '
     ? inNetworkNamespaceFd(namespace, () => openTap(nic, wanted))
     : createTap(openTunDevice(namespace), nic, wanted)
   try {
-    socket = isRoot ? inNetworkNamespaceFd(namespace, openOwnRouteSocket) : openRouteSocket(namespace)
+    socket = isRoot ? inNetworkNamespaceFd(namespace, openOwnRouteSocket) : openNetlinkSocket(namespace)
     configureLink(socket, nic, settings)
     return fd
   } catch (error: unknown) {

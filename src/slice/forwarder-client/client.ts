@@ -5,6 +5,7 @@
  */
 import { unreachable } from '#core/base/ids.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import { flowLeaseMs } from '#core/shortcuts/flow-cache.ts'
 import type { PingOutcome } from '#core/status/ping.ts'
 import type { Mark } from '#core/trace/packet.ts'
 import type { ThreadSockets } from '../contract.ts'
@@ -92,6 +93,7 @@ export class ForwarderClient {
   readonly #peers = new Map<LanKey, readonly HostKey[]>()
   readonly #ports = new Map<number, PortCommand>()
   readonly #statusRequests = new Map<number, (report: WorkerStatus | null) => void>()
+  readonly #barriers = new Map<number, () => void>()
   readonly #watchers = new Set<(report: LanReport) => void>()
   readonly #captures = new Map<number, RunningCapture>()
   readonly #probes = new Map<number, ProbeEvents>()
@@ -141,7 +143,7 @@ export class ForwarderClient {
   /** Removing a vLAN closes its ports, and a guest cannot unplug a device whose port has closed. */
   #removeUnusedLans(): void {
     const used = new Set<LanKey>()
-    for (const { lan, source } of this.#ports.values()) if (source.kind !== 'tap') used.add(lan)
+    for (const { lan, source } of this.#ports.values()) if ('listenFd' in source) used.add(lan)
     for (const lan of this.#leaving) {
       if (used.has(lan)) continue
       this.#leaving.delete(lan)
@@ -327,6 +329,26 @@ export class ForwarderClient {
     return report
   }
 
+  /**
+   * Resolves when the earlier commands apply to all frames. A worker runs commands before it reads frames, so only cached
+   * flows need this. Those of a worker that does not answer end with their lease.
+   */
+  async applied(): Promise<void> {
+    const veths = [...this.#ports.values()].filter(({ source }) => source.kind === 'veth')
+    const threads = new Set(this.#stopped ? [] : veths.map(({ lan }) => this.#threadOf.get(lan) ?? 0))
+    await Promise.all(Array.from(threads, (thread) => this.#barrierOf(thread)))
+  }
+
+  async #barrierOf(thread: number): Promise<void> {
+    const id = this.#nextStatus++
+    const { promise, resolve } = Promise.withResolvers<void>()
+    using _timer = setTimeout(resolve, flowLeaseMs)
+    this.#barriers.set(id, resolve)
+    this.#threads.post(thread, { kind: 'barrier', id })
+    await promise
+    this.#barriers.delete(id)
+  }
+
   async stop(): Promise<void> {
     this.#stopped = true
     for (const probe of this.#probes.values()) probe.failed()
@@ -396,6 +418,8 @@ export class ForwarderClient {
         return this.#pings.finish(report.id, report.outcome)
       case 'status':
         return this.#statusRequests.get(report.id)?.(report)
+      case 'barrier':
+        return this.#barriers.get(report.id)?.()
       case 'failed':
         return this.#replaceWorker(thread, new Error(report.message))
       default:
@@ -444,7 +468,7 @@ export class ForwarderClient {
     if (this.#backupUplinks.length > 0) post({ kind: 'backup-uplinks', uplinks: this.#backupUplinks })
     for (const command of [...this.#lans.values()].filter(isOwn)) post(command)
     for (const command of [...this.#ports.values()].filter(isOwn)) {
-      if (command.source.kind === 'tap') post(command)
+      if ('fd' in command.source) post(command)
       // UML's vhost-user driver cannot reconnect: the machine must be restarted.
       else this.#options.events.portLost(command.port, `the forwarding worker failed: ${error.message}`)
     }

@@ -7,6 +7,7 @@
  * 4. Receive a batch of frames from each port.
  * 5. Check deadlines. All input comes first, because it may prove that a seemingly silent peer is alive.
  * 6. Send datagrams, control before data, and then the frames that wait in the flood queue.
+ * 7. Add the flows of this turn to the kernel's cache.
  *
  * A late turn means that this process did not run, not that peers are silent. So elections and paths use the
  * stall-compensated clock, which excludes such time.
@@ -20,6 +21,7 @@ import { isPing } from '#frame/ping.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
 import { bootClockMs, sleepMicroseconds, threadCpuMs } from '#syscalls/clock.ts'
+import { CachedFlows } from './ports/cached-flows.ts'
 import { WorkerCaptures } from './ports/captures.ts'
 import { FloodQueue, minFloodedPorts } from './ports/flood-queue.ts'
 import { WorkerPings } from './ports/pings.ts'
@@ -69,6 +71,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   readonly #ports: MachinePorts
   readonly #floods: FloodQueue
   readonly #cables: Cables
+  readonly #flows: CachedFlows
   readonly #captures: WorkerCaptures
   readonly #probes: WorkerProbes
   readonly #pings: WorkerPings
@@ -125,6 +128,8 @@ export class ForwarderLoop implements DescriptorWatcher {
       captured: (entry, direction, at, length) =>
         this.#captures.copy(entry.captures.machine, direction, at, length)
     })
+    const { bytes: memory } = this.#buffers.memory
+    this.#flows = new CachedFlows({ memory, watcher: this, lans: this.#lans, probes: this.#probes })
     this.#floods = new FloodQueue(this.#buffers, () => env.now(), this.#flood.bind(this))
     this.#pings = new WorkerPings(this.#buffers, this.#ports, env, this.#fromPort.bind(this))
     this.#cables = new Cables(this.#ports, (host, item) => this.#sendControl(host, item))
@@ -191,6 +196,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#ports.flush()
     this.#captures.flush()
     if (this.#disconnected.length > 0) this.#closeDisconnected()
+    this.#flows.cache?.tick(this.#now)
   }
 
   #wait(): void {
@@ -200,6 +206,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       this.#floods.deadlineMs,
       this.#trunks.deadlineMs,
       this.#cables.deadlineMs,
+      this.#flows.cache?.deadlineMs ?? Infinity,
       this.#lans.deadlineMs + this.#stallMs,
       before + maxWaitMs
     )
@@ -228,7 +235,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#cables.checkSoon()
     for (;;) {
       const command = this.#env.nextCommand()
-      if (command === null) return
+      if (command === null) return this.#flows.cache?.revalidate()
       this.#run(command)
     }
   }
@@ -292,8 +299,10 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#lans.handoff(command.lan, command.to)
         return
       case 'status':
-        this.#status(command.id)
-        return
+        return this.#status(command.id)
+      case 'barrier':
+        this.#flows.cache?.revalidate()
+        return this.#env.report(command)
       case 'stop':
         this.#stopped = true
         return
@@ -308,8 +317,9 @@ export class ForwarderLoop implements DescriptorWatcher {
       const entry = this.#ports.add(command, this.#now)
       this.#captures.addPort(entry)
       if (entry.claim !== null) this.#lans.addPort(entry.lan, entry.index, entry.mac, entry.claim)
+      this.#flows.addPort(entry)
     } catch (error: unknown) {
-      this.#ports.remove(command.port)
+      this.#removePort(command.port)
       const reason = error instanceof Error ? error.message : String(error)
       this.#env.report({ kind: 'port', port: command.port, up: false, reason })
     }
@@ -328,6 +338,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     for (const entry of this.#ports) {
       if (entry.lan !== lan || entry.mac !== port.mac || entry.claim === null) continue
       entry.claim = null
+      this.#flows.cache?.revalidate()
       this.#lans.removePort(entry.lan, entry.index, entry.mac)
       const { mac, claim, by } = port
       this.#env.report({ kind: 'superseded', port: entry.id, mac, claim, by })
@@ -336,7 +347,9 @@ export class ForwarderLoop implements DescriptorWatcher {
 
   #removePort(id: number): void {
     const entry = this.#ports.remove(id)
-    if (entry !== null) this.#lans.removePort(entry.lan, entry.index, entry.mac)
+    if (entry === null) return
+    this.#lans.removePort(entry.lan, entry.index, entry.mac)
+    this.#flows.removePort(entry)
   }
 
   #removeLan(command: Extract<Command, { kind: 'lan-remove' }>): void {
@@ -359,6 +372,8 @@ export class ForwarderLoop implements DescriptorWatcher {
   }
 
   #status(id: number): void {
+    this.#flows.cache?.revalidate()
+    this.#flows.cache?.updateCounters()
     this.#env.report({
       kind: 'status',
       id,
@@ -391,6 +406,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       if (this.#ports.get(entry.id) === entry) this.#removePort(entry.id)
     }
     this.#disconnected.length = 0
+    this.#flows.cache?.revalidate()
   }
 
   #fromPort(entry: PortEntry, at: number, length: number): void {
@@ -406,6 +422,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     if (this.#probes.isActive) this.#buffers.drops.takeLatest()
     const count = lan.fabric.fromPort(this.#buffers.memory.bytes, at, entry.index, this.#now)
     if (this.#probes.isActive) this.#seeDecision(entry.lan, lan, count, at, length)
+    if (count === 1) this.#flows.note(entry.index, lan.fabric.targets[0] as number, at)
     this.#deliver(lan, count, at, length, entry.index)
   }
 

@@ -66,6 +66,8 @@ export interface MachineSetup {
    * chooses the namespace.
    */
   readonly tap: (namespaceFd: number | null, nic: string) => Promise<number>
+  /** Creates a vNIC as a veth in a network namespace. Null or absent: it cannot use the flow cache, and has to be a TAP. */
+  readonly veth?: (namespaceFd: number, nic: string) => Promise<PortSource | null>
   /** Returns the descriptor of a detached mount with the /sys of a network namespace. Absent: /sys stays empty. */
   readonly sysfs?: (namespaceFd: number) => Promise<number>
   /** Reports all vNICs on cables that are down, for a driver whose ports cannot see that. */

@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/netlink.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -16,11 +15,11 @@
 const char source_hash[] = SOURCE_HASH;
 
 struct task {
-    /* Descriptors of the user namespace, and of a namespace that it owns. Root needs no user namespace: -1. */
+    /* Descriptors of the user namespace, and of a namespace that it owns; -1: it stays. Root needs no user namespace. */
     int users, namespace;
     int (*call)(const struct task *);
     const char *path;
-    int fd;
+    int argument;
     /* A negative errno after a failure. */
     int result;
 };
@@ -28,7 +27,8 @@ struct task {
 static int child(void *argument)
 {
     struct task *task = argument;
-    int failed = (task->users >= 0 && setns(task->users, CLONE_NEWUSER)) || setns(task->namespace, 0);
+    int failed = (task->users >= 0 && setns(task->users, CLONE_NEWUSER)) ||
+                 (task->namespace >= 0 && setns(task->namespace, 0));
     int result = failed ? -1 : task->call(task);
     task->result = result < 0 ? -errno : result;
     return 0;
@@ -54,10 +54,15 @@ static int run(struct task task)
     return task.result;
 }
 
-static int route_socket(const struct task *task)
+static int netlink_socket(const struct task *task)
+{
+    return socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, task->argument);
+}
+
+static int new_network(const struct task *task)
 {
     (void)task;
-    return socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    return unshare(CLONE_NEWUSER | CLONE_NEWNET) ? -1 : open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
 }
 
 static int open_for_writing(const struct task *task)
@@ -90,12 +95,17 @@ static int build_sysfs(const struct task *task)
 
 static int move(const struct task *task)
 {
-    return fchdir(task->fd) ? -1 : mount(".", task->path, 0, MS_MOVE, 0);
+    return fchdir(task->argument) ? -1 : mount(".", task->path, 0, MS_MOVE, 0);
 }
 
-int open_route_socket(int users, int network)
+int create_network(void)
 {
-    return run((struct task){users, network, route_socket, 0, -1, 0});
+    return run((struct task){-1, -1, new_network, 0, -1, 0});
+}
+
+int open_netlink_socket(int users, int network, int protocol)
+{
+    return run((struct task){users, network, netlink_socket, 0, protocol, 0});
 }
 
 int open_setting(int users, int network, const char *path)

@@ -6,9 +6,11 @@ import { closeSync, openSync, writeSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { loadLibrary, SyscallError } from '../libc.ts'
 import { openUserNamespace } from '../namespace-owner.ts'
+import { netlinkProtocol } from './netlink.ts'
 
 const library = loadLibrary(fileURLToPath(new URL(`enter-${process.arch}.so`, import.meta.url)))
-const socketCall = library?.func('int open_route_socket(int users, int network)')
+const networkCall = library?.func('int create_network()')
+const socketCall = library?.func('int open_netlink_socket(int users, int network, int protocol)')
 const settingCall = library?.func('int open_setting(int users, int network, const char *path)')
 const tunCall = library?.func('int open_tun_device(int users, int network)')
 const sysfsCall = library?.func('int open_sysfs(int users, int network)')
@@ -21,9 +23,13 @@ export const canEnter: boolean = library !== null
 /** The folders of sysfs that list only the interfaces of one network namespace. */
 export const networkFolders: readonly string[] = ['class/net', 'devices/virtual/net']
 
-/** Returns a socket of rtnetlink(7) for a network namespace. */
-export function openRouteSocket(network: number): number {
-  return enter(network, 'netlink socket', (users) => socketCall?.(users, network))
+/** Returns a new network namespace in a user namespace of its own. The caller has all capabilities there, and no jail has any. */
+export function createNetwork(): number {
+  return resultOf('create a network namespace', networkCall?.())
+}
+
+export function openNetlinkSocket(network: number, protocol: keyof typeof netlinkProtocol = 'route'): number {
+  return enter(network, 'netlink socket', (users) => socketCall?.(users, network, netlinkProtocol[protocol]))
 }
 
 /** Opens /dev/net/tun, so that its interface is created in a network namespace. */
@@ -63,10 +69,14 @@ function enter(namespace: number, name: string, call: (users: number) => unknown
   // Root has the capabilities already, and must not put a process into the user namespace of a guest.
   const users = process.getuid?.() === 0 ? null : openUserNamespace(namespace)
   try {
-    const result = (call(users ?? -1) ?? -ENOSYS) as number
-    if (result < 0) throw new SyscallError(name, -result)
-    return result
+    return resultOf(name, call(users ?? -1))
   } finally {
     if (users !== null) closeSync(users)
   }
+}
+
+function resultOf(name: string, returned: unknown): number {
+  const result = (returned ?? -ENOSYS) as number
+  if (result < 0) throw new SyscallError(name, -result)
+  return result
 }

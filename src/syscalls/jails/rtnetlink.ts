@@ -1,21 +1,39 @@
 /** Configures interfaces, addresses and routes over a socket of rtnetlink(7), as `ip` does. All functions throw SyscallError. */
-import { readSync, writeSync } from 'node:fs'
 import { check, errno, libc, SyscallError } from '../libc.ts'
 import { AF_INET, AF_INET6, parseIp } from '../sockets/socket-address.ts'
+import {
+  attribute,
+  exchange,
+  message,
+  netlinkFlag,
+  netlinkProtocol,
+  receiveAll,
+  subscribe,
+  words
+} from './netlink.ts'
 
 const AF_NETLINK = 16
-const NETLINK_ROUTE = 0
 const SOCK_RAW_CLOEXEC = 3 | 0o2000000
 const RTM_NEWLINK = 16
+const RTM_DELLINK = 17
 const RTM_NEWADDR = 20
 const RTM_NEWROUTE = 24
-const NLM_F_REQUEST_ACK = 1 | 4
-const NLM_F_CREATE_EXCL = 0x400 | 0x200
+const NLM_F_CREATE_EXCL = netlinkFlag.create | netlinkFlag.exclusive
+const RTMGRP_LINK = 1
 const IFF_UP = 1
 const IFLA_ADDRESS = 1
+const IFLA_IFNAME = 3
 const IFLA_MTU = 4
 const IFLA_TXQLEN = 13
 const IFLA_OPERSTATE = 16
+const IFLA_LINKINFO = 18
+const IFLA_GROUP = 27
+const IFLA_NET_NS_FD = 28
+const IFLA_NUM_TX_QUEUES = 31
+const IFLA_NUM_RX_QUEUES = 32
+const IFLA_INFO_KIND = 1
+const IFLA_INFO_DATA = 2
+const VETH_INFO_PEER = 1
 const IF_OPER_UP = 6
 const IFA_ADDRESS = 1
 const IFA_LOCAL = 2
@@ -28,11 +46,27 @@ const RT_SCOPE_UNIVERSE = 0
 const RT_SCOPE_HOST = 254
 const RTN_UNICAST = 1
 const SIOCGIFINDEX = 0x8933
-/** Bytes of struct nlmsghdr. */
-const headerBytes = 16
+const SIOCGIFNAME = 0x8910
+const SIOCGIFFLAGS = 0x8913
+/** Any group of interfaces but the default one. */
+const doomedGroup = 1
+/** A veth drops frames above its MTU, so the outer end has the largest. */
+const maxVethMtu = 65_535
 
 const ioctlCall = libc.func('int ioctl(int fd, uint64_t request, void *argument)')
 const socketCall = libc.func('int socket(int domain, int type, int protocol)')
+
+/** An interface, by its name and its index. */
+export interface Link {
+  readonly name: string
+  readonly index: number
+}
+
+interface LinkSettings {
+  readonly mac: string
+  readonly mtu: number
+  readonly txQueueLength: number
+}
 
 interface Prefix {
   readonly family: number
@@ -42,30 +76,91 @@ interface Prefix {
 
 /** Opens a socket for the caller's network namespace. */
 export function openOwnRouteSocket(): number {
-  return check(socketCall(AF_NETLINK, SOCK_RAW_CLOEXEC, NETLINK_ROUTE) as number, 'socket')
+  return check(socketCall(AF_NETLINK, SOCK_RAW_CLOEXEC, netlinkProtocol.route) as number, 'socket')
 }
 
-export function setLinkUp(socket: number, device: string): void {
+export function setLinkUp(socket: number, device: string, isUp = true): void {
   // struct ifinfomsg: family and type 4, index 4, flags 4, changed flags 4.
-  request(socket, `set ${device} up`, RTM_NEWLINK, 0, [words(0, indexOf(socket, device), IFF_UP, IFF_UP)])
+  request(socket, `set ${device} ${isUp ? 'up' : 'down'}`, RTM_NEWLINK, 0, [
+    words(0, indexOf(socket, device), isUp ? IFF_UP : 0, IFF_UP)
+  ])
 }
 
 /**
  * Unlike the requests of netdevice(7), this sets the length of the queue without a capability of the host. A TAP also gets
  * the state UP, for which scripts wait: it would be UNKNOWN until its carrier changes.
  */
-export function configureLink(
-  socket: number,
-  device: string,
-  { mac, mtu, txQueueLength }: { readonly mac: string; readonly mtu: number; readonly txQueueLength: number }
-): void {
+export function configureLink(socket: number, device: string, settings: LinkSettings): void {
   request(socket, `configure ${device}`, RTM_NEWLINK, 0, [
     words(0, indexOf(socket, device), 0, 0),
-    attribute(IFLA_ADDRESS, Buffer.from(mac.replaceAll(':', ''), 'hex')),
-    attribute(IFLA_MTU, words(mtu)),
-    attribute(IFLA_TXQLEN, words(txQueueLength)),
+    ...linkAttributes(settings),
     attribute(IFLA_OPERSTATE, Buffer.of(IF_OPER_UP))
   ])
+}
+
+function linkAttributes({ mac, mtu, txQueueLength }: LinkSettings): Buffer[] {
+  return [
+    attribute(IFLA_ADDRESS, Buffer.from(mac.replaceAll(':', ''), 'hex')),
+    attribute(IFLA_MTU, words(mtu)),
+    attribute(IFLA_TXQLEN, words(txQueueLength))
+  ]
+}
+
+/** Adds a veth pair. The outer end is up, and the inner one is in the network namespace of a descriptor. */
+export function addVeth(
+  socket: number,
+  outer: Link,
+  inner: LinkSettings & { readonly name: string; readonly network: number }
+): void {
+  // By default, each end would get a queue for each processor.
+  const queues = [attribute(IFLA_NUM_TX_QUEUES, words(1)), attribute(IFLA_NUM_RX_QUEUES, words(1))]
+  const peer = Buffer.concat([
+    words(0, 0, 0, 0),
+    attribute(IFLA_IFNAME, inner.name),
+    attribute(IFLA_NET_NS_FD, words(inner.network)),
+    ...linkAttributes(inner),
+    ...queues
+  ])
+  request(socket, `add the veth ${inner.name}`, RTM_NEWLINK, NLM_F_CREATE_EXCL, [
+    words(0, outer.index, IFF_UP, IFF_UP),
+    attribute(IFLA_IFNAME, outer.name),
+    attribute(IFLA_MTU, words(maxVethMtu)),
+    ...queues,
+    attribute(IFLA_LINKINFO, [
+      attribute(IFLA_INFO_KIND, 'veth'),
+      attribute(IFLA_INFO_DATA, [attribute(VETH_INFO_PEER, peer)])
+    ])
+  ])
+}
+
+export function deleteLink(socket: number, index: number): void {
+  request(socket, `delete interface ${index}`, RTM_DELLINK, 0, [words(0, index, 0, 0)])
+}
+
+/** Returns the requests that delete interfaces together. The kernel then waits once for all, instead of 20 ms for each. */
+export function linksDeletion(links: readonly Link[]): Buffer {
+  const group = attribute(IFLA_GROUP, words(doomedGroup))
+  return Buffer.concat([
+    ...links.map(({ index }) => message(RTM_NEWLINK, 0, words(0, index, 0, 0), group)),
+    message(RTM_DELLINK, 0, words(0, 0, 0, 0), group)
+  ])
+}
+
+/** Returns whether an interface is set up; null: the namespace does not have it. */
+export function isLinkUp(socket: number, index: number): boolean | null {
+  const ifreq = Buffer.alloc(40)
+  ifreq.writeInt32LE(index, 16)
+  const isFound = [SIOCGIFNAME, SIOCGIFFLAGS].every((call) => ioctlCall(socket, call, ifreq) === 0)
+  return isFound ? (ifreq.readUInt16LE(16) & IFF_UP) !== 0 : null
+}
+
+export function subscribeToLinks(socket: number): void {
+  subscribe(socket, RTMGRP_LINK)
+}
+
+/** Returns the indexes of the interfaces whose change or deletion a subscribed socket has received; null: some are missing. */
+export function changedLinks(socket: number): number[] | null {
+  return receiveAll(socket)?.map(({ body }) => body.readInt32LE(4)) ?? null
 }
 
 /** Adds an address. An IPv4 address gets the broadcast address of its subnet, if that has one. */
@@ -99,18 +194,11 @@ export function addRoute(socket: number, to: string, via: string): void {
   ])
 }
 
-/** Sends a request. The kernel answers during the write, so the read does not wait. */
 function request(socket: number, name: string, type: number, flags: number, parts: readonly Buffer[]): void {
-  const body = Buffer.concat(parts)
-  const header = words(headerBytes + body.length, ((flags | NLM_F_REQUEST_ACK) << 16) | type, 0, 0)
-  writeSync(socket, Buffer.concat([header, body]))
-  const answer = Buffer.alloc(headerBytes + 4)
-  readSync(socket, answer)
-  const error = answer.readInt32LE(headerBytes)
-  if (error !== 0) throw new SyscallError(name, -error)
+  exchange(socket, name, message(type, flags, ...parts))
 }
 
-function indexOf(socket: number, device: string): number {
+export function indexOf(socket: number, device: string): number {
   // struct ifreq: name 16, then a union of 24.
   const ifreq = Buffer.alloc(40)
   ifreq.write(device, 0, 15)
@@ -130,13 +218,4 @@ function parsePrefix(text: string): Prefix {
 
 function ipv4Bytes(address: number): Buffer {
   return words(address).swap32()
-}
-
-/** Encodes struct rtattr, padded to a multiple of four bytes. */
-function attribute(type: number, value: Buffer): Buffer {
-  return Buffer.concat([words((type << 16) | (4 + value.length)), value, Buffer.alloc(-value.length & 3)])
-}
-
-function words(...values: readonly number[]): Buffer {
-  return Buffer.from(Uint32Array.from(values).buffer)
 }

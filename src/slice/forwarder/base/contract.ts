@@ -14,6 +14,7 @@ import type { LinkDirectionName } from '#core/spec/link.ts'
 import type { QueueReport } from '#frame/links/direction.ts'
 import type { LinkImpairment } from '#frame/links/settings.ts'
 import type { PathKind } from '#frame/paths/underlay-paths.ts'
+import type { Link } from '#syscalls/jails/rtnetlink.ts'
 
 /** Settings of a worker. The main thread owns the descriptors. */
 export interface ForwarderStart {
@@ -40,10 +41,23 @@ export interface ThreadDescriptors {
   readonly outboxes: readonly number[]
 }
 
+/** A veth whose uncached frames pass a TAP (flow-cache/namespace.ts). The worker closes `fd` and the inner socket with the port. */
+export interface VethSource {
+  readonly kind: 'veth'
+  readonly fd: number
+  readonly tap: Link
+  readonly outer: Link
+  /** A socket in the machine's namespace, and the index of the vNIC there. */
+  readonly inner: { readonly socket: number; readonly index: number }
+  /** Netlink sockets in the namespace of the cache, which all veths of a worker share. */
+  readonly sockets: { readonly route: number; readonly netfilter: number; readonly events: number }
+}
+
 /** Connection of a port to its machine. */
 export type PortSource =
   /** An open TAP descriptor (IFF_TAP | IFF_NO_PI, non-blocking). The worker closes it with the port. */
   | { readonly kind: 'tap'; readonly fd: number }
+  | VethSource
   /** A listening AF_UNIX stream socket: one vhost-user front end connects, by default UML's virtio_uml. */
   | {
       readonly kind: 'vhost-user'
@@ -173,6 +187,8 @@ export type Command =
   | { readonly kind: 'shortcuts'; readonly peers: readonly HostKey[] }
   | { readonly kind: 'handoff'; readonly lan: LanKey; readonly to: HostKey | null }
   | { readonly kind: 'status'; readonly id: number }
+  /** Is answered when the earlier commands apply to all frames, also to those of cached flows. */
+  | { readonly kind: 'barrier'; readonly id: number }
   | { readonly kind: 'stop' }
 
 export interface LanReport {
@@ -259,6 +275,7 @@ export type Report =
   | { readonly kind: 'captured'; readonly id: number }
   /** A capture adds no more frames. */
   | { readonly kind: 'capture-ended'; readonly id: number }
+  | { readonly kind: 'barrier'; readonly id: number }
   | SightingReport
   | { readonly kind: 'ping'; readonly id: number; readonly outcome: PingOutcome }
   | {

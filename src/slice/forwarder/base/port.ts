@@ -1,6 +1,6 @@
 /**
  * The interface of a port: the connection of a machine to the forwarding worker. Implementations are a TAP
- * (tap-port.ts), a vhost-user vNIC (vhost/net-port.ts), and an emulated NIC of QEMU (stream-port.ts).
+ * (tap-port.ts), a veth (veth-port.ts), a vhost-user vNIC (vhost/net-port.ts), and an emulated NIC of QEMU (stream-port.ts).
  *
  * In the arena, each frame has an offload header (frame/offload.ts), followed by the Ethernet frame without FCS. The
  * loop owns the arena; guest memory is accessed only inside a port.

@@ -414,10 +414,8 @@ export class MachinePorts {
     this.#events.probes.see(lan, place, start + offloadHeaderBytes, length - offloadHeaderBytes)
   }
 
-  /** Adds frames and their bytes to the two counters that begin at `at`. */
-  #count({ counters }: PortEntry, at: number, frames: number, bytes: number): void {
-    counters[at] = (counters[at] as number) + frames
-    counters[at + 1] = (counters[at + 1] as number) + bytes
+  #count(entry: PortEntry, at: number, frames: number, bytes: number): void {
+    addTraffic(entry, at, frames, bytes)
     this.moderation.add(frames, bytes)
   }
 
@@ -481,4 +479,16 @@ export function updateCarrier(entry: PortEntry): void {
   const hasCarrier = !entry.isUnplugged && !entry.isOtherEndDown
   if (hasCarrier !== entry.hasCarrier) entry.port?.setCarrier?.(hasCarrier)
   entry.hasCarrier = hasCarrier
+}
+
+/** Counts frames that the kernel has passed from one port to another. */
+export function countCached(from: PortEntry, to: PortEntry, frames: number, bytes: number): void {
+  addTraffic(from, counter.txFrames, frames, bytes)
+  addTraffic(to, counter.rxFrames, frames, bytes)
+}
+
+/** Adds frames and their bytes to the two counters that begin at `at`. */
+function addTraffic({ counters }: PortEntry, at: number, frames: number, bytes: number): void {
+  counters[at] = (counters[at] as number) + frames
+  counters[at + 1] = (counters[at + 1] as number) + bytes
 }

@@ -16,7 +16,7 @@ export function openTapPort(fd: number, watcher: DescriptorWatcher, events: Port
   return new TapPort(fd, watcher, events)
 }
 
-class TapPort implements Port {
+export class TapPort implements Port {
   readonly takesOffload: boolean
   readonly takesLongUdp: boolean
   /** Length of the offload header that frames need in the arena but lack on the TAP: the whole header, or 0. */

@@ -41,15 +41,16 @@ const plainFile = /^-.* (?:[a-z0-9-]+\.img|network|run)$/
 /**
  * Returns a script that prints the settings of the network that programs can change, and that criu does not restore in
  * an existing namespace. The kernel derives the table `local` from the addresses. Release 0.2.0 leaves the state of vNICs
- * UNKNOWN.
+ * UNKNOWN. A vNIC can be a veth on one host and a TAP on the next, so a veth is printed as a TAP with `qdisc`.
  */
-export function networkStateScript(tools: string): string {
+export function networkStateScript(tools: string, qdisc = 'noqueue'): string {
+  const asTap = `/^[0-9]*: [^ ]*@if/{ s/@if[0-9]*//; s/,M-DOWN//; s/LOWERLAYER//; s/ noqueue / ${qdisc} /; }; s/ link-netnsid .*//`
   return `PATH=/usr/sbin:/usr/bin:/sbin:/bin:${tools}
 { ip addr; ip rule; ip route show table all; ip -6 rule; ip -6 route show table all; ip neigh show nud permanent
 tc qdisc show | grep -v ' 0: '; nft list ruleset
 cd /proc/sys/net && grep -s . ipv4/ip_forward ipv4/tcp_congestion_control ipv4/conf/*/forwarding ipv4/conf/*/rp_filter \
   ipv4/conf/*/proxy_arp ipv6/conf/*/forwarding ipv6/conf/*/disable_ipv6 ipv6/conf/*/accept_ra
-} 2>/dev/null | sed 's/ tentative//; s/ state UP / state UNKNOWN /; / table local /d'`
+} 2>/dev/null | sed '${asTap}; s/ tentative//; s/ state UP / state UNKNOWN /; / table local /d'`
 }
 
 /** Returns a script that packs the run-time files of programs, which a start creates anew. */
@@ -105,7 +106,10 @@ export async function restoreMemory(jail: Jail, { firstProcess }: SavedMemory): 
   const { tools } = jail
   const prepare = `state=$(${networkStateScript(tools)})
 PATH=${tools}
-difference=$(echo "$state" | diff -U 0 ${mount}/images/${archiveNames.network} - | sed -n 4p)
+# Hosts have different default disciplines. Others have lines of their own.
+common() { sed 's/ qdisc [a-z_]* / /'; }
+common < ${mount}/images/${archiveNames.network} > ${mount}/network || exit
+difference=$(echo "$state" | common | diff -U 0 ${mount}/network - | sed -n 4p)
 [ "$difference" = '' ] || { echo "$difference"; exit; }
 cd / && cpio -idmu < ${mount}/images/${archiveNames.run} 2>/dev/null || exit
 echo ${firstProcess} > /proc/sys/kernel/ns_last_pid`
@@ -130,7 +134,7 @@ export async function finishRestore(jail: Jail, { folder }: SavedMemory): Promis
   // Connections sent ARP requests while the ports were closed. The kernel would repeat them only after a second.
   const script = `ip neigh flush all
 for path in images criu lib; do umount ${mount}/$path; done
-rm ${mount}/criu /run/violin/stats-restore; rmdir ${mount}/images ${mount}/lib ${mount}`
+rm ${mount}/criu ${mount}/network /run/violin/stats-restore; rmdir ${mount}/images ${mount}/lib ${mount}`
   await runScript(jail, `{ ${script}; } > /dev/null 2>&1; true`)
   await removeGuestFiles(folder)
 }

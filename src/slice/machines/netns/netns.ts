@@ -1,5 +1,5 @@
 /**
- * The `netns` driver runs an entity as a jail with its own network namespace, in which its vNICs are TAPs. It shares
+ * The `netns` driver runs an entity as a jail with its own network namespace, in which its vNICs are veths or TAPs. It shares
  * the host's kernel, so one host can run hundreds.
  */
 import type { Duplex } from 'node:stream'
@@ -29,6 +29,7 @@ import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './
 import { PausedProcesses } from '../paused-processes.ts'
 import { JailLayer } from './layer.ts'
 import { configureNetwork } from './network.ts'
+import { JailNics } from './nics.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
 import { serveSession } from './session.ts'
 import { MachineNames } from './names.ts'
@@ -51,6 +52,7 @@ export const startNetns: StartMachine = (setup) => new NetnsMachine(setup)
 class NetnsMachine implements Machine {
   layer: JailLayer | undefined
   readonly #setup: MachineSetup
+  readonly #nics: JailNics
   #env: Record<string, string> = {}
   /** The program of the image; null: none. */
   #program: ImageProgram | null = null
@@ -66,6 +68,7 @@ class NetnsMachine implements Machine {
 
   constructor(setup: MachineSetup) {
     this.#setup = setup
+    this.#nics = new JailNics(setup)
     this.#entity = setup.entity
     this.#started = this.#start().catch((error: unknown) => this.#fail(errorData(error).message))
   }
@@ -104,9 +107,8 @@ class NetnsMachine implements Machine {
     if (jail === null || !this.#running) throw new Error('the machine is not running')
     if (limitOf(entity) !== limitOf(this.#entity)) limitMemory(entity.name, limitOf(entity))
     const { removed, added } = nicChanges(this.#entity, entity)
-    // The kernel removes a TAP when its last descriptor is closed.
-    for (const { name } of removed) this.#setup.detach(name)
-    for (const { name } of added) await this.#addNic(jail, name)
+    for (const { name } of removed) this.#nics.remove(jail, name)
+    for (const { name } of added) await this.#nics.add(jail, name)
     const before = { ...this.#entity, nics: this.#entity.nics.filter((nic) => !removed.includes(nic)) }
     const script = changeScript(before, entity)
     await runInside(jail, ['/bin/sh', '-ec', script], { env: this.#env, timeoutMs: stepTimeoutMs })
@@ -171,7 +173,7 @@ class NetnsMachine implements Machine {
     this.layer = new JailLayer(jail)
     const { copy } = this.#setup
     if (copy !== undefined) await this.layer.receive(copy, this.#linksAddedSince(copy.formerPaths))
-    for (const { name } of entity.nics) await this.#addNic(jail, name)
+    for (const { name } of entity.nics) await this.#nics.add(jail, name)
     const warnings = await this.#configure(jail, memory)
     if (this.#stopping || this.#failed) return
     this.#running = true
@@ -189,11 +191,6 @@ class NetnsMachine implements Machine {
     return [...linksWith(this.#setup.entity.files.map(({ path }) => path))].filter(
       ([path]) => !former.has(path)
     )
-  }
-
-  async #addNic(jail: Jail, nic: string): Promise<void> {
-    const fd = await this.#setup.tap(jail.network, nic)
-    this.#setup.attach(nic, { kind: 'tap', fd })
   }
 
   /** Configures the vNICs and mounts /sys. */

@@ -5,7 +5,7 @@
 import { closeSync, openSync } from 'node:fs'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { attachMount, openRouteSocket, writeNetworkSetting } from '#syscalls/jails/enter.ts'
+import { attachMount, openNetlinkSocket, writeNetworkSetting } from '#syscalls/jails/enter.ts'
 import { addAddress, addRoute, setLinkUp } from '#syscalls/jails/rtnetlink.ts'
 import { type NetworkStep, networkSteps } from '../guest-setup.ts'
 import type { Jail } from './inside.ts'
@@ -21,7 +21,7 @@ export function configureNetwork(jail: Jail, entity: SpecEntity, sysfs: number |
   const network = openSync(`/proc/${jail.pid}/ns/net`, 'r')
   let socket: number | null = null
   try {
-    socket = openRouteSocket(network)
+    socket = openNetlinkSocket(network)
     for (const step of networkSteps(entity)) apply(network, socket, step)
   } catch (error: unknown) {
     throw new ViolinError(
