@@ -1,11 +1,12 @@
-/** Measures how long large VIOLINs take to start on five hosts, and how much memory they use. */
+/** Measures how long large VIOLINs take to start and to end, and how much memory they use. */
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
+import { inside, nearMs, show, succeeded, until, workload } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { printReport, type Row, row } from './report.ts'
 import { bgpRouters, machinesOnLans, machineWithFile, type SizedTopology } from './size/topologies.ts'
@@ -13,10 +14,12 @@ import { json, numberOption, numbersOption, readOptions } from './usage.ts'
 
 const options = readOptions({
   command: 'npm run bench -- size',
-  measures: 'Start of large VIOLINs of `netns` machines on five hosts. Needs root, and 16 GiB of memory.',
+  measures: 'Start and removal of large VIOLINs of `netns` machines. Needs root, and 16 GiB of memory.',
   options: {
     json,
     machines: numbersOption('vHosts; 0: none', [1000, 5000], 0),
+    mininet: numbersOption('hosts of Mininet; 0: none', [1000], 0),
+    hosts: numberOption('hosts', 5),
     lan: numberOption('vHosts on each vLAN', 250),
     routers: numbersOption('FRR routers that speak BGP; 0: none', [300], 0),
     files: numbersOption('MiB of files for a machine on another host; 0: none', [1024], 0)
@@ -28,7 +31,9 @@ const timeoutMs = 900_000
 const settings = { vms: 5000, ownerMemoryMiB: 65_536, memoryMiB: 65_536 }
 
 async function createLab(): Promise<Lab> {
-  const lab = await Lab.create([1, 2, 3, 4, 5].map((i) => ({ name: `h${i}`, delayMs: nearMs })))
+  const lab = await Lab.create(
+    Array.from({ length: options.hosts }, (_, i) => ({ name: `h${i + 1}`, delayMs: nearMs }))
+  )
   for (const { folder } of lab.hosts) {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     writeFileSync(join(folder, 'settings.json'), JSON.stringify(settings))
@@ -70,12 +75,40 @@ async function measureMachines(count: number): Promise<Row[]> {
   const usedMiB = beforeMiB - availableMiB()
   for (const [from, to] of topology.pings)
     await inside(host, `${topology.name}/${from}`, 'ping', '-c1', '-W10', to)
+  const args = ['down', topology.name, '--yes', '--timeout', `${timeoutMs}ms`]
+  const removal = await timed(async () => {
+    succeeded(await host.runViolin(args, { timeoutMs }))
+    await until(
+      'the end of all slices',
+      async () => lab.hosts.flatMap(workload),
+      ({ length }) => length === 0,
+      timeoutMs
+    )
+  })
   const goal = goalSeconds[count]
   return [
     row(`${count} machines run`, 's', [seconds], goal === undefined ? null : { atMost: goal }),
+    row(`${count} machines are removed`, 's', [removal]),
+    row('removal, to the start', '×', [removal / seconds], { atMost: 1 }),
     row(`time for each of ${count}`, 'ms', [(1000 * seconds) / count]),
     row(`memory for each of ${count}`, 'MiB', [usedMiB / count])
   ]
+}
+
+function measureMininet(count: number): Row[] {
+  const program = join(import.meta.dirname, 'size/with-mininet.py')
+  const argv = [
+    '--net',
+    '--pid',
+    '--fork',
+    '--mount-proc',
+    '/usr/bin/python3',
+    program,
+    `${count}`,
+    `${options.lan}`
+  ]
+  const seconds = execFileSync('unshare', argv, { encoding: 'utf8' }).split(' ').map(Number)
+  return ['starts', 'removes'].map((verb, i) => row(`Mininet ${verb} ${count}`, 's', seconds.slice(i, i + 1)))
 }
 
 /** Returns the routers that lack a route to the loopback address of another router. */
@@ -129,6 +162,7 @@ async function measureFiles(mebibytes: number): Promise<Row[]> {
 
 const rows: Row[] = []
 for (const count of options.machines) if (count > 0) rows.push(...(await measureMachines(count)))
+for (const count of options.mininet) if (count > 0) rows.push(...measureMininet(count))
 for (const count of options.routers) if (count > 0) rows.push(...(await measureRouters(count)))
 for (const size of options.files) if (size > 0) rows.push(...(await measureFiles(size)))
 printReport(rows, options.json)
