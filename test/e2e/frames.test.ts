@@ -23,6 +23,7 @@ lans: { lan1: { subnet: 10.0.0.0/24 } }
 hosts:
   a: { lan: lan1, on: p1, driver: netns }
   b: { lan: lan1, on: p2, driver: ${vmDriver} }
+  d: { lan: lan1, on: p1, driver: netns }
   c: { lan: lan1, on: p1, driver: ${vmDriver} }
 `
 )
@@ -32,7 +33,7 @@ async function macOf(name: string): Promise<string> {
     /link\/ether (\S+)/.exec(await inside(home, `net/${name}`, 'ip', 'link', 'show', 'eth0')) ?? []
   return (mac ?? assert.fail(`${name} has no MAC`)).replaceAll(':', '')
 }
-const macs = { a: await macOf('a'), b: await macOf('b') }
+const macs = { a: await macOf('a'), b: await macOf('b'), d: await macOf('d') }
 
 /** Builds a frame from hexadecimal parts, padded to `bytes`. */
 function frame(to: string, from: string, rest: string, bytes = 64): Buffer {
@@ -97,7 +98,9 @@ class Listening implements AsyncDisposable {
 const broadcast = 'ffffffffffff'
 for (const [from, to] of [
   ['a', 'b'],
-  ['b', 'a']
+  ['b', 'a'],
+  // All unicast frames but the first pass the flow cache.
+  ['a', 'd']
 ] as const)
   test(`frames of all types pass unchanged from ${from} to ${to}`, async () => {
     await using listening = new Listening(to)

@@ -18,6 +18,8 @@ hosts:
   b: { lan: wire, on: p2, ip: 10.0.0.2, keep: true }
   c: { lan: wire, on: p1, ip: 10.0.0.3, driver: ${vmDriver}, run: 'cat /sys/class/net/eth0/operstate >/state' }
   d: { lan: wire, on: p3, ip: 10.0.0.4 }
+  # With this neighbour, a has a veth. b has a TAP.
+  e: { lan: wire, on: p1, ip: 10.0.0.5 }
 `
 before(() => apply(home, topology('direct')))
 
@@ -53,10 +55,17 @@ async function listenersOf(from: string, to: string, others: readonly string[]):
 
 test('an interface has the state UP, also after it was down', async () => {
   const state = 'cat /sys/class/net/eth0/operstate'
-  for (const name of ['a', 'c']) assert.equal(await shell(name, state), 'up', name)
+  for (const name of ['a', 'b', 'c']) assert.equal(await shell(name, state), 'up', name)
   assert.equal(await shell('c', 'cat /state'), 'up', 'already for the commands of `run`')
   const cycle = `ip link set eth0 down; ${state}; ip link set eth0 up; ${state}`
-  assert.equal(await shell('a', cycle), 'down\nup')
+  assert.equal(await shell('b', cycle), 'down\nup')
+  // The kernel sets the state of a veth in the background.
+  assert.match(await shell('a', cycle), /^down/)
+  await until(
+    'the state of the veth',
+    () => shell('a', state),
+    (now) => now === 'up'
+  )
 })
 
 test('a hub sends unicast frames to all vNICs, on the same host and on others', async () => {
@@ -66,7 +75,7 @@ test('a hub sends unicast frames to all vNICs, on the same host and on others', 
   assert.deepEqual(await listenersOf('a', 'c', ['b', 'd']), ['b', 'd'])
 })
 
-for (const name of ['a', 'c'])
+for (const name of ['a', 'b', 'c'])
   test(`only \`link down --carrier\` removes the carrier of ${name}`, async () => {
     const nic = `net/${name}:eth0`
     const carrier = (): Promise<string> => shell(name, 'cat /sys/class/net/eth0/carrier')
@@ -126,6 +135,12 @@ links:
   await set('b', 'eth0', 'up')
   await set('c', 'eth0', 'down')
   await sees('a', '1 0')
+  // An end also goes down while it has no carrier.
+  await set('a', 'eth1', 'down')
+  await set('c', 'eth0', 'up')
+  await sees('c', '0')
+  await set('a', 'eth1', 'up')
+  await inside(home, 'pair/a', 'ping', '-c', '1', '-w', '30', 'c')
   await inside(home, 'pair/a', 'ping', '-c', '1', '-w', '30', 'b')
   await home.violin('link', 'down', 'pair/a:eth0', '--carrier')
   await sees('b', '0')
