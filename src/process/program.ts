@@ -30,7 +30,7 @@ export function runProgram(main: () => Promise<number>): void {
 /** Ends this process after its output is written. Does not wait for other work. */
 export async function exit(status: number): Promise<never> {
   await Promise.all([process.stdout, process.stderr].map(flushed))
-  // Node would write the cache that NODE_COMPILE_CACHE asks for at its own exit.
+  // Node would write its cache of compiled code at its own exit.
   flushCompileCache()
   const libc = loadLibc()
   const fcntl = libc.func('int fcntl(int fd, int command, int argument)')
