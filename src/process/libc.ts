@@ -7,5 +7,16 @@ export function loadKoffi(): typeof import('koffi') {
 }
 
 export function loadLibc(): LibraryHandle {
-  return loadKoffi().load(null)
+  return loadAddon().load(null)
+}
+
+/** Loads only the native part of koffi. Every command needs it to exit, and koffi's search takes three times as long. */
+function loadAddon(): Pick<typeof import('koffi'), 'load'> {
+  try {
+    const addon = `@koromix/koffi-linux-${process.arch}/linux_${process.arch}/koffi.node`
+    return createRequire(import.meta.url)(addon) as typeof import('koffi')
+  } catch {
+    // The system has no glibc, or the package manager has put the addon elsewhere.
+    return loadKoffi()
+  }
 }
