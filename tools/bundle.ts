@@ -8,6 +8,7 @@ import { execFileSync } from 'node:child_process'
 import { chmod, cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { basename, join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { build, type BuildOptions, type Plugin } from 'esbuild'
 import { nativeModules } from '#process/native-modules.ts'
 import { writeDeclarations } from './declarations.ts'
@@ -111,6 +112,24 @@ const options: BuildOptions = {
   logLevel: 'warning'
 }
 
+/** Replaces a module by the values of its exports. It is bundled first, since an older Node cannot read the sources. */
+function evaluated(file: RegExp): Plugin {
+  return {
+    name: 'evaluated',
+    setup(builder) {
+      builder.onLoad({ filter: file }, async ({ path }) => {
+        const outfile = join(out, `evaluated-${process.pid}.js`)
+        await build({ ...options, entryPoints: [path], outfile })
+        const values = (await import(pathToFileURL(outfile).href).finally(() => rm(outfile))) as object
+        const lines = Object.entries(values).map(
+          ([name, value]) => `export const ${name} = ${JSON.stringify(value)}`
+        )
+        return { contents: lines.join('\n') }
+      })
+    }
+  }
+}
+
 async function bundle(): Promise<void> {
   const started = performance.now()
   const entryPoints = Object.fromEntries(
@@ -120,7 +139,8 @@ async function bundle(): Promise<void> {
   // Replaces one file at a time, because a daemon may start a program from this folder meanwhile.
   for (const folder of ['guest', 'man', 'types'])
     await rm(join(out, folder), { recursive: true, force: true })
-  const { metafile } = await build({ ...options, entryPoints, outdir: out, metafile: true })
+  const plugins = [...(options.plugins ?? []), evaluated(/\/src\/cli\/summary\.ts$/)]
+  const { metafile } = await build({ ...options, plugins, entryPoints, outdir: out, metafile: true })
   const page = await bundleDashboard()
   const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...page])
   await writeFile(join(out, 'third-party.json'), `${JSON.stringify(thirdParty, null, 2)}\n`)

@@ -82,9 +82,18 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
 }
 
 /** Returns the text of `--version`. It needs the formats of records, which most verbs do not load. */
-async function describeVersion(): Promise<string> {
+export async function describeVersion(): Promise<string> {
   const { describeBuild, describeCapabilities } = await import('./base/build.ts')
   return `${version}\n${describeBuild()}\n${describeCapabilities()}`
+}
+
+/** Loads the verbs with these names. */
+export async function loadVerbs(
+  names: readonly string[] = Object.keys(verbs)
+): Promise<Record<string, Verb>> {
+  const loaded: Record<string, Verb> = {}
+  for (const [name, load] of Object.entries(verbs)) if (names.includes(name)) loaded[name] = await load()
+  return loaded
 }
 
 /**
@@ -95,11 +104,9 @@ export async function buildApp(
   onError: (error: unknown) => number,
   verb = ''
 ): Promise<Application<Context>> {
-  const routes: Record<string, Verb> = {}
   const isWhole = !Object.hasOwn(verbs, verb)
-  for (const [name, load] of Object.entries(verbs)) if (isWhole || name === verb) routes[name] = await load()
   const root = buildRouteMap({
-    routes,
+    routes: await loadVerbs(isWhole ? undefined : [verb]),
     docs: {
       brief: 'Virtual internetworks on a mesh of ordinary hosts',
       fullDescription:

@@ -24,12 +24,15 @@ async function main(args: readonly string[]): Promise<number> {
     debug = options.debug
     const standard = standardArguments(options.args)
     const [verb, ...others] = standard
-    const app = await buildApp((error) => (process.exitCode = reportError(error, debug)), verb)
-    const commands = overview(app, standard)
-    if (commands !== null) {
-      print(commands)
+    const summary =
+      verb === '--version' && others.length === 0
+        ? helpText((await import('./summary.ts')).versionText)
+        : await overview(standard)
+    if (summary !== null) {
+      print(summary)
       return 0
     }
+    const app = await buildApp((error) => (process.exitCode = reportError(error, debug)), verb)
     if (verb === '__complete') {
       await complete(app, others, (stdio) => createContext(options, stdio))
       return 0

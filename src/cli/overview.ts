@@ -1,7 +1,5 @@
 /** The lists of commands in `violin help`: those of daily work, of one topic, or all. */
-import type { Application } from '@stricli/core'
 import { emphasis, line, lines, styled, type Styled } from '#terminal/print.ts'
-import type { Context } from './base/context.ts'
 
 const dailyVerbs = 'up down status show exec console logs cp link capture ui doctor'
 
@@ -40,19 +38,19 @@ Start with: violin up FILE
 `
 
 /** Returns the list of commands that the arguments ask for; null: they ask for none. */
-export function overview(app: Application<Context>, args: readonly string[]): Styled | null {
-  const root = app.root as Exclude<typeof app.root, { readonly parameters: unknown }>
-  const section = ([title, verbs]: readonly [string, string]): Styled =>
-    styled(
-      line(emphasis('bold', title)),
-      ...verbs
-        .split(' ')
-        .map((verb) => line(`  ${verb.padEnd(11)}${root.getRoutingTargetForInput(verb)?.brief}`))
-    )
+export async function overview(args: readonly string[]): Promise<Styled | null> {
   const rest = args.filter((arg) => !['help', '--help', '-h'].includes(arg))
-  if (rest.length === 0) return styled(lines(intro), section(['Daily work', dailyVerbs]), lines(outro))
+  if (rest.length === 0) return styled(lines(intro), await section(['Daily work', dailyVerbs]), lines(outro))
   if (['--all', '--help-all', '-H'].includes(rest.join(' ')))
-    return styled(lines(intro), ...Array.from(topics.values(), section), lines(outro))
+    return styled(lines(intro), ...(await Promise.all(Array.from(topics.values(), section))), lines(outro))
   const topic = rest.length < args.length ? topics.get(rest.join(' ')) : undefined
   return topic === undefined ? null : section(topic)
+}
+
+async function section([title, verbs]: readonly [string, string]): Promise<Styled> {
+  const { briefs } = await import('./summary.ts')
+  return styled(
+    line(emphasis('bold', title)),
+    ...verbs.split(' ').map((verb) => line(`  ${verb.padEnd(11)}${briefs[verb]}`))
+  )
 }

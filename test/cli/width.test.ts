@@ -34,22 +34,19 @@ async function helpOf(words: readonly string[]): Promise<string> {
 }
 
 describe('in 80 columns', () => {
-  it('fits the overview in 24 lines, whose topics lead to all commands', () => {
-    const textOf = (...args: string[]): string => overview(app, args)?.text ?? ''
+  it('fits the overview in 24 lines, whose topics lead to all commands', async () => {
+    const textOf = async (...args: string[]): Promise<string> => (await overview(args))?.text ?? ''
     const verbsIn = (text: string): string[] => text.match(/(?<=^  )[a-z]+/gm) ?? []
-    const [text, all] = [textOf('--help'), verbsIn(textOf('--help-all'))]
+    const [text, all] = [await textOf('--help'), verbsIn(await textOf('--help-all'))]
     assertFits(text)
     assert.ok(text.split('\n').length <= 24)
     const topics = /^Topics: (.*)/m.exec(text)?.[1]?.split(' ') ?? []
-    assert.deepEqual(
-      topics.flatMap((topic) => verbsIn(textOf('help', topic))),
-      all
-    )
-    for (const verb of all) assert.equal(textOf('help', verb), '')
+    assert.deepEqual((await Promise.all(topics.map((topic) => textOf('help', topic)))).flatMap(verbsIn), all)
+    for (const verb of all) assert.equal(await textOf('help', verb), '')
   })
 
-  it('fits the list of all commands', () => {
-    const { text } = overview(app, ['--help', '--all']) ?? assert.fail()
+  it('fits the list of all commands', async () => {
+    const { text } = (await overview(['--help', '--all'])) ?? assert.fail()
     assertFits(text)
     const listed = Array.from(text.matchAll(/^  ([a-z]+) /gm), ([, name]) => name)
     assert.deepEqual(new Set(listed), new Set(commandsBelow(app.root).map(([verb]) => verb)))
