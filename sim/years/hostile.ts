@@ -6,7 +6,8 @@ import {
   issueRenewedChain,
   verifyInviteChain
 } from '#core/admission/chain.ts'
-import { never, type Role, slotProofBytes } from '#core/admission/link.ts'
+import { type Role, slotProofBytes } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import type { Token } from '#core/admission/token.ts'
 import type { WallTime } from '#core/base/ids.ts'
 import { signerFromSeed, signerNamed, virtualCrypto } from '../keys.ts'

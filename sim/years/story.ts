@@ -3,7 +3,7 @@
  * years, 400 days in which all are off, hostile members, and a shared VIOLIN whose owners are revoked.
  */
 import { issueFoundingChain, issueRenewedChain } from '#core/admission/chain.ts'
-import { never } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import { issueAdminChain } from '#core/admission/promotion.ts'
 import type { Token } from '#core/admission/token.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'

@@ -28,6 +28,9 @@ export const defaultTimeouts: ResponseTimeouts = {
   retryMs: 1_000
 }
 
+/** The first use of `performance` would load nine modules of Node in every command. */
+const nowMs = (): number => process.uptime() * 1_000
+
 /** Probes the daemon until a request is answered or fails; calls `onSilent` once if the daemon does not answer. */
 export function watchResponse(
   path: string,
@@ -36,7 +39,7 @@ export function watchResponse(
   onSilent: (text: string) => void,
   restartCommand: () => string
 ): void {
-  let lastAnswerAt = performance.now()
+  let lastAnswerAt = nowMs()
   let wasReported = false
   let probe: ClientRequest | null = null
   let timer = setTimeout(sendProbe, quietMs)
@@ -49,7 +52,7 @@ export function watchResponse(
     probe = httpRequest({ agent: false, socketPath: path, path: '/about', method: 'POST', headers })
     probe.once('response', (response) => {
       response.resume()
-      lastAnswerAt = performance.now()
+      lastAnswerAt = nowMs()
       giveUp?.cancel()
       giveUp = null
       clearTimeout(timer)
@@ -68,13 +71,13 @@ export function watchResponse(
       daemonPid = listeningProcess(path)
     }
     wasReported = true
-    const remainingMs = Math.max(retryMs, giveUpMs - (performance.now() - lastAnswerAt))
+    const remainingMs = Math.max(retryMs, giveUpMs - (nowMs() - lastAnswerAt))
     giveUp ??= stallTimer(remainingMs, () => [daemonPid], fail)
     timer = setTimeout(sendProbe, retryMs)
   }
 
   function fail(): void {
-    const seconds = Math.round((performance.now() - lastAnswerAt) / 1_000)
+    const seconds = Math.round((nowMs() - lastAnswerAt) / 1_000)
     pending.destroy(
       new ViolinError(
         'not-running',

@@ -10,7 +10,7 @@ import { joinMesh } from '#daemon/membership/founding.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
 import { loadIdentity, rootKeyFile, saveAddresses } from '#daemon/local/identity.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
-import { never } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 

@@ -10,7 +10,7 @@ import { parseDuration } from '#client/base/duration.ts'
 import { pullPolicies, type PullPolicy } from '#client/input/lab-images.ts'
 import { resolveViolin } from '#client/input/names.ts'
 import type { Show } from '#api/results.ts'
-import { never } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
 import type { Context } from './context.ts'
 

@@ -4,7 +4,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { type Context, reportError } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { Violin } from '#library/violin.ts'
+import { execIn } from '#library/exec.ts'
 import { unreachableStatus } from '#client/streams/session.ts'
 import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
 import { entityArgument } from '../base/flags.ts'
@@ -48,7 +48,7 @@ export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
       const options = { input, stdout: process.stdout, stderr: process.stderr, check: false }
       process.exitCode = onTerminal
         ? await runOnTerminal(this.service, { violin, entity, argv })
-        : (await new Violin(this.service, violin).exec(entity, argv, options)).status
+        : (await execIn({ service: this.service, violin, entity }, argv, options)).status
     } catch (error: unknown) {
       reportError(error, this.debug)
       process.exitCode = errorData(error).code === 'usage' ? 2 : unreachableStatus

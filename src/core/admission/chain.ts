@@ -23,10 +23,10 @@ import {
   linksFromWire,
   linksToWire,
   maxChainLinks,
-  never,
   slotProofBytes,
   wholeSeconds
 } from './link.ts'
+import { never } from './never.ts'
 
 /** Maximum number of links from the root to a key: enough for three generations of invites and an owner key. */
 export const maxPathLinks = 8

@@ -13,6 +13,7 @@ import {
   readList
 } from '../base/cbor.ts'
 import { keyBytes, keyFromBytes } from './host-id.ts'
+import { maxEndSeconds } from './never.ts'
 
 export type Role = 'member' | 'admin'
 
@@ -94,10 +95,6 @@ export const maxChainLinks = 24
 
 const kinds = ['founding', 'token', 'joined', 'renewed', 'owner'] as const
 const roles: readonly Role[] = ['member', 'admin']
-const maxSeconds = 0xffff_ffff
-
-/** The end of whatever does not expire: the last date that a link can state, in 2106. */
-export const never: WallTime = (maxSeconds * 1000) as WallTime
 
 /** Returns the signed bytes of a link; they include the mesh root, so a link is valid in one mesh only. */
 export function signedLinkBytes(root: PublicKey, link: Unsigned<CertLink>): Uint8Array {
@@ -282,7 +279,7 @@ function readRole(value: unknown): Role {
 }
 
 function readSeconds(value: unknown): WallTime {
-  return (readInteger(value, 'end of a link', 0, maxSeconds) * 1000) as WallTime
+  return (readInteger(value, 'end of a link', 0, maxEndSeconds) * 1000) as WallTime
 }
 
 /** Reads a key of 32 bytes. Throws {@link MalformedDataError}. */

@@ -11,7 +11,7 @@ import {
   maxPathLinks,
   verifyChain
 } from './chain.ts'
-import { never } from './link.ts'
+import { never } from './never.ts'
 
 /** Format number in the join protocol. */
 const format = 4

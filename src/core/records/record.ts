@@ -16,14 +16,8 @@ import {
   verifyChain
 } from '../admission/chain.ts'
 import { keyBytes } from '../admission/host-id.ts'
-import {
-  type CertLink,
-  linksFromWire,
-  linksToWire,
-  never,
-  ownerProofBytes,
-  readKey
-} from '../admission/link.ts'
+import { type CertLink, linksFromWire, linksToWire, ownerProofBytes, readKey } from '../admission/link.ts'
+import { never } from '../admission/never.ts'
 import { isPermanentAdmin } from '../admission/promotion.ts'
 import { ascii, hex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'

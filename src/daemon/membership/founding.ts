@@ -15,7 +15,7 @@ import { isName } from '#core/base/name.ts'
 import { encodeRenewRequest, needsRenewal } from '#core/records/renewal.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
 import { parseAddress } from '#mesh/addresses.ts'
-import { never } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
 import {
   assertNotInitialised,

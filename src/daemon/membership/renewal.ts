@@ -14,7 +14,7 @@ import {
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import type { Store } from '#store/contract.ts'
-import { never } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import { crypto, signerOf } from '../local/crypto.ts'
 import { type Host, localMembership } from '../peers/host.ts'
 import { loadRootSeed } from '../local/identity.ts'

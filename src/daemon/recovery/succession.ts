@@ -2,7 +2,7 @@
 import * as z from 'zod'
 import type { Recovery, Succession } from '#api/recovery.ts'
 import { type Chain, isPermanent, issueFoundingChain, issueRenewedChain } from '#core/admission/chain.ts'
-import { never } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId } from '#core/base/ids.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'

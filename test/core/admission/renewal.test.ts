@@ -28,7 +28,8 @@ import {
   trunkLeaseMs
 } from '#core/records/renewal.ts'
 import { inviteGraceMs } from '#core/admission/token.ts'
-import { never, type TokenLink } from '#core/admission/link.ts'
+import type { TokenLink } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import { freshFounding, hostRecord, setOf, specOn, violinRecord } from '../records/records.ts'

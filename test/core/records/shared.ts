@@ -1,6 +1,6 @@
 /** Provides a VIOLIN whose hosts share and change it, each with its own set of records. */
 import { issueFoundingChain } from '#core/admission/chain.ts'
-import { never } from '#core/admission/link.ts'
+import { never } from '#core/admission/never.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { ViolinBody } from '#core/records/format/bodies.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'

@@ -6,7 +6,8 @@ import {
   issueRenewedChain,
   maxPathLinks
 } from '../../admission/chain.ts'
-import { never, type Role } from '../../admission/link.ts'
+import type { Role } from '../../admission/link.ts'
+import { never } from '../../admission/never.ts'
 import { isPermanentAdmin } from '../../admission/promotion.ts'
 import type { PublicKey, Signer, WallTime } from '../../base/ids.ts'
 import { type HandoverBody, keyPrefix, maxHandoverHosts } from '../format/handover-body.ts'

@@ -1,0 +1,7 @@
+/** The last date of a link. It is not in link.ts, because commands need it without the encoder. */
+import type { WallTime } from '../base/ids.ts'
+
+export const maxEndSeconds = 0xffff_ffff
+
+/** The end of whatever does not expire: the last date that a link can state, in 2106. */
+export const never: WallTime = (maxEndSeconds * 1000) as WallTime
