@@ -45,6 +45,53 @@ paths:
                     $ref: "#/components/schemas/About"
         4XX:
           $ref: "#/components/responses/Failed"
+  /folder:
+    post:
+      operationId: folder
+      summary: Checks the folder of this host
+      description: Checks the folder of this host. `dir` is its path, as the texts of the checks have it.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - name
+                      - slices
+                      - checks
+                      - dir
+                    properties:
+                      name:
+                        description: "Name of its host; null: it has no readable identity."
+                        anyOf:
+                          - type: string
+                          - type: "null"
+                      slices:
+                        description: Number of VIOLINs with a running slice.
+                        type: number
+                      checks:
+                        type: array
+                        items:
+                          $ref: "#/components/schemas/Check"
+                      dir:
+                        type: string
+        4XX:
+          $ref: "#/components/responses/Failed"
   /hosts:
     post:
       operationId: hosts
@@ -6286,6 +6333,27 @@ components:
         term:
           type: number
         reason:
+          type: string
+    Check:
+      type: object
+      required:
+        - name
+        - ok
+        - detail
+        - remedy
+      properties:
+        name:
+          type: string
+        ok:
+          description: "False: the host does not work as it should, and `doctor` exits with 1."
+          type: boolean
+        limited:
+          description: The host works, but without this feature, or the feature was not tried.
+          const: true
+        detail:
+          type: string
+        remedy:
+          description: Empty if there is nothing to do.
           type: string
     CheckReport:
       description: "`violin check` prints this with `--json`, so its fields must stay."

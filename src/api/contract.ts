@@ -16,29 +16,30 @@ import type { Recovery, RestoredViolins, StoredState, Succession } from './recov
 import type { DeviceService } from './devices.ts'
 import type {
   About,
-  HostRow,
-  HostPing,
   AdminRow,
-  InviteRow,
-  Revoked,
-  Plan,
-  Progress,
-  RoleRow,
   AttachRow,
+  CaptureHostsRow,
+  CheckpointRow,
+  EntityConfig,
+  EventRow,
   ExitUse,
+  FolderState,
+  HostPing,
+  HostRow,
+  ImageRow,
+  InviteRow,
+  ListRow,
   NetworkRow,
   NetworkShow,
-  ListRow,
-  ViolinState,
-  Show,
-  WatchRow,
-  Stats,
-  EntityConfig,
-  CheckpointRow,
-  EventRow,
-  ImageRow,
+  Plan,
+  Progress,
   RemovedImage,
-  CaptureHostsRow
+  Revoked,
+  RoleRow,
+  Show,
+  Stats,
+  ViolinState,
+  WatchRow
 } from './results.ts'
 import type { TrashService } from './trash.ts'
 
@@ -105,6 +106,8 @@ export interface CheckRequest {
 export interface Service extends DeviceService, TrashService {
   /** Returns who this daemon is, and where it listens. */
   about(request: Record<string, never>): Promise<About>
+  /** Checks the folder of this host. `dir` is its path, as the texts of the checks have it. */
+  folder(request: Record<string, never>): Promise<FolderState & { readonly dir: string }>
   /** Lists the members of the mesh with their states as this host sees them. */
   hosts(request: Record<string, never>): Promise<readonly HostRow[]>
   /** Asks members how they see this host: its NAT, and what others can reach. */

@@ -25,6 +25,7 @@ export function bodyLimitOf(method: Method): number {
 /** Whether each method answers with a single value or with a stream of rows. */
 export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   about: 'value',
+  folder: 'value',
   hosts: 'value',
   checkNetwork: 'value',
   ping: 'value',

@@ -168,6 +168,7 @@ const update = z.boolean().exactOptional()
 
 export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   about: noFields,
+  folder: noFields,
   hosts: noFields,
   checkNetwork: noFields,
   ping: z.strictObject({ host: name, entity: z.strictObject({ violin: name, name }).exactOptional() }),

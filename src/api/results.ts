@@ -610,3 +610,22 @@ export interface RemovedImage {
 export interface CaptureHostsRow {
   readonly hosts: readonly { readonly id: string; readonly name: string }[]
 }
+
+export interface FolderState {
+  /** Name of its host; null: it has no readable identity. */
+  readonly name: string | null
+  /** Number of VIOLINs with a running slice. */
+  readonly slices: number
+  readonly checks: readonly Check[]
+}
+
+export interface Check {
+  readonly name: string
+  /** False: the host does not work as it should, and `doctor` exits with 1. */
+  readonly ok: boolean
+  /** The host works, but without this feature, or the feature was not tried. */
+  readonly limited?: true
+  readonly detail: string
+  /** Empty if there is nothing to do. */
+  readonly remedy: string
+}

@@ -4,6 +4,7 @@ import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { DiskFormat, ImageHash } from '#core/spec/image.ts'
 import type { JoinNetworkRequest } from './contract.ts'
 import type { BackupResult, Recovery, RecoverySummary, StoredState } from './recovery.ts'
+import type { Check, FolderState } from './results.ts'
 
 export interface Tasks {
   init: [FoundOptions, Founded]
@@ -132,23 +133,4 @@ export interface HostSettings {
   readonly stated: readonly string[]
   /** The mistake in the file; `values` are then the last valid ones. Null: it is valid. */
   readonly error: ErrorData | null
-}
-
-export interface FolderState {
-  /** Name of its host; null: it has no readable identity. */
-  readonly name: string | null
-  /** Number of VIOLINs with a running slice. */
-  readonly slices: number
-  readonly checks: readonly Check[]
-}
-
-export interface Check {
-  readonly name: string
-  /** False: the host does not work as it should, and `doctor` exits with 1. */
-  readonly ok: boolean
-  /** The host works, but without this feature, or the feature was not tried. */
-  readonly limited?: true
-  readonly detail: string
-  /** Empty if there is nothing to do. */
-  readonly remedy: string
 }

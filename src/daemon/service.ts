@@ -4,6 +4,7 @@ import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
 import type { About, Progress } from '#api/results.ts'
 import type { DaemonParts } from './connect-parts.ts'
+import { folderState } from './doctor/folder.ts'
 import { hosts } from './status/host-rows.ts'
 import { localMembership, softwareVersion } from './peers/host.ts'
 import type { TrashService } from '#api/trash.ts'
@@ -37,6 +38,7 @@ function methodsOf(parts: DaemonParts): Service {
   const { violins, topologies, invites, eventLog } = parts
   return {
     about: () => Promise.resolve(about(parts)),
+    folder: async () => ({ dir: parts.dir, ...(await folderState(parts.dir)) }),
     hosts: () => hosts(parts),
     checkNetwork: () => parts.reachability.findings(),
     ping: (request) => pingHost(parts, request),

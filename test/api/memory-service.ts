@@ -121,6 +121,7 @@ export function createMemoryService(): MemoryService {
     storedState: () => Promise.resolve({ entries: [], violins: [] }),
     succeed: ({ file }) =>
       Promise.reject(new ViolinError('refused', `${file} is of another mesh`, 'choose another')),
+    folder: () => Promise.resolve({ dir: '', name: null, slices: 0, checks: [] }),
     restoredViolins: () => Promise.resolve({ violins: [], waiting: [] }),
     finishJoin: () => Promise.resolve({ name: 'princeton' }),
     cancelInvite: ({ token }) => {

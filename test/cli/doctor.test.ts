@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Check } from '#api/tasks.ts'
+import type { Check } from '#api/results.ts'
 import { summarize } from '../../src/cli/host/checks.ts'
 
 const passed: Check = { name: 'disk', ok: true, detail: '', remedy: '' }

@@ -106,6 +106,7 @@ test('real answers match the schemas of the OpenAPI file', async () => {
   }
   for (const method of [
     'about',
+    'folder',
     'hosts',
     'list',
     'images',

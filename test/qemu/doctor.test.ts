@@ -1,7 +1,7 @@
 /** Tests the emulated boot of Linux that `violin doctor` omits by default. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Check } from '#api/tasks.ts'
+import type { Check } from '#api/results.ts'
 import { meshOf } from '../e2e/world.ts'
 
 test('doctor --full boots Linux in QEMU, and pings from it', async () => {

@@ -127,7 +127,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     ...withoutFields('finishJoin')
   },
   'own host': {
-    ...withoutFields('about', 'hosts', 'checkNetwork', 'invites', 'reloadSettings'),
+    ...withoutFields('about', 'folder', 'hosts', 'checkNetwork', 'invites', 'reloadSettings'),
     ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit'),
     rename: ({ api }) => api.rename({ name: 'actor' }),
     drain: ({ api }) => api.drain({ off: true, timeoutMs }),

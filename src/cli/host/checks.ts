@@ -1,7 +1,6 @@
 /** The checks that need a running daemon, and the output of checks, for `doctor` and `status`. */
 import { join } from 'node:path'
-import type { ExitUse, HostRow } from '#api/results.ts'
-import type { Check } from '#api/tasks.ts'
+import type { Check, ExitUse, HostRow } from '#api/results.ts'
 import { soleAdminWarning } from '#core/admission/sole-host.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'

@@ -1,6 +1,5 @@
 /** Collects the state of this host, its mesh and its VIOLINs, and what needs attention. */
-import type { ExitUse, HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
-import type { Check } from '#api/tasks.ts'
+import type { Check, ExitUse, FolderState, HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
@@ -40,11 +39,9 @@ const maxNamed = 3
 
 export async function readStatus(context: Context): Promise<Status> {
   const { dir, service } = context
-  const [folder, about] = await Promise.all([
-    runDaemonTask('folder', dir, {}),
-    findDaemon(context).catch(errorData)
-  ])
+  const about = await findDaemon(context).catch(errorData)
   if (about !== null && 'code' in about && about.code === 'needs-root') throw errorFrom(about)
+  const folder = await readFolder(context, about !== null && 'version' in about && about.version === version)
   const local = { dir, name: folder.name, slices: folder.slices }
   if (about === null || 'code' in about) {
     const absence = { message: 'it does not run', remedy: daemonRemedies(dir).start }
@@ -81,6 +78,13 @@ export async function readStatus(context: Context): Promise<Status> {
   const { use: exit } = await service.exit({}).catch(() => ({ use: null }))
   const state = { ...local, name: about.name, daemon, hosts, violins, networks, attention }
   return exit === null ? state : { ...state, exit }
+}
+
+/** Checks the folder. A running daemon of this release does that much faster than a new process of its program. */
+async function readFolder({ dir, service }: Context, hasDaemon: boolean): Promise<FolderState> {
+  const state = hasDaemon ? await service.folder({}).catch(() => null) : null
+  // A daemon in a container has other paths, which the user could not find.
+  return state?.dir === dir ? state : runDaemonTask('folder', dir, {})
 }
 
 /** Returns failed checks, and the limitations that can end a membership or a mesh. */

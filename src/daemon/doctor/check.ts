@@ -1,5 +1,5 @@
 /** The result of one check of `violin doctor`. */
-import type { Check } from '#api/tasks.ts'
+import type { Check } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 
 export function passed(name: string, detail: string): Check {

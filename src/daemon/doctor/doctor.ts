@@ -1,5 +1,5 @@
 /** Checks whether this machine can run VIOLINs, by trying it. Temporary changes to the machine are undone at the end. */
-import type { Check } from '#api/tasks.ts'
+import type { Check } from '#api/results.ts'
 import { canFetchQemuKernel, fetchQemuKernel, hasQemuKernel } from '#images/qemu-kernel.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { failedBy } from './check.ts'

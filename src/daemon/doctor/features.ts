@@ -14,7 +14,7 @@ import { OwnedTable } from '../doors/owned-table.ts'
 import { probeKernel } from '../peers/kernel-probe.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { failed, limited, passed } from './check.ts'
-import type { Check } from '#api/tasks.ts'
+import type { Check } from '#api/results.ts'
 
 const programs = [
   ['bwrap', 'sandboxes machines and slices'],

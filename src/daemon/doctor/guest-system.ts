@@ -1,7 +1,7 @@
 /** Reports the versions of the installed guest system. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Check } from '#api/tasks.ts'
+import type { Check } from '#api/results.ts'
 import { canFetchQemuKernel, qemuKernelCommand } from '#images/qemu-kernel.ts'
 import { systemRemedy } from '#images/system.ts'
 import { pcFiles, systemFolder, type SystemVersions, versionsName } from '#process/guest-system.ts'

@@ -2,7 +2,7 @@
  * Checks the kernel's tables of ARP and NDP. The host and all its `netns` machines share them, and a full one drops the
  * packets to each further neighbour. By default they have 1,024 entries, which 33 machines on one vLAN can fill.
  */
-import type { Check } from '#api/tasks.ts'
+import type { Check } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
