@@ -56,7 +56,7 @@ export class TapRequests {
       throw new ViolinError(
         'needs-root',
         `${entity} needs a TAP, but an earlier release has started its VIOLIN on this host without root`,
-        'use `driver: uml`, or delete the VIOLIN and apply it again'
+        'use `driver: uml`, or run `violin down`, then `violin up`'
       )
     const { promise, resolve, reject } = Promise.withResolvers<number>()
     const key = keyOf(entity, nic)

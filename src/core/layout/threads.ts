@@ -19,7 +19,7 @@ export function distributeLans(
     throw new ViolinError(
       'refused',
       `${name} runs with \`threads: ${former}\`, which cannot change while it exists`,
-      `set \`threads: ${former}\` in the file, or delete ${name} and apply the file again`
+      `set \`threads: ${former}\` in the file, or run \`violin down ${name}\`, then \`violin up\``
     )
   const existing = new Map(previous?.lans.map((lan) => [lan.name, lan.thread ?? 0]))
   const kept = lans.flatMap((lan) => existing.get(lan.name) ?? [])

@@ -116,7 +116,7 @@ export class KeptFiles {
     if (receiver !== null) return `sends its files to ${nameOf(receiver)}`
     const slice = slices.get(violin.id)
     if (slice?.supports('keptFiles') === false)
-      return `an older release started ${violin.name} on this host, and cannot keep files; delete ${violin.name} and apply it again`
+      return `an older release started ${violin.name} on this host, and cannot keep files; run \`violin down ${violin.name}\`, then \`violin up\``
     const rival = this.#duplicates.rivalOf(id)
     if (rival !== undefined) return `waits for ${nameOf(rival.host)}, which may have newer files`
     if (store.has(id)) return this.#removals.has(keyOf(id)) ? 'prepares its files' : null

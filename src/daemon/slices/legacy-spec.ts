@@ -45,7 +45,7 @@ export function describeSliceGap(
 }
 
 export function olderSliceProblem(violin: string, word: string): string {
-  return `an older release started ${violin} on this host, and does not know ${word}; delete ${violin} and apply it again`
+  return `an older release started ${violin} on this host, and does not know ${word}; run \`violin down ${violin}\`, then \`violin up\``
 }
 
 function legacyEntity({

@@ -86,7 +86,7 @@ export class Sessions {
       throw new ViolinError(
         'refused',
         'a release before 0.3.0 started the VIOLIN there',
-        'delete the VIOLIN and apply it again'
+        'run `violin down`, then `violin up`'
       )
     // Send the VIOLIN's id, so that a slice can reject a session for another VIOLIN.
     const session = await slice.session({ ...request, violin })

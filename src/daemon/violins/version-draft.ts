@@ -56,7 +56,7 @@ export function draftVersion(
     throw new ViolinError(
       'refused',
       `${content.spec.name} already has the highest version, ${maxVersion}`,
-      'delete it and apply it again; if you did not sign that many versions, your owner key was stolen (docs/guides/keys.md)'
+      'run `violin down`, then `violin up`; if you did not sign that many versions, your owner key was stolen (docs/guides/keys.md)'
     )
   const shown = before?.sharing == null ? version : before.version + 1
   const spec = content.spec && withKeptPlaces(withNewGenerations(content.spec, before), shown, before)

@@ -131,7 +131,7 @@ export class CheckpointSteps {
       throw new ViolinError(
         'refused',
         `an older release started ${view.name} there`,
-        `delete ${view.name} and apply it again`
+        `run \`violin down ${view.name}\`, then \`violin up\``
       )
     if (checkpoints.running.has(violin))
       throw new ViolinError('refused', 'another checkpoint or rollback is running', 'try again after it')
