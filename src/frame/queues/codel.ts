@@ -4,8 +4,8 @@
  */
 export const targetMs = 5
 export const intervalMs = 100
-/** A queue with fewer bytes causes no standing delay, however slow it is: one frame. */
-const minQueuedBytes = 1_514
+/** A queue with at most these bytes causes no standing delay, however slow it is: one frame. */
+const frameBytes = 1_514
 /** Time for which the number of drops is remembered, in intervals. */
 const rememberedIntervals = 16
 
@@ -58,7 +58,7 @@ export class Codel {
 
   /** Returns whether all frames of the last interval waited longer than the target. */
   #isLate(nowMs: number, waitedMs: number, queuedBytes: number): boolean {
-    if (waitedMs < this.#targetMs || queuedBytes < minQueuedBytes) this.#startMs = Infinity
+    if (waitedMs < this.#targetMs || queuedBytes <= frameBytes) this.#startMs = Infinity
     else if (this.#startMs === Infinity) this.#startMs = nowMs + this.#intervalMs
     return nowMs >= this.#startMs
   }

@@ -181,3 +181,12 @@ test('each frame arrives or is counted, and frees its memory, whatever changes',
     })
   )
 })
+
+test('CoDel drops nothing while only one full frame waits behind the next', () => {
+  const frameMs = (1_514 * 8) / 1_000
+  for (const discipline of ['codel', 'fq_codel'] as const) {
+    const link = new TestLink({ rateBps: 1e6, discipline })
+    for (let index = 0; index < 200; index++) link.send(Math.max(0, index - 1.5) * frameMs, { bytes: 1_514 })
+    assert.equal(link.run().length, 200, discipline)
+  }
+})
