@@ -18,10 +18,12 @@ export function formatJunit({ violin, results }: CheckReport): string {
 
 function testCase(violin: string, result: CheckResult): string[] {
   const { name, status, points, maxPoints, hint, detail, durationMs } = result
+  // GitLab displays only the text of an element.
+  const text = [detail, ...(hint ? [hint] : [])].map(escape).join('\n')
   const outcome = {
     passed: `<system-out>${escape(detail)}</system-out>`,
-    failed: `<failure message="${escape(detail)}">${escape(hint ?? '')}</failure>`,
-    skipped: `<skipped message="${escape(detail)}"/>`
+    failed: `<failure message="${escape(detail)}">${text}</failure>`,
+    skipped: `<skipped message="${escape(detail)}">${escape(detail)}</skipped>`
   }
   return [
     `<testcase classname="${escape(violin)}" name="${escape(name)}" time="${durationMs / 1_000}">`,

@@ -78,3 +78,8 @@ test('text of a guest stays text in results and in JUnit XML', () => {
   assert.deepEqual(all('failure'), [{ message: result.detail }])
   assert.equal(all('testsuite')[0]?.['failures'], '1')
 })
+
+test('the text of a JUnit failure has the observation and the hint', () => {
+  const result = resultOf({ ...up, hint: 'add a route' }, fail('no reply'), 1, 0)
+  assert.match(formatJunit(reportOf('net', [result])), />no reply\nadd a route<\/failure>/)
+})
