@@ -9,6 +9,7 @@ import { readRuns, type Run } from '#topology/scenario/matrix.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
 import { readBeside, readTopologyAndFiles } from '#client/input/topology-file.ts'
+import { reportFileNote } from '#client/input/file-notes.ts'
 import { readFileAt } from '#client/base/user-file.ts'
 import { runExperiment, type RunOptions, type Outcome } from './one-run.ts'
 import { replaceResults } from './results-folder.ts'
@@ -110,6 +111,7 @@ function readScenario(path: string, data: Uint8Array, run: Run, settings: Settin
   const { variables, driver } = withRun(settings, run)
   const scenario = parseScenario(decodeText(data, path), {
     file: path,
+    onNote: reportFileNote,
     ...(variables === undefined ? {} : { variables }),
     readFile: (local, maxBytes) => {
       const file = readBeside(base).readFile(local, maxBytes)

@@ -4,6 +4,7 @@ import { type LinkChange, linkDirections, linkParameterHint, parseLinkParameter 
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import type { FileLink } from '#topology/schema.ts'
+import { reportFileNote } from '#client/input/file-notes.ts'
 import { readFileAt } from '#client/base/user-file.ts'
 
 /** Settings as in `link:` of a topology file, such as `{ delay: '20ms', send: { loss: '1%' } }`. 0 removes a setting. */
@@ -22,7 +23,8 @@ export function readLinkWord(word: ConditionName | 'seed', text: string): LinkCh
   if (word === 'seed') return { seed: parseLinkParameter(word, text) ?? invalid(linkParameterHint(word)) }
   const { read, hint } = conditionWords[word]
   return (
-    read(text, (path) => parseTraceFile(readFileAt(path, hint, maxTraceFileBytes), path)) ?? invalid(hint)
+    read(text, (path) => parseTraceFile(readFileAt(path, hint, maxTraceFileBytes), path, reportFileNote)) ??
+    invalid(hint)
   )
 }
 

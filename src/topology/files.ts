@@ -69,6 +69,8 @@ export interface FileAccess {
   readonly statFile?: (path: string) => { readonly path: string; readonly bytes: number }
   /** Called with each file of `files:` and the words for services. */
   readonly onFiles?: FilesListener
+  /** Called with a note about the ignored parts of a file. */
+  readonly onNote?: (text: string) => void
 }
 
 type OwnFiles = Pick<TopologyEntity, 'files' | 'shared' | 'run' | 'written'>
@@ -106,7 +108,7 @@ export class LocalFiles {
   constructor(source: Source, access: FileAccess) {
     this.#source = source
     this.#access = access
-    this.links = new LinkReader(source, access.readFile)
+    this.links = new LinkReader(source, access.readFile, access.onNote)
   }
 
   /** Rejects `files:` and `shared:` that are too large together, before any is read. Throws ViolinError `topology-invalid`. */

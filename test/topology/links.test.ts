@@ -177,7 +177,7 @@ test('a trace that cannot be followed is refused with its line', () => {
     ['1\n\n2.5\n', /t:3: "2.5" is not a whole number/],
     ['1700000000000\n', /over 24 hours/],
     [Array.from({ length: 400_000 }, (_, row) => 20 * row + 1).join('\n'), /limit of 768 KiB/],
-    ['0,1\n', /t:1: unknown column "0"/],
+    ['0,1\n', /t:1: it needs the column time/],
     ['time,rate_MBps\n0,1\n', /unknown unit/],
     ['time,rate\n', /no row/],
     ['time,rate\n0,0\n', /no rate above 0/],
@@ -189,4 +189,16 @@ test('a trace that cannot be followed is refused with its line', () => {
     ['time,rate\n1,1\n1,2\n', /t:3: the time is not/]
   ] as const)
     refuses(() => timelineOf(text), message)
+})
+
+test('an unknown column of a trace is ignored with a note', () => {
+  const notes: string[] = []
+  const read = (text: string): unknown => parseTraceFile(Buffer.from(text), 't', (note) => notes.push(note))
+  const plain = read('time,rate\n0,1\n2,3\n')
+  assert.deepEqual(read('time,Remarks,rate\n0,"cells 1,2",1\n2,,3\n'), plain)
+  assert.deepEqual(read('Remarks\ttime\trate\nfirst\t0\t1\n\t2\t3\n'), plain)
+  assert.deepEqual(
+    notes.map((note) => note.split(';')[0]),
+    ['t: ignored "Remarks"', 't: ignored "Remarks"']
+  )
 })

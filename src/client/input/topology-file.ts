@@ -23,6 +23,7 @@ import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'
 import { declaredVariables, replaceVariables, variablesOfName } from '#topology/variables.ts'
+import { reportFileNote } from './file-notes.ts'
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
@@ -312,6 +313,7 @@ export function readBeside(folder: string, onOutside?: OnOutside): FilesBeside {
     return file
   }
   return {
+    onNote: reportFileNote,
     readFile: (local, maxBytes = maxFilesBytes) => {
       const path = resolve(folder, local)
       const file = files.get(path) ?? read(path, maxBytes)

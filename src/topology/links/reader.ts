@@ -12,11 +12,13 @@ import type { Path, Source } from '../yaml/source.ts'
 export class LinkReader {
   readonly #source: Source
   readonly #readFile: ReadFile
+  readonly #onNote: ((text: string) => void) | undefined
   readonly #traces = new Map<string, LinkTrace>()
 
-  constructor(source: Source, readFile: ReadFile) {
+  constructor(source: Source, readFile: ReadFile, onNote?: (text: string) => void) {
     this.#source = source
     this.#readFile = readFile
+    this.#onNote = onNote
   }
 
   /** Returns what a link sets, whose values the schema has checked. Throws ViolinError `topology-invalid`. */
@@ -60,7 +62,7 @@ export class LinkReader {
 
   #parse(content: Uint8Array, local: string, at: Path): LinkTrace {
     try {
-      return parseTraceFile(content, local)
+      return parseTraceFile(content, local, this.#onNote)
     } catch (error: unknown) {
       const { message, remedy } = errorData(error)
       throw this.#source.errorAt(at, message, remedy)

@@ -111,6 +111,7 @@ export interface ScenarioOptions {
   readonly readTopology: (path: string, variables: ReadonlyMap<string, string>) => ReadTopology
   /** Reads a trace of a step, whose path is relative to the scenario; absent: steps can name no files. */
   readonly readFile?: ReadFile
+  readonly onNote?: (text: string) => void
   /** Values of variables; absent: their defaults. */
   readonly variables?: ReadonlyMap<string, string>
 }
@@ -148,7 +149,11 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
       'use letters a-z, digits and hyphens'
     )
   if (topology === null) throw source.errorAt(['topology'], 'names no topology file', 'add its path')
-  const links = new LinkReader(source, options.readFile ?? readerOf(new Map(), 'no such file').readFile)
+  const links = new LinkReader(
+    source,
+    options.readFile ?? readerOf(new Map(), 'no such file').readFile,
+    options.onNote
+  )
   const steps = file.steps.map((fileStep, index) => readStep({ source, topology, links }, fileStep, index))
   checkOrder(source, steps)
   const env = Object.fromEntries(Object.entries(file.env ?? {}).map(([key, value]) => [key, String(value)]))

@@ -1,4 +1,5 @@
 /** Reads and writes the files of traces: the format of Mahimahi, and CSV of time, rate, delay and loss. */
+import { splitCsv } from '../../base/csv.ts'
 import { ViolinError } from '../../base/errors.ts'
 import { decodeText } from '../../base/text-file.ts'
 import { linkParameters, readQuantity, type Unit } from './parameters.ts'
@@ -31,8 +32,12 @@ const headerRemedy = 'begin with a line such as time,rate,delay,loss, or write o
 /** Returns the error for a line, counted from 0. */
 type Failure = (line: number, problem: string, remedy: string) => ViolinError
 
-/** Reads the content of the file `path`. Throws ViolinError `usage` with the line of a mistake. */
-export function parseTraceFile(content: Uint8Array, path: string): LinkTrace {
+/** Reads the content of the file `path`, and passes ignored columns to `onNote`. Throws ViolinError `usage` with the line of a mistake. */
+export function parseTraceFile(
+  content: Uint8Array,
+  path: string,
+  onNote?: (text: string) => void
+): LinkTrace {
   const refuse = (problem: string, remedy: string): ViolinError =>
     new ViolinError('usage', `${path} ${problem}`, remedy)
   if (content.length > maxTraceFileBytes)
@@ -42,13 +47,18 @@ export function parseTraceFile(content: Uint8Array, path: string): LinkTrace {
     new ViolinError('usage', `${path}:${line + 1}: ${problem}`, remedy)
   const [first] = linesOf(text)
   if (first === undefined) throw refuse('is empty', headerRemedy)
-  const timeline = /^\d+$/.test(first[1]) ? readPackets(text, fail) : readRows(text, fail)
+  const ignored: string[] = []
+  const timeline = /^\d+$/.test(first[1].trim()) ? readPackets(text, fail) : readRows(text, fail, ignored)
   if (timeline.periodMs === 0 || timeline.periodMs > maxTraceMs)
     throw refuse('lasts no time, or over 24 hours', 'count its times from 0, and end with a later one')
   const data = encodeTrace(timeline)
   if (data.length > maxTraceBytes)
     throw refuse(`exceeds the limit of ${maxTraceBytes / 1024} KiB in its packed form`, 'use a part of it')
   if (!isTraceData(data)) throw refuse('has no rate above 0, or one above 100gbit', 'correct its values')
+  if (ignored.length > 0)
+    onNote?.(
+      `${path}: ignored ${ignored.slice(0, 8).map(quoted).join(', ')}; a trace has the columns time, rate, delay and loss`
+    )
   const name = (path.split('/').at(-1) as string).replaceAll(/^\.|[^\w.+-]/g, '_').slice(0, 64)
   return { name, data }
 }
@@ -70,7 +80,7 @@ function* linesOf(text: string): Generator<readonly [number, string]> {
   let index = 0
   for (const [line] of text.matchAll(/[^\r\n]*(?:\r\n?|\n|$)/g)) {
     const content = line.trim()
-    if (!/^(?:#\s|#?[,;]*$)/.test(content)) yield [index, content]
+    if (!/^(?:#\s|#?[,;]*$)/.test(content)) yield [index, line.trimEnd()]
     index++
   }
 }
@@ -79,7 +89,7 @@ function readPackets(text: string, fail: Failure): Timeline {
   const [timesMs, packets]: [number[], number[]] = [[], []]
   let periodMs = 0
   for (const [index, line] of linesOf(text)) {
-    if (!/^\d{1,15}$/.test(line))
+    if (!/^\s*\d{1,15}$/.test(line))
       throw fail(index, `${quoted(line)} is not a whole number`, 'write one millisecond on each line')
     const ms = Number(line)
     if (ms < periodMs) throw fail(index, `${ms} comes after ${periodMs}`, 'sort the lines')
@@ -93,21 +103,25 @@ function readPackets(text: string, fail: Failure): Timeline {
   return { periodMs, timesMs, packets }
 }
 
-function readRows(text: string, fail: Failure): Timeline {
+/** Adds the names of unknown columns to `ignored`. */
+function readRows(text: string, fail: Failure, ignored: string[]): Timeline {
   const lines = linesOf(text)
   const [headerIndex, header] = lines.next().value as readonly [number, string]
   const separator = /[;\t]/.exec(header)?.[0] ?? ','
   const cellsOf = (line: string): string[] =>
-    line.split(separator).map((cell) => cell.replaceAll('"', '').trim())
-  const heads = readHeader(cellsOf(header), (problem) => fail(headerIndex, problem, headerRemedy))
+    (splitCsv(line, separator)[0]?.cells ?? []).map((cell) => cell.trim())
+  const titles = cellsOf(header)
+  const width = titles.findLastIndex((title) => title !== '') + 1
+  const heads = readHeader(titles, (problem) => fail(headerIndex, problem, headerRemedy))
+  ignored.push(...new Set(titles.slice(0, width).filter((_, at) => heads.every((head) => head.at !== at))))
   const times = heads.find(({ name }) => name === 'time')?.values as number[]
   for (const [index, line] of lines) {
     const cells = cellsOf(line)
-    if (separator === ',' && /"[^",]*\d,\d/.test(line))
+    if (separator === ',' && heads.some(({ at }) => cells[at]?.includes(',')))
       throw fail(index, 'a number has a comma', 'write decimals with a point, and no separator of thousands')
-    if (cells.slice(heads.length).some((cell) => cell !== ''))
+    if (cells.slice(width).some((cell) => cell !== ''))
       throw fail(index, 'more values than columns', 'write decimals with a point')
-    for (const [at, { name, values, ...column }] of heads.entries()) {
+    for (const { at, name, values, ...column } of heads) {
       const cell = cells[at] ?? ''
       const value = cell === '' ? values.at(-1) : readCell(cell, column)
       if (value === undefined || value === null)
@@ -134,20 +148,21 @@ function readRows(text: string, fail: Failure): Timeline {
 function readHeader(
   cells: readonly string[],
   fail: (problem: string) => ViolinError
-): (Column & { readonly name: string; readonly values: number[] })[] {
-  const heads = cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1).map((cell) => {
+): (Column & { readonly at: number; readonly name: string; readonly values: number[] })[] {
+  const heads = cells.flatMap((cell, at) => {
     const [, word = '', unit] =
       /^(time|rate|delay|loss)(?:[ _([]{1,3}([^\s)\]]{1,9})[)\]]?)?$/i.exec(cell) ?? []
     const name = word.toLowerCase()
     const column = columns[name]
-    if (column === undefined) throw fail(`unknown column ${quoted(cell)}`)
+    if (column === undefined) return []
     if (unit !== undefined && readQuantity(`1${unit}`, column) === null)
       throw fail(`unknown unit in ${quoted(cell)}`)
-    return { ...column, name, unit: unit ?? column.unit, values: [] }
+    return { ...column, at, name, unit: unit ?? column.unit, values: [] }
   })
   const names = new Set(heads.map(({ name }) => name))
   if (names.size < heads.length) throw fail('a column appears twice')
-  if (!names.has('time') || names.size < 2) throw fail('it needs the column time and another one')
+  if (!names.has('time') || names.size < 2)
+    throw fail('it needs the column time, and one of rate, delay and loss')
   return heads
 }
 
