@@ -27,31 +27,27 @@ export function completeChecksum(memory: Uint8Array, view: DataView, at: number,
   return true
 }
 
+/** A new view for each call would cost more than the sum of a header. */
+const views = new WeakMap<Uint8Array, DataView>()
+
 /** Returns the complement of the 16-bit ones' complement sum of [from, to). */
 export function onesComplement(memory: Uint8Array, from: number, to: number): number {
-  const start = memory.byteOffset + from
-  const sum = start % 2 === 0 ? sumWords(memory, from, to) : sumBytes(memory, from, to)
-  return ~sum & 0xffff
-}
-
-/**
- * Sums words in this machine's byte order and swaps the result. The sum is the same (RFC 1071, 2B), 3 times as fast.
- */
-function sumWords(memory: Uint8Array, from: number, to: number): number {
-  const words = new Uint16Array(memory.buffer, memory.byteOffset + from, (to - from) >>> 1)
+  let view = views.get(memory)
+  if (view === undefined)
+    views.set(memory, (view = new DataView(memory.buffer, memory.byteOffset, memory.length)))
+  // Wider words in the other byte order give the same sum, swapped (RFC 1071, 2B and 2C).
   let sum = 0
-  for (let i = 0; i < words.length; i++) sum += words[i] as number
-  if ((to - from) % 2 === 1) sum += memory[to - 1] as number
+  let at = from
+  for (; at + 16 <= to; at += 16)
+    sum +=
+      view.getUint32(at, true) +
+      view.getUint32(at + 4, true) +
+      view.getUint32(at + 8, true) +
+      view.getUint32(at + 12, true)
+  for (; at + 2 <= to; at += 2) sum += view.getUint16(at, true)
+  if (at < to) sum += view.getUint8(at)
   const folded = fold(sum)
-  return ((folded & 0xff) << 8) | (folded >>> 8)
-}
-
-function sumBytes(memory: Uint8Array, from: number, to: number): number {
-  let sum = 0
-  let i = from
-  for (; i + 1 < to; i += 2) sum += ((memory[i] as number) << 8) | (memory[i + 1] as number)
-  if (i < to) sum += (memory[i] as number) << 8
-  return fold(sum)
+  return ~((folded << 8) | (folded >>> 8)) & 0xffff
 }
 
 function fold(sum: number): number {
