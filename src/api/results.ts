@@ -1,6 +1,7 @@
 /**
  * Results of the methods of the local API. Commands print them with `--json`, so their fields must stay.
  */
+import type { Timing } from '#core/status/timing.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import type { Jetway } from '#core/spec/spec.ts'
@@ -432,6 +433,8 @@ export interface Show {
   readonly framesOnly?: readonly string[]
   /** What hosts of an older release prevent, each with its remedy; absent: nothing. */
   readonly restrictions?: readonly string[]
+  /** How hosts have recently fallen behind their links, each with its remedy; absent: none reports that. */
+  readonly behind?: readonly string[]
   /** Frames dropped since the slices started; absent in output of older daemons. */
   readonly drops?: readonly ShowDrops[]
   /** Absent in output of older daemons. */
@@ -562,6 +565,10 @@ export interface Stats {
     /** Rejected datagrams. */
     readonly rejected: number
   })[]
+  /** The totals of each host; null: unknown. Absent in output of older daemons. */
+  readonly hosts?: readonly { readonly host: string; readonly timing: Timing | null }[]
+  /** As in {@link Show}. */
+  readonly behind?: readonly string[]
 }
 
 /** Configuration of the services of an entity: generated files, or its own. */

@@ -1,4 +1,5 @@
 /** Formats the metrics of this host and its VIOLINs in the text format of Prometheus. */
+import type { Timing } from '#core/status/timing.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Mesh, ProtocolTraffic } from '#mesh/contract.ts'
 import type { EntityStatus, SliceCounters, SwitchStatus } from '#slice/status.ts'
@@ -64,6 +65,16 @@ const families = {
     'Datagrams that were forged, replayed or of an expired session'
   ],
   violin_forwarding_cpu_seconds_total: ['counter', 'Processor time of a forwarding thread of the VIOLIN'],
+  violin_link_frames_total: ['counter', 'Frames that left a link with a delay or a rate'],
+  violin_link_late_seconds_total: ['counter', 'Sum of the times by which frames left their links late'],
+  violin_overload_dropped_frames_total: [
+    'counter',
+    'Frames that this host dropped for lack of time or buffers'
+  ],
+  violin_machine_wait_seconds_total: [
+    'counter',
+    'Time in which the most delayed thread of the machines waited for a processor'
+  ],
   libp2p_connections: ['gauge', 'Open connections to other daemons, by direction'],
   libp2p_streams: ['gauge', 'Open streams to other daemons, by protocol'],
   libp2p_receive_bytes_total: ['counter', 'Bytes received from other daemons, by protocol'],
@@ -106,8 +117,8 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
         return number === null ? [] : [[{ peer: nameOf(trunk.peer) }, number]]
       })
     )
-  const protocols = (value: (one: ProtocolTraffic) => number): Sample[] =>
-    host.traffic.protocols.map((one) => [{ protocol: one.protocol }, value(one)])
+  const timing = (value: (total: Timing) => number): Sample[] =>
+    ofViolins(({ counters }) => (counters?.timing === undefined ? [] : [[{}, value(counters.timing.total)]]))
   return {
     violin_build_info: [[{ version: host.version }, 1]],
     violin_members: Array.from(host.members, ([state, count]) => [{ state }, count]),
@@ -145,15 +156,27 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
     violin_forwarding_cpu_seconds_total: ofViolins(({ counters }) =>
       (counters?.threadsCpuMs ?? []).map((ms, thread) => [{ thread: String(thread) }, ms / 1_000])
     ),
+    violin_link_frames_total: timing(({ frames }) => frames),
+    violin_link_late_seconds_total: timing(({ lateMs }) => lateMs / 1_000),
+    violin_overload_dropped_frames_total: timing(({ drops }) => drops),
+    violin_machine_wait_seconds_total: timing(({ waitMs }) => waitMs / 1_000),
+    ...meshSamples(host),
+    process_cpu_seconds_total: [[{}, host.cpuSeconds]],
+    process_resident_memory_bytes: [[{}, host.memoryBytes]]
+  }
+}
+
+function meshSamples({ traffic }: HostMetrics): Record<Extract<Family, `libp2p_${string}`>, Sample[]> {
+  const protocols = (value: (one: ProtocolTraffic) => number): Sample[] =>
+    traffic.protocols.map((one) => [{ protocol: one.protocol }, value(one)])
+  return {
     libp2p_connections: [
-      [{ direction: 'inbound' }, host.traffic.inbound],
-      [{ direction: 'outbound' }, host.traffic.outbound]
+      [{ direction: 'inbound' }, traffic.inbound],
+      [{ direction: 'outbound' }, traffic.outbound]
     ],
     libp2p_streams: protocols(({ streams }) => streams),
     libp2p_receive_bytes_total: protocols(({ receivedBytes }) => receivedBytes),
-    libp2p_transmit_bytes_total: protocols(({ sentBytes }) => sentBytes),
-    process_cpu_seconds_total: [[{}, host.cpuSeconds]],
-    process_resident_memory_bytes: [[{}, host.memoryBytes]]
+    libp2p_transmit_bytes_total: protocols(({ sentBytes }) => sentBytes)
   }
 }
 

@@ -37,6 +37,7 @@ import { type LanSpec, ForwarderClient } from './forwarder-client/client.ts'
 import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
 import { TapLeases } from './tap-leases.ts'
 import { TapRequests } from './tap-requests.ts'
+import { TimingMeter } from './timing-meter.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
 
@@ -68,6 +69,7 @@ export class Slice {
   readonly #captures: Captures
   readonly #probes: ProbeWatches
   readonly #control: Control
+  readonly #timing = new TimingMeter()
   /** Hosts by the keys that the worker uses for them. Former peers are kept. */
   readonly #hosts = new Map<HostKey, HostId>()
   readonly #lanNames = new Map<LanKey, string>()
@@ -226,6 +228,7 @@ export class Slice {
 
   #handlers(): Handlers {
     const none = {} as Record<string, never>
+    const applied = <T>(result: T): Promise<T> => this.#forwarder.applied().then(() => result)
     return {
       hello: ({ violin }) => {
         if (violin !== this.#parts.start.violin)
@@ -234,10 +237,9 @@ export class Slice {
       },
       status: () => this.#status(),
       counters: () => this.#counters(),
-      configure: async (spec) => {
+      configure: (spec) => {
         this.#configure(spec)
-        await this.#forwarder.applied()
-        return none
+        return applied(none)
       },
       trunkOffer: ({ peer, answers }) => this.#trunks.createHalf(peer, answers),
       trunkJoin: ({ peer, ownIndex, half, authUntilMs, backupUplinks }) => {
@@ -274,11 +276,7 @@ export class Slice {
         this.#tapRequests.handleRefusal(entity, nic, errorFrom(error))
         return none
       },
-      hold: async ({ id, step }) => {
-        const isDone = await this.#entities.hold.step(id, step)
-        await this.#forwarder.applied()
-        return { isDone }
-      },
+      hold: async ({ id, step }) => applied({ isDone: await this.#entities.hold.step(id, step) }),
       thaw: ({ entity, freeze }) => {
         this.#entities.copies.thaw(entity, freeze)
         return none
@@ -288,14 +286,16 @@ export class Slice {
         setImmediate(() => void this.stop())
         return none
       },
-      session: (request) => {
-        if (request.violin !== this.#parts.start.violin)
-          throw new ViolinError('unknown-violin', 'the session is for another VIOLIN', 'try again')
-        if ('copyOf' in request) return this.#entities.copies.open(request)
-        if ('probeMark' in request) return this.#probes.open(request)
-        return 'capture' in request ? this.#captures.open(request) : this.#entities.session(request)
-      }
+      session: (request) => this.#openSession(request)
     }
+  }
+
+  #openSession(request: SliceMethods['session'][0]): ReturnType<Handlers['session']> {
+    if (request.violin !== this.#parts.start.violin)
+      throw new ViolinError('unknown-violin', 'the session is for another VIOLIN', 'try again')
+    if ('copyOf' in request) return this.#entities.copies.open(request)
+    if ('probeMark' in request) return this.#probes.open(request)
+    return 'capture' in request ? this.#captures.open(request) : this.#entities.session(request)
   }
 
   #configure(spec: SliceSpec): void {
@@ -432,7 +432,8 @@ export class Slice {
         ...counters
       })),
       trunks: this.#trunkStatuses(worker),
-      threadsCpuMs: worker?.threadsCpuMs ?? []
+      threadsCpuMs: worker?.threadsCpuMs ?? [],
+      ...this.#timing.read(worker, performance.now())
     }
   }
 

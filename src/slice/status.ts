@@ -165,6 +165,17 @@ const accessCounters = z.object({
   unsupported: count
 })
 
+/** See core/status/timing.ts. */
+const timing = z.object({
+  frames: count,
+  lateMs: count,
+  delayMs: count,
+  drops: count,
+  elapsedMs: count,
+  busyMs: count,
+  waitMs: count
+})
+
 /** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */
 export type SliceCounters = Infer<typeof sliceCounters>
 export const sliceCounters = z.object({
@@ -185,7 +196,9 @@ export const sliceCounters = z.object({
     .max(maxRows),
   trunks: trunkStatuses,
   /** Processor time of each forwarding thread since its start; absent: a slice of an older release. */
-  threadsCpuMs: z.array(count).max(maxThreads).exactOptional()
+  threadsCpuMs: z.array(count).max(maxThreads).exactOptional(),
+  /** Absent: unknown, as for a slice of release 0.3.0. */
+  timing: z.object({ total: timing, recent: timing }).exactOptional()
 })
 
 const flags = Object.values(sliceCapabilities).map(({ flag }) => [flag, z.literal(true).exactOptional()])

@@ -5,6 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { noTiming } from '#core/status/timing.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { MetricsServer } from '#daemon/metrics-server.ts'
 import { formatMetrics, type HostMetrics } from '#daemon/metrics.ts'
@@ -50,7 +51,8 @@ const host: HostMetrics = {
         nics: [{ entity: 'v1', nic: 'eth0', lan: 'lan1', ...traffic, drops }],
         lans: [{ lan: 'lan1', drops }],
         trunks: [{ peer, up: true, rttMs: 20, address: null, rejected: 5, ...traffic }],
-        threadsCpuMs: [1_500]
+        threadsCpuMs: [1_500],
+        timing: { total: { ...noTiming, lateMs: 250 }, recent: noTiming }
       }
     }
   ],
@@ -66,6 +68,7 @@ test('metrics have the format of Prometheus, with escaped labels', () => {
   assert.ok(lines.includes(`violin_nic_transmit_bytes_total{${nic}} 200`))
   assert.ok(lines.includes(`violin_nic_dropped_frames_total{${nic},reason="no-receiver"} 3`))
   assert.ok(lines.includes('violin_vswitch_active{violin="a \\"net\\"",lan="lan1"} 1'))
+  assert.ok(lines.includes('violin_link_late_seconds_total{violin="a \\"net\\""} 0.25'))
   assert.ok(lines.includes('violin_forwarding_cpu_seconds_total{violin="a \\"net\\"",thread="0"} 1.5'))
   assert.ok(lines.includes('violin_trunk_round_trip_seconds{violin="a \\"net\\"",peer="purdue"} 0.02'))
 })

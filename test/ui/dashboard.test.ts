@@ -54,6 +54,16 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     return opened
   }
 
+  it('warns while a host falls behind', async (t) => {
+    const stats = await daemon.stats({ name: campus.id })
+    let behind = ['purdue fell behind: frames left their links 4.1 ms late on average; stop other programs']
+    t.mock.method(daemon, 'stats', () => Promise.resolve({ ...stats, behind }))
+    const { page } = await open()
+    assert.equal(await page.textContent('.behind'), behind[0])
+    behind = []
+    await page.waitForSelector('.behind', { state: 'detached' })
+  })
+
   it('shows a failover, and replays it', async () => {
     const { page, errors } = await open()
     await page.click('text=By host')

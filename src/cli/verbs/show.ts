@@ -70,8 +70,8 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
     // The hosts of a lab are lost together, and nobody keeps it for long.
-    if (!isLabHost(this.dir))
-      for (const text of (show.warnings ?? []).flatMap(warningLines)) report(paragraph(text, process.stderr))
+    const warnings = [...(show.behind ?? []), ...(isLabHost(this.dir) ? [] : (show.warnings ?? []))]
+    for (const text of warnings.flatMap(warningLines)) report(paragraph(text, process.stderr))
   }
 })
 

@@ -1,5 +1,6 @@
 /** Merges the counters of a VIOLIN's vNICs, vLANs and trunks from its hosts. Pure. */
 import type { HostId } from '#core/base/ids.ts'
+import { timingProblem } from '#core/status/timing.ts'
 import type { DroppedFrames, Stats } from '#api/results.ts'
 import type { SliceCounters } from '#slice/status.ts'
 
@@ -41,7 +42,17 @@ export function mergeCounters(
       drops: sumDrops(lanDrops.filter((one) => one.lan === lan).flatMap(({ drops }) => drops))
     }
   })
-  return { at, nics, lans, trunks }
+  const hosts = Array.from(reports, ([host, [counters]]) => ({
+    host: nameOf(host),
+    timing: counters?.timing?.total ?? null
+  }))
+  // Without traffic on emulated links, busy machines are no fault.
+  const behind = answers.flatMap(([host, { timing }]) =>
+    timing === undefined || timing.recent.frames === 0
+      ? []
+      : (timingProblem(nameOf(host), timing.recent) ?? [])
+  )
+  return { at, nics, lans, trunks, hosts, ...(behind.length === 0 ? {} : { behind }) }
 }
 
 function sumDrops(drops: readonly DroppedFrames[]): DroppedFrames[] {

@@ -288,10 +288,13 @@ export class Violins {
     const violin = this.find(name)
     // A guest does not see the hosts.
     const hosts = this.#isGuest(violin) ? [] : hostsOf(violin)
-    const [statuses, drops, trunks] = await Promise.all([
+    const hasLinks =
+      violin.spec?.entities.some(({ nics }) => nics.some(({ link }) => link !== undefined)) === true
+    const [statuses, drops, trunks, stats] = await Promise.all([
       this.statusesOf(violin),
       this.#parts.drops.of(hosts, violin.id),
-      this.#parts.trunks.of(hosts, violin.id)
+      this.#parts.trunks.of(hosts, violin.id),
+      hasLinks ? this.stats(name) : null
     ])
     const shown = await this.showWith(violin, statuses)
     if (this.#isGuest(violin)) return shown
@@ -304,6 +307,7 @@ export class Violins {
       ...(await this.#withPaths(violin, shown, trunks)),
       drops: rows,
       warnings,
+      ...(stats?.behind === undefined ? {} : { behind: stats.behind }),
       ...(restrictions.length === 0 ? {} : { restrictions })
     }
   }

@@ -19,6 +19,8 @@ export interface Live {
   readonly rates: Rates
   /** The present shortcuts; null: they are not known. */
   readonly shortcuts: readonly Shortcut[] | null
+  /** How a host has recently fallen behind its links; empty: none has. */
+  readonly behind: string
   readonly hosts: readonly HostRow[]
   /** Null: not known yet. */
   readonly violins: readonly ListRow[] | null
@@ -32,7 +34,7 @@ export interface Live {
 export function useLive(violin: string | null): Live {
   const [history, setHistory] = useState(emptyHistory)
   const earlier = useEarlier(violin, history.moments[0]?.at ?? null)
-  const { rates, shortcuts } = useCounters(violin)
+  const { rates, shortcuts, behind } = useCounters(violin)
   const [hosts, setHosts] = useState<readonly HostRow[]>([])
   const [violins, setViolins] = useState<readonly ListRow[] | null>(null)
   const [problem, setProblem] = useState('')
@@ -61,17 +63,19 @@ export function useLive(violin: string | null): Live {
   }
   useRepeated(listEveryMs, null, list, failed)
   const refresh = (): Promise<void> => list().catch(failed)
-  return { history, earlier, rates, shortcuts, hosts, violins, problem, hasAccess, refresh }
+  return { history, earlier, rates, shortcuts, behind, hosts, violins, problem, hasAccess, refresh }
 }
 
 /** Returns the rates and shortcuts of a VIOLIN. They change with its traffic, so `watch` does not report them. */
-function useCounters(violin: string | null): Pick<Live, 'rates' | 'shortcuts'> {
+function useCounters(violin: string | null): Pick<Live, 'rates' | 'shortcuts' | 'behind'> {
   const [rates, setRates] = useState<Rates>(new Map())
   const [shortcuts, setShortcuts] = useState<Live['shortcuts']>(null)
+  const [behind, setBehind] = useState('')
   const stats = useRef<Stats | null>(null)
   useEffect(() => {
     setRates(new Map())
     setShortcuts(null)
+    setBehind('')
     stats.current = null
   }, [violin])
   const update = async (): Promise<void> => {
@@ -79,13 +83,14 @@ function useCounters(violin: string | null): Pick<Live, 'rates' | 'shortcuts'> {
     const next = await ask('stats', { name: violin })
     const before = stats.current
     stats.current = next
+    setBehind(next.behind?.[0] ?? '')
     setRates((known) => addRates(known, before, next))
     const found = shortcutsOf(next.trunks.map((trunk) => ({ ...trunk, hosts: [trunk.host, trunk.peer] })))
     // An equal list keeps its identity, so that the picture is not drawn again.
     setShortcuts((known) => (JSON.stringify(known) === JSON.stringify(found) ? known : found))
   }
   useRepeated(statsEveryMs, violin, update, () => setShortcuts(null))
-  return { rates, shortcuts }
+  return { rates, shortcuts, behind }
 }
 
 /** Returns the events of a VIOLIN before its first state arrived at `openedAt`. */

@@ -39,6 +39,13 @@ export interface QueueReport {
   readonly marks: number
 }
 
+/** The frames that a link has held, with the sums of their lateness and of the link's `delay`. */
+export interface Lateness {
+  frames: number
+  lateMs: number
+  delayMs: number
+}
+
 /** Counts a dropped frame. Its offload header is at `at`. */
 export type DropListener = (reason: DropIndex, at: number, length: number) => void
 
@@ -95,6 +102,11 @@ export class LinkDirection {
       this.#busyUntilMs = nowMs
     }
     if (isNewRate || queueSettings.some((name) => settings[name] !== former[name])) this.#replaceQueue(nowMs)
+  }
+
+  /** The configured delay, without jitter; 0 if a trace sets it. */
+  get delayMs(): number {
+    return this.#settings.trace?.delaysUs === undefined ? this.#settings.delayMs : 0
   }
 
   /** Time by which {@link advance} must be called, so that no frame is late; Infinity: no frame waits. */

@@ -33,6 +33,10 @@ export class DelayQueue {
     return slot < 0 ? Infinity : (this.#due[slot] as number)
   }
 
+  dueMs(slot: number): number {
+    return this.#due[slot] as number
+  }
+
   /** Queues a frame that is stored in {@link frames}. */
   push(dueMs: number, slot: number): void {
     this.#due[slot] = dueMs

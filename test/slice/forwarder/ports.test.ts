@@ -191,3 +191,15 @@ test('counts the frames, bytes and drops of each port', () => {
   assert.deepEqual(ports.reports(0)[1]?.drops, [{ reason: 'link-down', frames: 2 }])
   assert.equal(buffers.drops.of('link-down') - before, 2)
 })
+
+test('reports how late the frames of a link left', () => {
+  const { ports, machines } = portsOfMachines(() => undefined)
+  const [mac, link] = ['02:00:00:00:00:01' as Mac, { delayMs: 10 }]
+  ports.add({ kind: 'port', port: 1, lan: 7 as LanKey, mac, source: { kind: 'tap', fd: -1 }, link }, 0)
+  for (const atMs of [0, 3]) {
+    machines[0]?.give(1)
+    ports.receive(atMs)
+  }
+  ports.release(14)
+  assert.deepEqual(ports.reports(14)[0]?.lateness, { frames: 2, lateMs: 5, delayMs: 20 })
+})

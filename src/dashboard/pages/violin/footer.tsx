@@ -11,6 +11,8 @@ import { formatTime, Timeline } from './timeline.tsx'
 interface FooterProps {
   readonly violin: string
   readonly message: string
+  /** Empty: none. */
+  readonly warning: string
   readonly earlier: readonly EarlierEvent[]
   readonly moments: readonly Moment[]
   /** The chosen event; null: the present. */
@@ -21,9 +23,10 @@ interface FooterProps {
 }
 
 export function Footer(props: FooterProps): VNode {
-  const { violin, message, earlier, moments, past, choose, replay, dock } = props
+  const { violin, message, warning, earlier, moments, past, choose, replay, dock } = props
   return (
     <footer>
+      {warning !== '' && <p class="behind">{warning}</p>}
       <div class="tabs">
         <Tabs dock={dock} first="What happened" label="Events, consoles and captures" />
         <span class="message" role="status">

@@ -86,6 +86,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
       <Footer
         violin={violin}
         message={live.problem === '' ? message : live.problem}
+        warning={live.behind}
         earlier={live.earlier}
         moments={moments}
         {...shown}

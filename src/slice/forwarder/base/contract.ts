@@ -11,7 +11,7 @@ import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { PingOutcome } from '#core/status/ping.ts'
 import type { DropCount } from '#frame/drops.ts'
 import type { LinkDirectionName } from '#core/spec/link.ts'
-import type { QueueReport } from '#frame/links/direction.ts'
+import type { Lateness, QueueReport } from '#frame/links/direction.ts'
 import type { LinkImpairment } from '#frame/links/settings.ts'
 import type { PathKind } from '#frame/paths/underlay-paths.ts'
 import type { Link } from '#syscalls/jails/rtnetlink.ts'
@@ -232,6 +232,8 @@ export interface PortReport {
   readonly rxBytes: number
   readonly txBytes: number
   readonly drops: readonly DropCount[]
+  /** Absent: its link has held no frame. */
+  readonly lateness?: Lateness
   /** Absent: no direction of its link has a rate. */
   readonly queues?: readonly (QueueReport & { readonly direction: LinkDirectionName })[]
 }

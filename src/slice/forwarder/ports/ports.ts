@@ -4,7 +4,7 @@
  */
 import { DropCounters, type DropIndex, dropReason } from '#frame/drops.ts'
 import { ethernetHeaderBytes, parseMac } from '#frame/ethernet.ts'
-import { LinkDirection, type LinkEnvironment } from '#frame/links/direction.ts'
+import { type Lateness, LinkDirection, type LinkEnvironment } from '#frame/links/direction.ts'
 import { seedFor } from '#frame/links/random.ts'
 import { type LinkImpairment, noImpairment } from '#frame/links/settings.ts'
 import { WaitingLinks } from '#frame/links/waiting.ts'
@@ -71,6 +71,7 @@ export interface PortEntry {
   /** Frames and bytes from the machine, then frames and bytes to it ({@link counter}). */
   readonly counters: Float64Array
   readonly drops: DropCounters
+  readonly lateness: Lateness
 }
 
 /** Indexes of {@link PortEntry.counters}. */
@@ -126,7 +127,7 @@ export class MachinePorts {
 
   reports(nowMs: number): PortReport[] {
     return Array.from(this.#byId.values(), (entry) => {
-      const { mac, lan, counters, drops } = entry
+      const { mac, lan, counters, drops, lateness } = entry
       const queues = linkDirections.flatMap((direction) => {
         const report = linkOf(entry, direction).report(nowMs)
         return report === null ? [] : [{ direction, ...report }]
@@ -139,6 +140,7 @@ export class MachinePorts {
         rxFrames: counters[counter.rxFrames] as number,
         rxBytes: counters[counter.rxBytes] as number,
         drops: drops.report(),
+        ...(lateness.frames === 0 ? {} : { lateness: { ...lateness } }),
         ...(queues.length === 0 ? {} : { queues })
       }
     })
@@ -184,7 +186,8 @@ export class MachinePorts {
       touched: false,
       captures: { machine: [], lan: [] },
       counters: new Float64Array(Object.keys(counter).length),
-      drops
+      drops,
+      lateness: { frames: 0, lateMs: 0, delayMs: 0 }
     }
     entry.port = this.#open(command.source, command.mac, this.#watcher, {
       readable: () => this.#setReadable(entry),
@@ -266,6 +269,10 @@ export class MachinePorts {
       if (entry === null || this.#generation[entry.index] !== target >>> (indexBits + 1)) {
         this.#buffers.drops.add(dropReason['port-closed'])
       } else {
+        const { lateness } = entry
+        lateness.frames++
+        lateness.lateMs += nowMs - this.#delayed.dueMs(slot)
+        lateness.delayMs += ((target & 1) === 0 ? entry.fromMachine : entry.toMachine).delayMs
         const at = frames.offset(slot)
         if ((target & 1) === 0)
           this.#events.frame(entry, at + offloadHeaderBytes, frames.length(slot) - offloadHeaderBytes)

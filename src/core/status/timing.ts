@@ -1,0 +1,85 @@
+/** Decides whether a host has kept up with its part of a VIOLIN, so that measurements are faithful. */
+
+/** Sums of one host over some time. */
+export interface Timing {
+  /** Frames that left a link with a delay or a rate, and the sum of the times by which they were late. */
+  readonly frames: number
+  readonly lateMs: number
+  /** For each of these frames, the shortest delay of the links in use. Lateness distorts that link the most. */
+  readonly delayMs: number
+  /** Frames that were dropped for one of the {@link overloadDrops}. */
+  readonly drops: number
+  /** The time that `busyMs` and `waitMs` cover. */
+  readonly elapsedMs: number
+  /** Time in which the busiest forwarding thread had work. */
+  readonly busyMs: number
+  /** Time in which the most delayed thread of the machines waited for a processor, beyond {@link wakeUpMs} a turn. */
+  readonly waitMs: number
+}
+
+export const noTiming: Timing = {
+  frames: 0,
+  lateMs: 0,
+  delayMs: 0,
+  drops: 0,
+  elapsedMs: 0,
+  busyMs: 0,
+  waitMs: 0
+}
+const fields = Object.keys(noTiming) as readonly (keyof Timing)[]
+
+/** Reasons of drops that the emulated network would not have. */
+export const overloadDrops: ReadonlySet<string> = new Set(['delay-queue', 'interface-busy', 'flood-queue'])
+/** Even an idle host can take this long to run a thread. */
+export const wakeUpMs = 0.3
+
+/** The limits aim at errors of 10 %. A frame also waits before the forwarder reads it, which no counter shows. */
+const maxLateShare = 0.04
+const maxWaitShare = 0.07
+const maxBusyShare = 0.9
+/** The start of a program causes this much on an idle host. */
+const ignored = { lateMs: 10, busyMs: 200, waitMs: 50, drops: 10 } as const
+
+export function addTiming(one: Timing, other: Timing): Timing {
+  const sum = { ...one }
+  for (const field of fields) sum[field] += other[field]
+  return sum
+}
+
+export function timingBetween(before: Timing | undefined, now: Timing): Timing {
+  return growth(before, now, fields)
+}
+
+/** Returns by how much counters have grown. If one has shrunk, all have started again at 0. */
+export function growth<Name extends string>(
+  before: Readonly<Record<NoInfer<Name>, number>> | undefined,
+  now: Readonly<Record<NoInfer<Name>, number>>,
+  names: readonly Name[]
+): Record<Name, number> {
+  const added: Record<Name, number> = { ...now }
+  if (before !== undefined && names.every((name) => now[name] >= before[name]))
+    for (const name of names) added[name] = now[name] - before[name]
+  return added
+}
+
+/** Returns how a host fell behind, and the remedy after a semicolon; null: it kept up. */
+export function timingProblem(host: string, timing: Timing): string | null {
+  const { frames, lateMs, delayMs, drops, elapsedMs, busyMs, waitMs } = timing
+  const share = (ms: number): string => `${Math.min(100, Math.round((100 * ms) / elapsedMs))} % of the time`
+  const isLate = lateMs > ignored.lateMs + Math.max(frames * wakeUpMs, delayMs * maxLateShare)
+  const isWaiting = waitMs > ignored.waitMs + elapsedMs * maxWaitShare
+  const isBusy = frames > 0 && busyMs > Math.max(ignored.busyMs, elapsedMs * maxBusyShare)
+  const causes = [
+    isLate && `frames left their links ${(lateMs / frames).toFixed(1)} ms late on average`,
+    isBusy && `the forwarder was busy ${share(busyMs)}`,
+    drops > ignored.drops && `${drops} frames were dropped for lack of time or buffers`,
+    isWaiting && `a machine waited for a processor ${share(waitMs)}`
+  ].filter((cause) => cause !== false)
+  if (causes.length === 0) return null
+  const remedy = isBusy
+    ? 'lower the rates of the links, stop other programs, or use more `threads:` or hosts'
+    : isLate || isWaiting
+      ? 'stop other programs on that host, or spread the machines over more hosts'
+      : 'lower the rates, delays or queues of the links'
+  return `${host} fell behind: ${causes.join(', ')}; ${remedy}`
+}
