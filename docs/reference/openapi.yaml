@@ -7717,6 +7717,12 @@ components:
           type: array
           items:
             type: string
+        behind:
+          description: "How hosts have recently fallen behind their links, each with its remedy; absent: none reports
+            that."
+          type: array
+          items:
+            type: string
         drops:
           description: Frames dropped since the slices started; absent in output of older daemons.
           type: array
@@ -8156,6 +8162,26 @@ components:
               rejected:
                 description: Rejected datagrams.
                 type: number
+        hosts:
+          description: "The totals of each host; null: unknown. Absent in output of older daemons."
+          type: array
+          items:
+            type: object
+            required:
+              - host
+              - timing
+            properties:
+              host:
+                type: string
+              timing:
+                anyOf:
+                  - $ref: "#/components/schemas/Timing"
+                  - type: "null"
+        behind:
+          description: As in Show.
+          type: array
+          items:
+            type: string
     StoredState:
       description: The part of a host's store that belongs into a recovery file.
       type: object
@@ -8253,6 +8279,40 @@ components:
                 type: array
                 items:
                   type: string
+    Timing:
+      description: Sums of one host over some time.
+      type: object
+      required:
+        - frames
+        - lateMs
+        - delayMs
+        - drops
+        - elapsedMs
+        - busyMs
+        - waitMs
+      properties:
+        frames:
+          description: Frames that left a link with a delay or a rate, and the sum of the times by which they were late.
+          type: number
+        lateMs:
+          type: number
+        delayMs:
+          description: For each of these frames, the shortest delay of the links in use. Lateness distorts that link the
+            most.
+          type: number
+        drops:
+          description: Frames that were dropped for one of the overloadDrops.
+          type: number
+        elapsedMs:
+          description: The time that `busyMs` and `waitMs` cover.
+          type: number
+        busyMs:
+          description: Time in which the busiest forwarding thread had work.
+          type: number
+        waitMs:
+          description: Time in which the most delayed thread of the machines waited for a processor, beyond wakeUpMs a
+            turn.
+          type: number
     Trace:
       type: object
       required:
@@ -8646,6 +8706,12 @@ components:
                     type: string
                 restrictions:
                   description: "What hosts of an older release prevent, each with its remedy; absent: nothing."
+                  type: array
+                  items:
+                    type: string
+                behind:
+                  description: "How hosts have recently fallen behind their links, each with its remedy; absent: none reports
+                    that."
                   type: array
                   items:
                     type: string

@@ -1,4 +1,5 @@
 /** Extracts measurements from the output of commands: round trips of ping, rates of iperf3, and printed numbers. */
+import type { Faithful } from '#core/status/verdict.ts'
 import type { Point, Series } from '#plot/plot.ts'
 import { type IperfRate, iperfRates } from './iperf.ts'
 import { parseScript } from '#core/base/shell.ts'
@@ -24,6 +25,9 @@ export interface Value {
   /** Such as `round trip, ms`. */
   readonly quantity: string
   readonly value: number
+  /** The numbers of which it is the mean; absent: there is only one. */
+  readonly samples?: readonly number[]
+  readonly faithful?: Faithful
 }
 
 /** Also as bc, awk and Python print it: `.5`, `1e-05`. An exponent needs its sign, because `12e34` can be a hash. */
@@ -44,7 +48,8 @@ export function meansOf(lines: readonly OutputLine[]): Value[] {
     steps.flatMap(([step, own]) => {
       const values = valuesIn(own)
       const total = values.reduce((sum, value) => sum + value, 0)
-      return values.length === 0 ? [] : [{ step, quantity, value: total / values.length }]
+      const samples = values.length > 1 ? { samples: values } : {}
+      return values.length === 0 ? [] : [{ step, quantity, value: total / values.length, ...samples }]
     })
   )
 }

@@ -4,6 +4,7 @@ import type { Service } from '#api/contract.ts'
 import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { Schedule, type ExperimentStep } from '#core/spec/experiment.ts'
+import type { Faithful } from '#core/status/verdict.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { line, reportLine } from '#terminal/print.ts'
 import type { Scenario } from '#topology/scenario/scenario.ts'
@@ -12,6 +13,7 @@ import { withTrashNotice } from '#client/base/trash-notice.ts'
 import { describeAction, runStep } from './actions.ts'
 import { isMeasuring, type Value } from './measured.ts'
 import { maxMeasuredLines, resultNames, type Results } from './results.ts'
+import { TimingLog } from './timing-log.ts'
 import { counted } from '#core/base/list-first.ts'
 
 /** Timeout for deleting the VIOLIN afterwards. */
@@ -21,7 +23,8 @@ export interface Outcome {
   readonly steps: number
   readonly good: number
   readonly failed: readonly { readonly step: string; readonly reason: string }[]
-  /** Values that are missing. */
+  readonly faithful: Faithful
+  /** Values that are missing, and hosts that fell behind. */
   readonly warnings: readonly string[]
 }
 
@@ -58,7 +61,12 @@ export async function runExperiment(
     const results = await createResults()
     const environment = await environmentOf(service, scenario, startedAt, again)
     await results.writeFile(resultNames.environment, `${JSON.stringify(environment, null, 2)}\n`)
-    const failed = signal.aborted ? [] : await runSteps(service, scenario, results, signal)
+    const timing = new TimingLog(
+      environment.entities.flatMap(({ host }) => host ?? []),
+      () => service.stats({ name: topology.name })
+    )
+    const failed = signal.aborted ? [] : await runSteps(service, scenario, results, timing, signal)
+    const verdict = await results.judge(timing)
     const about = `Run on ${startedAt}, seed ${scenario.seed}, VIOLIN ${environment.violin}, ${counted(environment.hosts.length, 'host')}.`
     await results.close(scenario.name, about, scenario.steps)
     if (signal.aborted)
@@ -71,8 +79,16 @@ export async function runExperiment(
     const values = results.values.filter(({ step }) => failed.every((one) => one.step !== step))
     const succeeded = steps.filter(({ name }) => failed.every(({ step }) => step !== name))
     const warnings = succeeded.flatMap((step) => missingValueWarning(step, values, results.cutSteps) ?? [])
+    warnings.push(...verdict.warnings)
     for (const warning of warnings) reportLine(`! ${warning}`)
-    return { steps: steps.length, good: succeeded.length, failed, warnings, values }
+    return {
+      steps: steps.length,
+      good: succeeded.length,
+      failed,
+      faithful: verdict.faithful,
+      warnings,
+      values
+    }
   } finally {
     if (!keep) await remove(service, lifecycle, topology.name)
   }
@@ -121,10 +137,12 @@ async function runSteps(
   service: Service,
   scenario: Scenario,
   results: Results,
+  timing: TimingLog,
   signal: AbortSignal
 ): Promise<Outcome['failed']> {
   const schedule = new Schedule(scenario.steps)
   const failed: { step: string; reason: string }[] = []
+  await timing.sample(0)
   const startMs = performance.now()
   const now = (): number => Math.round((performance.now() - startMs) * 1_000) / 1_000
   const env = { ...scenario.env, SEED: String(scenario.seed) }
@@ -154,7 +172,9 @@ async function runSteps(
       },
       finished: finished.signal
     })
-    results.add({ kind: 'ended', atMs: now(), step: step.name, ...ended })
+    const atMs = now()
+    timing.cut(atMs)
+    results.add({ kind: 'ended', atMs, step: step.name, ...ended })
     if (!ended.good) {
       failed.push({ step: step.name, reason: ended.reason })
       reportLine(`${seconds(now())}  ${step.name} failed: ${ended.reason}`)
@@ -162,7 +182,7 @@ async function runSteps(
     schedule.finish(step.name, ended.good, now())
     wakeUp.resolve()
   }
-  const running: Promise<void>[] = []
+  const running = [timing.follow(now, finished.signal)]
   while (!schedule.isFinished && !signal.aborted) {
     for (const step of schedule.due(now())) running.push(start(step))
     const waitMs = schedule.nextStartMs - now()
@@ -175,12 +195,20 @@ async function runSteps(
   }
   finished.abort()
   await Promise.all(running)
-  for (const { name, when } of schedule.neverStarted) {
+  return [...failed, ...logNeverStarted(schedule, results, signal, now())]
+}
+
+function logNeverStarted(
+  schedule: Schedule<ExperimentStep>,
+  results: Results,
+  signal: AbortSignal,
+  atMs: number
+): Outcome['failed'] {
+  return schedule.neverStarted.map(({ name, when }) => {
     const reason = signal.aborted ? 'interrupted' : when.kind === 'after' ? `${when.step} failed` : ''
-    results.add({ kind: 'never', atMs: now(), step: name, reason })
-    failed.push({ step: name, reason })
-  }
-  return failed
+    results.add({ kind: 'never', atMs, step: name, reason })
+    return { step: name, reason }
+  })
 }
 
 interface Environment {

@@ -8,12 +8,16 @@ import { dirname, join } from 'node:path'
 import { once } from 'node:events'
 import { errorData } from '#core/base/errors.ts'
 import type { ExperimentStep } from '#core/spec/experiment.ts'
+import { timingProblem } from '#core/status/timing.ts'
+import { type Span, type Verdict, verdictOf } from '#core/status/verdict.ts'
 import { makeFolder, syncPath } from '#process/durable.ts'
 import type { AppendableFile } from './actions.ts'
-import type { Plot } from '#plot/plot.ts'
+import { behindLabel, type Plot, type Series } from '#plot/plot.ts'
 import { plotSvgFile } from '#plot/file.ts'
-import { figureOf, pageOf } from '#plot/page.ts'
+import { figureOf, pageOf, warningsOf } from '#plot/page.ts'
 import { escape } from '#plot/svg.ts'
+import { cdfPlots } from './distribution.ts'
+import type { TimingLog } from './timing-log.ts'
 import { type OutputLine, meansOf, parseMeasurements, type Value } from './measured.ts'
 import { queuePlots, queueValues, type TimedSample } from './queues.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
@@ -25,6 +29,8 @@ export const resultNames = {
   results: 'results.jsonl',
   page: 'index.html',
   environment: 'environment.json',
+  /** Whether the hosts kept up, and their samples. */
+  timing: 'timing.json',
   /** Gathered files, with a folder for each step. */
   files: 'files',
   /** The scenario and its topology, to run it again. */
@@ -74,6 +80,9 @@ export class Results {
   readonly #samples: TimedSample[] = []
   readonly #lines: OutputLine[] = []
   readonly #cutSteps = new Set<string>()
+  #verdict: Verdict = { faithful: null, warnings: [], steps: {} }
+  /** The times in which a host fell behind. */
+  #behind: readonly Span[] = []
   #writeError: Error | null = null
 
   /** The folder must exist. */
@@ -104,9 +113,21 @@ export class Results {
 
   /** Returns the means of what each step measured until now. */
   get values(): Value[] {
-    return [...meansOf(this.#lines), ...queueValues(this.#samples)].filter(
-      ({ step }) => !this.#cutSteps.has(step)
-    )
+    return [...meansOf(this.#lines), ...queueValues(this.#samples)]
+      .filter(({ step }) => !this.#cutSteps.has(step))
+      .map((value) => ({ ...value, faithful: this.#verdict.steps[value.step] ?? null }))
+  }
+
+  /** Decides whether the run was faithful, and stores that. Values and plots then have their marks. */
+  async judge({ samples, unknownHosts }: TimingLog): Promise<Verdict> {
+    const spans = this.values.map(({ step }): [string, Span] => {
+      const [began, ended] = this.#entries.filter((one) => one.step === step)
+      return [step, { fromMs: began?.atMs ?? 0, atMs: ended?.atMs ?? Infinity }]
+    })
+    this.#verdict = verdictOf(samples, new Map(spans), unknownHosts)
+    this.#behind = samples.filter((sample) => timingProblem(sample.host, sample) !== null)
+    await this.writeFile(resultNames.timing, `${JSON.stringify({ ...this.#verdict, samples }, null, 2)}\n`)
+    return this.#verdict
   }
 
   /** Writes a file in the folder. */
@@ -137,9 +158,9 @@ export class Results {
     const startedAtMs = new Map(
       this.#entries.flatMap((one) => (one.kind === 'began' ? [[one.step, one.atMs] as const] : []))
     )
-    const plots = this.#plots(steps, startedAtMs)
+    const plots = [...this.#plots(steps, startedAtMs), ...cdfPlots(this.values)]
     for (const plot of plots)
-      await this.writeFile(`${plot.title.toLowerCase().replace(' ', '-')}.svg`, plotSvgFile(plot))
+      await this.writeFile(`${plot.title.toLowerCase().replaceAll(' ', '-')}.svg`, plotSvgFile(plot))
     await this.writeFile(resultNames.page, this.#page(title, summary, steps, startedAtMs, plots))
     this.#stream.end()
     if (!this.#stream.closed) await once(this.#stream, 'close')
@@ -157,7 +178,22 @@ export class Results {
       ...queuePlots(this.#samples)
     ]
       .filter(({ series }) => series.length > 0)
-      .map((plot) => ({ kind: 'lines', x: { label: 'seconds' }, goals: marks, ...plot }))
+      .map((plot) => ({
+        kind: 'lines',
+        x: { label: 'seconds' },
+        goals: marks,
+        ...plot,
+        series: plot.series.map((one) => this.#marked(one))
+      }))
+  }
+
+  /** A point stands for the time since the point before it. */
+  #marked(series: Series): Series {
+    const behind = series.points.map(([seconds], index) => {
+      const since = series.points[index - 1]?.[0] ?? seconds
+      return this.#behind.some(({ fromMs, atMs }) => fromMs < seconds * 1_000 && atMs >= since * 1_000)
+    })
+    return { ...series, behind }
   }
 
   #page(
@@ -179,13 +215,14 @@ export class Results {
             : 'reason' in ended
               ? ended.reason
               : ''
+      const mark = this.#verdict.steps[name] === false ? ` <span class="bad">${behindLabel}</span>` : ''
       const does = this.#entries.find((one) => one.kind === 'began' && one.step === name)
       const seconds = (ms: number | undefined): string => (ms === undefined ? '' : (ms / 1_000).toFixed(3))
-      return `<tr><td><span class="${good ? 'good' : 'bad'}">${good ? '✔' : '✖'}</span></td><td>${escape(name)}</td><td class="name"><code>${escape(does?.kind === 'began' ? does.does : '')}</code></td><td class="number">${seconds(from)}</td><td class="number">${ended?.kind === 'ended' ? seconds(ended.atMs) : ''}</td><td>${escape(reason)}</td></tr>`
+      return `<tr><td><span class="${good ? 'good' : 'bad'}">${good ? '✔' : '✖'}</span></td><td>${escape(name)}</td><td class="name"><code>${escape(does?.kind === 'began' ? does.does : '')}</code></td><td class="number">${seconds(from)}</td><td class="number">${ended?.kind === 'ended' ? seconds(ended.atMs) : ''}</td><td>${escape(reason)}${mark}</td></tr>`
     })
     return pageOf(
       title,
-      `<p>${escape(summary)}</p>
+      `<p>${escape(summary)}</p>${warningsOf(this.#verdict.warnings)}
 <div class="plots">${plots.map(figureOf).join('\n')}</div>
 <div class="scroll"><table><thead><tr><th></th><th>step</th><th>does</th><th class="number">began, s</th><th class="number">ended, s</th><th></th></tr></thead>
 <tbody>${rows.join('\n')}</tbody></table></div>`

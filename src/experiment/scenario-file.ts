@@ -31,7 +31,7 @@ export interface ExperimentOptions {
 
 /** The result of one run, or of a series with `matrix:` or `repeat:`, as `violin run --json` prints it. */
 export type ExperimentResult = { readonly name: string; readonly folder: string } & (
-  | Pick<Outcome, 'steps' | 'good' | 'failed' | 'warnings'>
+  | Pick<Outcome, 'steps' | 'good' | 'failed' | 'faithful' | 'warnings'>
   | SeriesOutcome
 )
 
@@ -75,8 +75,10 @@ export async function runScenarioFile(
     )
     return { name, folder, ...outcome }
   }
-  const { steps, good, failed, warnings } = await replaceResults(folder, (create) => run(0, folder, create))
-  return { name, folder, steps, good, failed, warnings }
+  const { steps, good, failed, faithful, warnings } = await replaceResults(folder, (create) =>
+    run(0, folder, create)
+  )
+  return { name, folder, steps, good, failed, faithful, warnings }
 }
 
 type Settings = Pick<ParseOptions, 'variables' | 'driver'>

@@ -1,9 +1,9 @@
 /** Runs an experiment for each combination of its `matrix:`, and writes the summary of all runs. */
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
+import { allFaithful, type Faithful } from '#core/status/verdict.ts'
 import { plotSvgFile } from '#plot/file.ts'
-import { figureOf, pageOf } from '#plot/page.ts'
-import { formatNumber } from '#plot/plot.ts'
+import { figureOf, pageOf, warningsOf } from '#plot/page.ts'
 import { escape } from '#plot/svg.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Run } from '#topology/scenario/matrix.ts'
@@ -13,11 +13,13 @@ import {
   type MeasuredRun,
   missingValues,
   summarize,
+  summaryCdfs,
   summaryCsv,
   summaryPlots,
   type SummaryRow,
   valuesCsv
 } from './summary.ts'
+import { summaryLegend, summaryTables } from './summary-tables.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 
 export interface SeriesOutcome {
@@ -25,7 +27,8 @@ export interface SeriesOutcome {
   readonly steps: number
   readonly good: number
   readonly failed: readonly { readonly run: number; readonly step: string; readonly reason: string }[]
-  /** Values that are missing. */
+  readonly faithful: Faithful
+  /** Values that are missing, and hosts that fell behind. */
   readonly warnings: readonly string[]
   readonly summary: readonly SummaryRow[]
 }
@@ -63,7 +66,8 @@ export async function runSeries(
       outcomes.push(outcome)
     }
   } finally {
-    if (created !== undefined) await writeSummary(title, folder, measured, variables)
+    if (created !== undefined)
+      await writeSummary(title, folder, measured, variables, warningsOfRuns(outcomes))
   }
   const sum = (count: (outcome: Outcome) => number): number =>
     outcomes.reduce((total, outcome) => total + count(outcome), 0)
@@ -74,12 +78,14 @@ export async function runSeries(
     steps: sum(({ steps }) => steps),
     good: sum(({ good }) => good),
     failed: outcomes.flatMap(({ failed }, index) => failed.map((one) => ({ run: index + 1, ...one }))),
-    warnings: [
-      ...outcomes.flatMap(({ warnings }, index) => warnings.map((text) => `run ${index + 1}: ${text}`)),
-      ...missing
-    ],
+    faithful: allFaithful(outcomes),
+    warnings: [...warningsOfRuns(outcomes), ...missing],
     summary: summarize(measured)
   }
+}
+
+function warningsOfRuns(outcomes: readonly Outcome[]): string[] {
+  return outcomes.flatMap(({ warnings }, index) => warnings.map((text) => `run ${index + 1}: ${text}`))
 }
 
 export function describeRun({ variables, repetition }: Run): string {
@@ -92,33 +98,37 @@ async function writeSummary(
   title: string,
   folder: string,
   runs: readonly MeasuredRun[],
-  variables: readonly string[]
+  variables: readonly string[],
+  warnings: readonly string[]
 ): Promise<void> {
   const rows = summarize(runs)
-  const plots = summaryPlots(rows, variables)
+  const plots = [...summaryPlots(rows, variables), ...summaryCdfs(runs)]
   await writeUserFile(join(folder, resultNames.summary), summaryCsv(rows, variables))
   await writeUserFile(join(folder, resultNames.values), valuesCsv(runs, variables))
   for (const plot of plots)
     await writeUserFile(
-      join(folder, `${plot.y.label.replace(/,.*/, '').replaceAll(' ', '-')}.svg`),
+      join(
+        folder,
+        `${plot.title
+          .replace(/(?:,| \().*/, '')
+          .toLowerCase()
+          .replaceAll(' ', '-')}.svg`
+      ),
       plotSvgFile(plot)
     )
-  const head = [...variables, 'step', 'quantity', 'runs', 'mean', 'spread']
-  const cells = rows.map((row) => [
-    ...variables.map((name) => row.variables[name] ?? ''),
-    row.step,
-    row.quantity,
-    row.runs,
-    formatNumber(row.mean),
-    formatNumber(row.spread)
-  ])
+  const tables = summaryTables(rows).map(
+    ({
+      head,
+      cells
+    }) => `<div class="scroll"><table><thead><tr>${head.map((name) => `<th>${escape(name)}</th>`).join('')}</tr></thead>
+<tbody>${cells.map((row) => `<tr>${row.map((cell) => `<td>${escape(cell)}</td>`).join('')}</tr>`).join('\n')}</tbody></table></div>`
+  )
   const links = runs.map(
     (run, index) =>
       `<a href="${resultNames.runs}/${index + 1}/${resultNames.page}">${index + 1}</a> ${escape(describeRun(run))}`
   )
   const body = `<div class="plots">${plots.map(figureOf).join('\n')}</div>
-<div class="scroll"><table><thead><tr>${head.map((name) => `<th>${escape(name)}</th>`).join('')}</tr></thead>
-<tbody>${cells.map((row) => `<tr>${row.map((cell) => `<td>${escape(String(cell))}</td>`).join('')}</tr>`).join('\n')}</tbody></table></div>
+${tables.join('<br>')}${warningsOf([...summaryLegend(rows), ...warnings])}
 <p>Runs: ${links.join('; ')}</p>`
   await writeUserFile(join(folder, resultNames.page), pageOf(title, body))
 }

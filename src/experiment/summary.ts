@@ -1,8 +1,10 @@
 /** Summarizes the runs of an experiment: mean and spread of each measured value, as a table, CSV and plots. */
 import { formatCsv } from '#core/base/csv.ts'
+import { allFaithful, type Faithful } from '#core/status/verdict.ts'
 import type { Plot, Series } from '#plot/plot.ts'
 import type { Run } from '#topology/scenario/matrix.ts'
 import { axisOf } from './axis.ts'
+import { cdfPlots, percentileNames, type Percentiles, percentilesOf } from './distribution.ts'
 import type { Value } from './measured.ts'
 
 /** A run and what it measured. */
@@ -11,7 +13,7 @@ export interface MeasuredRun extends Run {
 }
 
 /** One value over all repetitions of a combination. */
-export interface SummaryRow {
+export interface SummaryRow extends Percentiles {
   readonly variables: Readonly<Record<string, string>>
   readonly step: string
   readonly quantity: string
@@ -20,13 +22,15 @@ export interface SummaryRow {
   readonly mean: number
   /** Sample standard deviation; 0 for a single run. */
   readonly spread: number
+  readonly faithful: Faithful
 }
 
 /** Returns a row for each combination of variables and each value, in the order of the runs. */
 export function summarize(runs: readonly MeasuredRun[]): SummaryRow[] {
-  const groups = new Map<string, Pick<SummaryRow, 'variables' | 'step' | 'quantity'> & { values: number[] }>()
+  const groups = new Map<string, Pick<SummaryRow, 'variables' | 'step' | 'quantity'> & { values: Value[] }>()
   for (const { variables, values } of runs)
-    for (const { step, quantity, value } of values) {
+    for (const value of values) {
+      const { step, quantity } = value
       const key = JSON.stringify([...variables.values(), step, quantity])
       const group = groups.get(key) ?? {
         variables: Object.fromEntries(variables),
@@ -38,10 +42,17 @@ export function summarize(runs: readonly MeasuredRun[]): SummaryRow[] {
       groups.set(key, group)
     }
   return Array.from(groups.values(), ({ values, ...group }) => {
-    const mean = values.reduce((sum, value) => sum + value, 0) / values.length
-    const squares = values.reduce((sum, value) => sum + (value - mean) ** 2, 0)
+    const mean = values.reduce((sum, { value }) => sum + value, 0) / values.length
+    const squares = values.reduce((sum, { value }) => sum + (value - mean) ** 2, 0)
     const spread = values.length < 2 ? 0 : Math.sqrt(squares / (values.length - 1))
-    return { ...group, runs: values.length, mean, spread }
+    return {
+      ...group,
+      runs: values.length,
+      mean,
+      spread,
+      ...percentilesOf(values),
+      faithful: allFaithful(values)
+    }
   })
 }
 
@@ -61,44 +72,54 @@ export function missingValues(runs: readonly MeasuredRun[]): string[] {
 
 export function summaryCsv(rows: readonly SummaryRow[], variables: readonly string[]): string {
   return formatCsv([
-    [...variables, 'step', 'quantity', 'runs', 'mean', 'spread'],
+    [...variables, 'step', 'quantity', 'runs', 'mean', 'spread', ...percentileNames, 'faithful'],
     ...rows.map((row) => [
       ...variables.map((name) => row.variables[name] ?? ''),
       row.step,
       row.quantity,
       row.runs,
       row.mean,
-      row.spread
+      row.spread,
+      ...percentileNames.map((name) => row[name] ?? ''),
+      faithfulCell(row.faithful)
     ])
   ])
+}
+
+/** Returns a number, because the text `false` is true in most programs. */
+function faithfulCell(faithful: Faithful = null): number | '' {
+  return faithful === null ? '' : Number(faithful)
 }
 
 /** Returns a row for each value of each run. */
 export function valuesCsv(runs: readonly MeasuredRun[], variables: readonly string[]): string {
   const rows = runs.flatMap(({ variables: own, repetition, values }, index) =>
-    values.map(({ step, quantity, value }) => [
+    values.map(({ step, quantity, value, faithful }) => [
       index + 1,
       ...variables.map((name) => own.get(name) ?? ''),
       repetition,
       step,
       quantity,
-      value
+      value,
+      faithfulCell(faithful)
     ])
   )
-  return formatCsv([['run', ...variables, 'repetition', 'step', 'quantity', 'value'], ...rows])
+  return formatCsv([['run', ...variables, 'repetition', 'step', 'quantity', 'value', 'faithful'], ...rows])
 }
 
 /**
- * Returns a plot for each quantity over the first variable whose values are numbers. The other variables and the
- * step distinguish the lines.
+ * Returns a plot for each quantity over the first variable whose values are numbers, or else bars over the first
+ * variable. The other variables and the step distinguish the series.
  */
 export function summaryPlots(rows: readonly SummaryRow[], variables: readonly string[]): Plot[] {
   const [found] = variables.flatMap((name) => {
     const scale = axisOf(rows.map((row) => row.variables[name] ?? ''))
     return scale === null ? [] : [{ axis: name, ...scale }]
   })
-  if (found === undefined) return []
-  const { axis, unit, numbers } = found
+  const axis = found?.axis ?? variables[0]
+  if (axis === undefined) return []
+  const names = [...new Set(rows.map((row) => row.variables[axis] ?? ''))]
+  const { unit, numbers } = found ?? { unit: '', numbers: new Map(names.map((name, at) => [name, at])) }
   const others = variables.filter((name) => name !== axis)
   return [...new Set(rows.map(({ quantity }) => quantity))].map((quantity): Plot => {
     const lines = new Map<string, SummaryRow[]>()
@@ -112,15 +133,26 @@ export function summaryPlots(rows: readonly SummaryRow[], variables: readonly st
       return {
         name,
         points: sorted.map((row) => [x(row), row.mean]),
-        spreads: sorted.map(({ spread }) => spread)
+        spreads: sorted.map(({ spread }) => spread),
+        behind: sorted.map(({ faithful }) => faithful === false)
       }
     })
     return {
-      kind: 'lines',
-      title: `${quantity} (mean and standard deviation)`,
-      x: { label: unit === '' ? axis : `${axis}, ${unit}` },
+      kind: found === undefined ? 'bars' : 'lines',
+      title: rows.some(({ runs }) => runs > 1) ? `${quantity} (mean and standard deviation)` : quantity,
+      x: { label: unit === '' ? axis : `${axis}, ${unit}`, ...(found === undefined ? { names } : {}) },
       y: { label: quantity },
       series
     }
   })
+}
+
+/** Returns the CDFs, with a line for each step and combination. */
+export function summaryCdfs(runs: readonly MeasuredRun[]): Plot[] {
+  return cdfPlots(
+    runs.flatMap(({ variables, values }) => {
+      const settings = Array.from(variables, ([name, value]) => `${name}=${value}`)
+      return values.map((value) => ({ ...value, step: [value.step, ...settings].join(', ') }))
+    })
+  )
 }

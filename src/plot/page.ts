@@ -1,6 +1,6 @@
 /** An HTML page without external resources: style, and plots with legends. */
 import type { Plot } from './plot.ts'
-import { escape, plotSvg } from './svg.ts'
+import { escape, plotSvg, seriesClass } from './svg.ts'
 
 /** Colours by Okabe and Ito, which colour-blind people can distinguish; lines also differ in their dashes. */
 export const lightColours: readonly string[] = [
@@ -36,9 +36,9 @@ figure { margin: 0; padding: 1rem; background: var(--card); border: 1px solid va
 svg { display: block; width: 100%; height: auto } svg text { font: 12px system-ui, sans-serif; fill: var(--dim) }
 svg .label { fill: var(--ink) } svg .grid { stroke: var(--rule); fill: none } svg .axis { stroke: var(--dim); fill: none }
 svg path.goal { stroke: var(--dim); stroke-dasharray: 4 4; fill: none } svg text.goal { fill: var(--dim); font-style: italic }
-svg .line { fill: none; stroke-width: 2.2 }
+svg .line { fill: none; stroke-width: 2.2 } svg .behind { stroke: var(--bad); stroke-width: 1.6 }
 .legend { display: flex; flex-wrap: wrap; gap: .1rem 1.1rem; margin: 0 0 .4rem; font-size: .85rem } .legend svg { display: inline-block; width: 28px; height: 10px; margin-right: .4rem }
-${lightColours.map((_, i) => `path.s${i} { stroke: var(--s${i}); stroke-dasharray: ${dashes[i]} } circle.s${i} { fill: var(--s${i}) }`).join('\n')}
+${lightColours.map((_, i) => `path.s${i} { stroke: var(--s${i}); stroke-dasharray: ${dashes[i]} } circle.s${i}, rect.s${i} { fill: var(--s${i}) }`).join('\n')}
 `
 
 /** Returns an HTML page; `body` is HTML. */
@@ -52,10 +52,14 @@ ${body}
 `
 }
 
+export function warningsOf(warnings: readonly string[]): string {
+  return warnings.map((text) => `<p class="bad">${escape(text)}</p>`).join('')
+}
+
 export function figureOf(plot: Plot): string {
   const legend = plot.series.map(
     ({ name }, i) =>
-      `<span><svg viewBox="0 0 28 10"><path class="line s${i}" d="M0 5H28"/></svg>${escape(name)}</span>`
+      `<span><svg viewBox="0 0 28 10"><path class="line ${seriesClass(i)}" d="M0 5H28"/></svg>${escape(name)}</span>`
   )
   return `<figure><h3>${escape(plot.title)}</h3><div class="legend">${legend.join('')}</div>${plotSvg(plot)}</figure>`
 }

@@ -5,6 +5,8 @@ export type Point = readonly [x: number, y: number]
 export interface Axis {
   readonly label: string
   readonly log?: boolean
+  /** The names of the groups of bars at 0, 1, 2 and so on. */
+  readonly names?: readonly string[]
 }
 
 export interface Series {
@@ -12,14 +14,18 @@ export interface Series {
   readonly points: readonly Point[]
   /** Distance from each point to both ends of its error bar; absent: no error bars. */
   readonly spreads?: readonly number[]
+  /** Whether each point is crossed out, because a host fell behind. */
+  readonly behind?: readonly boolean[]
 }
 
+export const behindLabel = 'a host fell behind'
+
 /**
- * A plot with lines through points, or a cumulative distribution (`cdf`). The points of a distribution are (value,
+ * A plot with lines through points, bars, or a cumulative distribution (`cdf`). The points of a distribution are (value,
  * share of all values up to this value).
  */
 export interface Plot {
-  readonly kind: 'lines' | 'cdf'
+  readonly kind: 'lines' | 'bars' | 'cdf'
   readonly title: string
   readonly x: Axis
   readonly y: Axis

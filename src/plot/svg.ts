@@ -1,5 +1,5 @@
-/** Draws a plot as SVG: axes with ticks, lines or steps, and goals. The style of the page defines the colours. */
-import { type Axis, formatNumber, type Plot, type Point } from './plot.ts'
+/** Draws a plot as SVG: axes with ticks, lines, bars or steps, and goals. The style of the page defines the colours. */
+import { type Axis, behindLabel, formatNumber, type Plot, type Point, type Series } from './plot.ts'
 
 export const width = 680
 export const height = 340
@@ -8,6 +8,9 @@ const right = 16
 const top = 14
 const bottom = 46
 const ticks = 6
+const seriesStyles = 7
+/** The part of its room that a group of bars fills. */
+const barsShare = 0.6
 /** A logarithmic axis spans at least this ratio. */
 const minRatio = 5
 /** Room between the data and the frame, as a share of the range. */
@@ -23,12 +26,15 @@ export function plotSvg(plot: Plot): string {
   const points = plot.series.flatMap((series) => series.points)
   if (points.length === 0) return ''
   const goals = plot.goals ?? []
-  const x = scaleOf(
-    plot.x,
-    [...points.map(([x]) => x), ...goals.flatMap((goal) => (goal.axis === 'x' ? goal.at : []))],
-    left,
-    width - right
-  )
+  const x =
+    plot.kind === 'bars'
+      ? groupScale(plot.x.names ?? [])
+      : scaleOf(
+          plot.x,
+          [...points.map(([x]) => x), ...goals.flatMap((goal) => (goal.axis === 'x' ? goal.at : []))],
+          left,
+          width - right
+        )
   const upperEnds = plot.series.flatMap(({ points: own, spreads = [] }) =>
     spreads.map((spread, index) => (own[index] as Point)[1] + spread)
   )
@@ -39,33 +45,56 @@ export function plotSvg(plot: Plot): string {
     height - bottom,
     top
   )
-  const lines = plot.series.map((series, index) => {
-    const path = plot.kind === 'cdf' ? steps(series.points, x, y) : through(series.points, x, y)
-    const dots =
-      plot.kind === 'cdf'
-        ? ''
-        : series.points
-            .map(
-              ([a, b]) =>
-                `<circle class="s${index}" cx="${px(x.at(a))}" cy="${px(y.at(b))}" r="3.5"><title>${escape(series.name)}: ${formatNumber(a)}, ${formatNumber(b)}</title></circle>`
-            )
-            .join('')
-    const bars = (series.spreads ?? []).map((spread, at) => {
-      const [a, b] = series.points[at] as Point
-      return `M${px(x.at(a))} ${px(y.at(b - spread))}V${px(y.at(b + spread))}`
-    })
-    const errors = bars.length === 0 ? '' : `<path class="line s${index}" d="${bars.join('')}"/>`
-    return `<path class="line s${index}" d="${path}"><title>${escape(series.name)}</title></path>${errors}${dots}`
-  })
   return [
     `<svg viewBox="0 0 ${width} ${height}" role="img" aria-label="${escape(plot.title)}">`,
     ...axes(plot, x, y),
     ...goals.map(({ axis, at, label }) =>
       axis === 'x' ? upright(x.at(at), label) : across(y.at(at), label)
     ),
-    ...lines,
+    ...plot.series.map((series, index) => seriesSvg(plot, series, index, x, y)),
+    ...(plot.series.some(({ behind }) => behind?.includes(true))
+      ? [`${cross(left + 5, height - 12)}<text x="${left + 16}" y="${height - 8}">${behindLabel}</text>`]
+      : []),
     '</svg>'
   ].join('\n')
+}
+
+/** Returns the class of a series. The styles repeat. */
+export function seriesClass(index: number): string {
+  return `s${index % seriesStyles}`
+}
+
+function seriesSvg(plot: Plot, series: Series, index: number, x: Scale, y: Scale): string {
+  const [style, name] = [seriesClass(index), escape(series.name)]
+  const line = (path: string): string =>
+    `<path class="line ${style}" d="${path}"><title>${name}</title></path>`
+  if (plot.kind === 'cdf') return line(steps(series.points, x, y))
+  const isBar = plot.kind === 'bars'
+  const barWidth = isBar ? (barsShare * (x.at(1) - x.at(0))) / plot.series.length : 0
+  const shapes = series.points.map(([a, b], at) => {
+    const [middle, end] = [x.at(a) + (index - (plot.series.length - 1) / 2) * barWidth, y.at(b)]
+    const title = `<title>${name}: ${escape(plot.x.names?.[a] ?? formatNumber(a))}, ${formatNumber(b)}</title>`
+    const spread = series.spreads?.[at] ?? 0
+    return [
+      isBar
+        ? `<rect class="${style}" x="${px(middle - barWidth / 2)}" y="${px(Math.min(end, y.at(0)))}" width="${px(barWidth)}" height="${px(Math.abs(end - y.at(0)))}" opacity=".6">${title}</rect>`
+        : `<circle class="${style}" cx="${px(middle)}" cy="${px(end)}" r="3.5">${title}</circle>`,
+      spread > 0 ? line(`M${px(middle)} ${px(y.at(b - spread))}V${px(y.at(b + spread))}`) : '',
+      series.behind?.[at] === true ? cross(middle, end) : ''
+    ].join('')
+  })
+  return `${isBar ? '' : line(through(series.points, x, y))}${shapes.join('')}`
+}
+
+function cross(x: number, y: number): string {
+  return `<path class="behind" d="M${px(x - 5)} ${px(y - 5)}l10 10m0 -10l-10 10"/>`
+}
+
+function groupScale(names: readonly string[]): Scale {
+  return {
+    at: (value) => left + ((value + 0.5) * (width - left - right)) / names.length,
+    ticks: [...names.keys()]
+  }
 }
 
 export function escape(text: string): string {
@@ -82,7 +111,7 @@ function axes(plot: Plot, x: Scale, y: Scale): string[] {
     ),
     ...x.ticks.map(
       (value) =>
-        `<path class="grid" d="M${px(x.at(value))} ${top}V${height - bottom}"/><text x="${px(x.at(value))}" y="${height - bottom + 18}" text-anchor="middle">${formatNumber(value)}</text>`
+        `<path class="grid" d="M${px(x.at(value))} ${top}V${height - bottom}"/><text x="${px(x.at(value))}" y="${height - bottom + 18}" text-anchor="middle">${escape(plot.x.names?.[value] ?? formatNumber(value))}</text>`
     ),
     `<path class="axis" d="M${left} ${top}V${height - bottom}H${width - right}"/>`,
     `<text class="label" x="${(left + width - right) / 2}" y="${height - 8}" text-anchor="middle">${escape(plot.x.label)}</text>`,

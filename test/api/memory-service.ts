@@ -2,6 +2,7 @@
  * A daemon in memory, for tests of its clients. It stores applied topologies, runs programs of this machine as
  * entities, and records every request.
  */
+import { noTiming } from '#core/status/timing.ts'
 import { spawn } from 'node:child_process'
 import { setTimeout } from 'node:timers/promises'
 import { duplexPair, type Duplex, type Readable } from 'node:stream'
@@ -226,7 +227,13 @@ export function createMemoryService(): MemoryService {
       )
       const lans = find(name).lans.map(({ name: lan }) => ({ lan, frames: 2, bytes: 200, drops: [] }))
       const trunk = { host: 'princeton', peer: 'purdue', up: true, rttMs: 12, rejected: 0, ...counters }
-      return { at, nics, lans, trunks: [trunk] }
+      return {
+        at,
+        nics,
+        lans,
+        trunks: [trunk],
+        hosts: ['princeton', 'purdue'].map((host) => ({ host, timing: noTiming }))
+      }
     },
     wait: async ({ name, for: state }): Promise<{ state: ViolinState }> => {
       if (state === 'gone' && gone.has(name)) return { state }

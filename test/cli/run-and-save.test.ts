@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { noTiming } from '#core/status/timing.ts'
 import { refused, startBench } from './violin.ts'
 
 const bench = await startBench()
@@ -33,14 +34,55 @@ steps:
   )
   assert.match(stdout, /sums: 6 runs, 6 of 6 steps succeeded/)
   const read = (name: string): Promise<string> => readFile(join(folder, name), 'utf8')
-  assert.equal((await read('summary.csv')).split('\n')[2], '20,adds,printed number,3,22,1')
-  assert.equal((await read('runs.csv')).split('\n')[6], '6,20,3,adds,printed number,23')
+  assert.equal((await read('summary.csv')).split('\n')[2], '20,adds,printed number,3,22,1,,,,1')
+  assert.equal((await read('runs.csv')).split('\n')[6], '6,20,3,adds,printed number,23,1')
   assert.match(await read('printed-number.svg'), /<svg/)
   assert.match(await read('runs/6/index.html'), /adds/)
   assert.deepEqual(
     (await bench.service.list({})).map(({ name }) => name),
     ['net']
   )
+})
+
+test('a run on a host that falls behind warns and marks its values, and fails with --strict', async (t) => {
+  const [file, folder] = [join(bench.dir, 'late.yaml'), join(bench.dir, 'late')]
+  const step = "{ name: ping, exec: a, run: 'echo seq=1 time=2 ms; echo seq=2 time=4 ms # ${aqm}' }"
+  await writeFile(
+    file,
+    `name: late\ntopology: sum.violin.yaml\nmatrix: { aqm: [codel, pie] }\nsteps: [${step}]`
+  )
+  const run = (...flags: string[]) => bench.violin(['run', file, '-o', folder, '--force', ...flags])
+  const read = (name: string): Promise<string> => readFile(join(folder, name), 'utf8')
+  assert.equal((await run('--strict')).status, 0)
+  assert.doesNotMatch(await read('index.html'), /fell behind/)
+
+  const { hosts = [], ...older } = await bench.service.stats({ name: 'net' })
+  let frames = 0
+  const { mock } = t.mock.method(bench.service, 'stats', () => {
+    const timing = { ...noTiming, frames: (frames += 100), lateMs: 5 * frames }
+    return Promise.resolve({ ...older, hosts: hosts.map(({ host }) => ({ host, timing })) })
+  })
+  const { status, stdout, stderr } = await run()
+  assert.equal(status, 0)
+  assert.match(stderr, /princeton fell behind: frames left their links 5.0 ms late on average; stop other/)
+  assert.match(stdout, /^pie +ping +round trip, ms +3! +2! +4! +4!$/m)
+  for (const name of [
+    'index.html',
+    'round-trip.svg',
+    'round-trip-cdf.svg',
+    'runs/1/round-trips.svg',
+    'runs/1/timing.json'
+  ])
+    assert.match(await read(name), /fell behind/, name)
+  assert.equal((await run('--strict')).status, 1)
+
+  mock.mockImplementation(() => Promise.resolve(older))
+  const unknown = await run('--strict', '--json')
+  assert.deepEqual(
+    [unknown.status, (JSON.parse(unknown.stdout) as { faithful: unknown }).faithful],
+    [1, null]
+  )
+  assert.match(unknown.stderr, /princeton has not reported whether it kept up/)
 })
 
 test('--force replaces only results, and only when the VIOLIN runs', async () => {

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
+import { addTiming, type Timing } from '#core/status/timing.ts'
 import { readPcapng } from '../frame/pcapng-reader.ts'
 import { sharedMesh, refused, succeeded } from './world.ts'
 
@@ -87,6 +88,12 @@ test('the example runs with one command and writes its results', async () => {
     hosts: { name: string }[]
     entities: { name: string; host: string }[]
   }
+  const { samples } = JSON.parse(readFileSync(join(folder, 'timing.json'), 'utf8')) as { samples: Timing[] }
+  const timing = samples.reduce(addTiming)
+  assert.ok(
+    timing.frames >= 2 * pings.length && timing.lateMs > 0 && timing.busyMs > 0,
+    JSON.stringify(timing)
+  )
   assert.equal(environment.seed, 1)
   assert.deepEqual(environment.hosts.map(({ name }) => name).toSorted(), ['p1', 'p2'])
   assert.deepEqual(

@@ -1,13 +1,13 @@
 import { join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
-import { formatNumber } from '#plot/plot.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import { resultNames } from '#experiment/results.ts'
-import { runScenarioFile } from '#experiment/scenario-file.ts'
+import { type ExperimentResult, runScenarioFile } from '#experiment/scenario-file.ts'
 import type { SeriesOutcome } from '#experiment/series.ts'
+import { summaryLegend, summaryTables } from '#experiment/summary-tables.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -23,6 +23,7 @@ interface Flags extends JsonFlag, TopologyFlags {
   readonly output?: string
   readonly keep?: boolean
   readonly force?: boolean
+  readonly strict?: boolean
   readonly timeout: number
 }
 
@@ -37,6 +38,7 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
       output: textFlag('DIR', 'Folder to write (default: NAME.results)'),
       keep: switchFlag('Keep the VIOLIN running'),
       force: switchFlag('Replace the folder'),
+      strict: switchFlag('Fail unless all hosts report that they kept up'),
       timeout: durationFlag('Longest time until the VIOLIN runs', '120s'),
       ...topologyFlags,
       ...jsonFlag
@@ -47,30 +49,27 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
       parameters: [{ parse: String, placeholder: 'SCENARIO', brief: 'A scenario file' }]
     }
   },
-  async func({ output, keep = false, force = false, timeout, json, ...flags }, path) {
+  async func({ output, keep = false, force = false, strict = false, timeout, json, ...flags }, path) {
     using interrupted = untilInterrupted()
     const options = { output, keep, force, timeoutMs: timeout, signal: interrupted.signal }
     const result = await runScenarioFile(this.service, path, topologySettings(flags), options)
-    const { folder, steps, good } = result
+    const { folder, steps, good, faithful } = result
     if (json === true) printJson(result)
-    else if ('runs' in result) printSeries(folder, result)
-    else printLine(`${folder}: ${good} of ${steps} steps succeeded; see ${join(folder, resultNames.page)}`)
-    if (good < steps) process.exitCode = 1
+    else if ('runs' in result) printSeries(result)
+    else printLine(`${folder}: ${conclusionOf(result)}`)
+    if (good < steps || (strict && faithful !== true)) process.exitCode = 1
   }
 })
 
-function printSeries(folder: string, { summary, runs, steps, good }: SeriesOutcome): void {
-  const variables = Object.keys(summary[0]?.variables ?? {})
-  const rows = summary.map((row) => [
-    ...variables.map((name) => row.variables[name] ?? null),
-    row.step,
-    row.quantity,
-    row.runs,
-    formatNumber(row.mean),
-    formatNumber(row.spread)
-  ])
-  if (rows.length > 0) print(table([...variables, 'step', 'quantity', 'runs', 'mean', 'spread'], rows))
-  printLine(
-    `${folder}: ${runs} runs, ${good} of ${steps} steps succeeded; see ${join(folder, resultNames.page)}`
-  )
+function printSeries(result: ExperimentResult & SeriesOutcome): void {
+  for (const [index, { head, cells }] of summaryTables(result.summary).entries()) {
+    if (index > 0) printLine('')
+    print(table(head, cells))
+  }
+  for (const text of summaryLegend(result.summary)) printLine(text)
+  printLine(`${result.folder}: ${result.runs} runs, ${conclusionOf(result)}`)
+}
+
+function conclusionOf({ folder, steps, good }: ExperimentResult): string {
+  return `${good} of ${steps} steps succeeded; see ${join(folder, resultNames.page)}`
 }

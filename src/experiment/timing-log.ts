@@ -1,0 +1,64 @@
+/** Samples the timing of the hosts during a run. */
+import { setTimeout } from 'node:timers/promises'
+import type { Stats } from '#api/results.ts'
+import { type Timing, timingBetween } from '#core/status/timing.ts'
+import type { TimingSample } from '#core/status/verdict.ts'
+
+/** Large VIOLINs are sampled less often, so that sampling does not load their hosts. */
+const pauseMs = 500
+const pauseMsPerNic = 2
+
+export class TimingLog {
+  readonly samples: TimingSample[] = []
+  /** The hosts with machines. */
+  readonly #hosts: Set<string>
+  readonly #read: () => Promise<Stats>
+  readonly #totals = new Map<string, { readonly atMs: number; readonly timing: Timing }>()
+  #cut = new AbortController()
+  #latest: Stats | null = null
+
+  constructor(hosts: readonly string[], read: () => Promise<Stats>) {
+    this.#read = read
+    this.#hosts = new Set(hosts)
+  }
+
+  /** Reads the counters. The first ones of each host are its baseline. */
+  async sample(atMs: number): Promise<void> {
+    const stats = await this.#read().catch(() => null)
+    this.#latest = stats
+    for (const { host } of stats?.nics ?? []) this.#hosts.add(host)
+    for (const { host, timing } of stats?.hosts ?? []) {
+      if (timing === null) continue
+      const before = this.#totals.get(host)
+      this.#totals.set(host, { atMs, timing })
+      if (before !== undefined)
+        this.samples.push({ host, fromMs: before.atMs, atMs, ...timingBetween(before.timing, timing) })
+    }
+  }
+
+  /** Samples until `end`, and once after it. */
+  async follow(now: () => number, end: AbortSignal): Promise<void> {
+    for (let isLast = false; !isLast;) {
+      const waitMs = pauseMs + pauseMsPerNic * (this.#latest?.nics.length ?? 0)
+      const { signal: cut } = (this.#cut = new AbortController())
+      await setTimeout(waitMs, null, { signal: AbortSignal.any([end, cut]) }).catch(() => null)
+      isLast = end.aborted
+      const atMs = cut.aborted ? (cut.reason as number) : now()
+      await this.sample(atMs)
+    }
+  }
+
+  /** Samples at the end of a step, so that the traffic of the next one does not count for it. */
+  cut(atMs: number): void {
+    this.#cut.abort(atMs)
+  }
+
+  /** The hosts whose samples are missing or end early. */
+  get unknownHosts(): string[] {
+    return [...this.#hosts].filter(
+      (host) =>
+        !this.samples.some((one) => one.host === host) ||
+        (this.#latest?.hosts?.some((one) => one.host === host && one.timing === null) ?? true)
+    )
+  }
+}
