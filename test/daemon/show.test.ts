@@ -106,3 +106,12 @@ test('a host that was not asked yet is not shown as unreachable', () => {
   assert.deepEqual(stateOf([[A, answer()]], known), [B, 'pending', 'its host has not answered yet'])
   assert.deepEqual(stateOf([], violin()), [A, 'pending', 'its host has not answered yet'])
 })
+
+test('the failed target of a move does not count while the former host applies a version', () => {
+  const answers = [
+    [A, answer(2, 'failed')],
+    [B, { ...answer(1), runs: 0 }],
+    [C, answer()]
+  ] as const
+  assert.equal(stateOf(answers, violin([B, 1, 'running']), 'on-failure')[1], 'pending')
+})

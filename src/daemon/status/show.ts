@@ -258,7 +258,11 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   const first = hosts.find((host) => statuses.get(host) != null) ?? hosts[0] ?? null
   if (first === null) return { host: null, state: 'pending', reason: 'no host selected', ...none }
   if (statuses.get(first) == null) return unansweredState(first)
-  const [failure] = reports
+  // After a failed move, the former host still runs it, and can be the last to apply a version.
+  const runner = hosts.find(
+    (host) => findByName(statuses.get(host)?.entities ?? [], entity.name)?.state === 'running'
+  )
+  const failure = runner === undefined ? reports[0] : undefined
   const hasUntriedHost = hosts.some(
     (host) =>
       statuses.get(host) != null && !reports.some((one) => one.host === host) && entity.restart === 'failover'
