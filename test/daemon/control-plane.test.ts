@@ -10,6 +10,7 @@ import type { Topology } from '#core/spec/spec.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import type { Coordinates } from '#daemon/peers/coordinates.ts'
 import { Loads } from '#daemon/peers/loads.ts'
+import { EntityChanges } from '#daemon/violins/entity-changes.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { reloadSettings } from '#daemon/share/owner-policy.ts'
 import { RequestVerifier, signRequest } from '#daemon/peers/owner-request.ts'
@@ -148,6 +149,22 @@ test('plan and apply reject a topology with the same error', async () => {
   const applied = await messageOf(collect(owner.topologies.apply(two, true, 20_000)))
   assert.equal(applied, `${refused?.message}; ${refused?.remedy}`)
   assert.equal((await owner.topologies.plan(oneLan('two', ['purdue', 'princeton']))).refused, undefined)
+})
+
+test('the next host starts a refused entity that does not fail over, as the plan says', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
+  const free = unpinned('net')
+  const entities = free.entities.map((one) => ({ ...one, restart: 'on-failure' as const }))
+  await collect(owner.topologies.apply({ ...free, entities }, true, 20_000))
+  assert.ok([...other.slices.specs.values()].some((spec) => spec.entities.length > 0))
+  for (const { name } of entities)
+    await new EntityChanges(owner).power({ violin: 'net', entity: name, on: false, timeoutMs: 20_000 })
+  await writeFile(join(other.dir, 'settings.json'), '{"vms": 0}')
+  await reloadSettings(other)
+  assert.equal((await owner.topologies.plan({ ...free, entities })).refused, undefined)
+  await collect(owner.topologies.apply({ ...free, entities }, true, 20_000))
+  assert.equal([...owner.slices.specs.values()][0]?.entities.length, entities.length)
 })
 
 test('an entity that is pinned to another host stops on its former one', async () => {

@@ -437,7 +437,12 @@ function hasDeclined(host: HostId, { generation, restart, claims }: ClaimInput, 
   const published = claims.get(host)
   if (published === undefined || published.claim <= 0 || generationOf(published.claim) !== generation)
     return false
-  return published.state === 'refused' || (published.state === 'failed' && restart === 'failover')
+  return passesToNextHost(published.state, restart)
+}
+
+/** Returns whether the next host of its list starts an entity that has this state on one host. */
+export function passesToNextHost(state: RunState, restart: RestartPolicy): boolean {
+  return state === 'refused' || (state === 'failed' && restart === 'failover')
 }
 
 /** Returns the shortest time after which a host can count as lost. */

@@ -96,16 +96,13 @@ export class Loads {
   async findRefusal(violin: ViolinId | null, spec: Spec): Promise<Refusal | null> {
     const entities = expectedEntities(spec)
     const runs = this.#records.view.runs.get(violin as ViolinId) ?? new Map()
-    /** For each entity the index of the host to ask next. */
-    const nextHostIndex = new Map(
-      entities.map((one) => [one.name, one.hosts.indexOf(expectedRunner(runs, one) as HostId)])
+    /** For each entity the hosts that have not refused it, in the order in which they would start it. */
+    const remaining = new Map(
+      entities.map((one) => [one.name, [...new Set([expectedRunner(runs, one), ...one.hosts])]])
     )
     const first = new Map<string, Refusal>()
     for (let round = 0; round < hostsPerEntity; round++) {
-      const byHost = Map.groupBy(
-        entities,
-        ({ name, hosts }) => hosts[nextHostIndex.get(name) as number] as HostId
-      )
+      const byHost = Map.groupBy(entities, ({ name }) => remaining.get(name)?.[0] as HostId)
       const answers = await Promise.all(
         Array.from(byHost, async ([host, entitiesOfHost]) => ({
           host,
@@ -120,11 +117,11 @@ export class Loads {
       )
       if (refusals.length === 0) return null
       for (const refusal of refusals) {
-        const { name, hosts, restart } = refusal.entity
+        const { name } = refusal.entity
         if (!first.has(name)) first.set(name, refusal)
-        const next = (nextHostIndex.get(name) as number) + 1
-        if (restart !== 'failover' || next >= hosts.length) return first.get(name) as Refusal
-        nextHostIndex.set(name, next)
+        const others = remaining.get(name)?.slice(1) ?? []
+        if (others.length === 0) return first.get(name) as Refusal
+        remaining.set(name, others)
       }
     }
     return null

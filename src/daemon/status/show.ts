@@ -5,7 +5,7 @@ import { grantedHosts } from '#core/records/sharing/shared-state.ts'
 import { hostBridge, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import { entitiesOn } from '#core/spec/lan-index.ts'
 import { selfAssigned } from '#core/layout/addresses.ts'
-import { publishedClaimHolder } from '#core/run/claims.ts'
+import { passesToNextHost, publishedClaimHolder } from '#core/run/claims.ts'
 import { macOf } from '#core/base/derive.ts'
 import { expectedEntities, isAttached, isDevice, openJetways } from '#core/layout/doors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
@@ -263,10 +263,9 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
     (host) => findByName(statuses.get(host)?.entities ?? [], entity.name)?.state === 'running'
   )
   const failure = runner === undefined ? reports[0] : undefined
-  const hasUntriedHost = hosts.some(
-    (host) =>
-      statuses.get(host) != null && !reports.some((one) => one.host === host) && entity.restart === 'failover'
-  )
+  const hasUntriedHost =
+    reports.every(({ report }) => passesToNextHost(readFailure(report.reason).state, entity.restart)) &&
+    hosts.some((host) => statuses.get(host) != null && !reports.some((one) => one.host === host))
   if (failure !== undefined && !hasUntriedHost)
     return { host: failure.host, ...readFailure(failure.report.reason), ...none }
   const closedReason = closedDoorReason(entity)
