@@ -146,3 +146,9 @@ test('only one of two hosts with files finds a later run on the other', () => {
   assert.deepEqual(rivals([first], 2), [undefined, undefined], 'a run before the files')
   assert.deepEqual(rivals([[c, 9, 'running']]), [undefined, undefined], 'a host that is not listed')
 })
+
+test('the recorded keeper counts as the last runner after it has withdrawn its claim', () => {
+  const moved = { name: 'm', generation: 0, hosts: [a], keptOn: b } as unknown as SpecEntity
+  assert.equal(laterRunner(moved, new Map(), a, 1)?.host, b)
+  assert.equal(laterRunner(moved, new Map(), b, 1), undefined)
+})

@@ -301,22 +301,28 @@ test('a shared folder ends when no machine names it, and with its VIOLIN', async
   )
 })
 
-test('a second set of kept files goes to the trash, and no machine starts from it', async () => {
-  const on = (host: string): string =>
-    `name: twice\nlans: { a: {} }\nhosts: { n: { lan: a, driver: netns, keep: true, on: ${host} } }`
-  await other.violin('drain', '--off')
-  await until(
-    'the end of the drain',
-    () => home.runViolin(['plan', '-'], { input: on('p2') }),
-    ({ status }) => status === 0
-  )
-  await apply(home, on('p2'))
-  // The state after both hosts have created the files.
-  await home.stopDaemon()
-  succeeded(await home.run(['cp', '-a', join(other.folder, 'kept'), home.folder]))
-  await home.startDaemon()
-  await inside(home, 'twice/n', 'touch', '/root/newer')
-  await apply(home, on('p1'))
-  await inside(home, 'twice/n', 'ls', '/root/newer')
-  assert.match(await home.violin('trash', 'list', 'twice'), /kept/)
-})
+for (const state of ['running', 'stopped'])
+  test(`a second set of kept files of a ${state} machine goes to the trash, and is never used`, async () => {
+    const on = (host: string): string =>
+      `name: ${state}\nlans: { a: {} }\nhosts: { n: { lan: a, driver: netns, keep: true, on: ${host} } }`
+    await other.violin('drain', '--off')
+    await until(
+      'the end of the drain',
+      () => home.runViolin(['plan', '-'], { input: on('p2') }),
+      ({ status }) => status === 0
+    )
+    await apply(home, on('p2'))
+    const older = join(home.folder, 'older')
+    succeeded(await home.run(['cp', '-a', join(other.folder, 'kept'), older]))
+    await inside(home, `${state}/n`, 'touch', '/root/newer')
+    if (state === 'stopped') await home.violin('stop', `${state}/n`)
+    // The state after both hosts have created the files.
+    await home.stopDaemon()
+    succeeded(await home.run(['cp', '-aT', older, join(home.folder, 'kept')]))
+    succeeded(await home.run(['rm', '-r', older]))
+    await home.startDaemon()
+    await apply(home, on('p1'))
+    await inside(home, `${state}/n`, 'ls', '/root/newer')
+    assert.match(await home.violin('trash', 'list', state), /kept/)
+    await remove(home, state)
+  })

@@ -60,20 +60,23 @@ export function expectedKeeper(
 
 /**
  * Returns another host that has run a machine after this one got its files under `ownClaim`, and after its last run here.
- * That host must have a second set. Undefined: there is none.
+ * That host must have a second set. Undefined: there is none. The claim is null if only the VIOLIN's record names the
+ * run: a host withdraws its claim when the machine stops, or when a version no longer lists that host.
  */
 export function laterRunner(
   { name, generation, hosts, keptOn }: SpecEntity,
   runs: ReadonlyMap<HostId, RunsRecord>,
   self: HostId,
   ownClaim: number
-): { readonly host: HostId; readonly claim: number } | undefined {
+): { readonly host: HostId; readonly claim: number | null } | undefined {
   const [last] = runsWithFiles(name, runs)
     .filter(
       ({ host, claim }) => generationOf(claim) <= generation && (hosts.includes(host) || host === keptOn)
     )
     .toSorted((a, b) => b.claim - a.claim || hosts.indexOf(a.host) - hosts.indexOf(b.host))
-  return last !== undefined && last.host !== self && last.claim >= ownClaim ? last : undefined
+  if (last === undefined)
+    return keptOn === undefined || keptOn === self ? undefined : { host: keptOn, claim: null }
+  return last.host !== self && last.claim >= ownClaim ? last : undefined
 }
 
 /** Returns the hosts that have started a machine, from the highest claim down. */

@@ -33,22 +33,24 @@ export class KeptDuplicates {
   readonly #parts: Parts
   readonly #checking = new Set<string>()
   readonly #discarding = new Map<string, Rival>()
-  /** The runs up to this claim are known to have left no second set. */
-  readonly #clearedClaims = new Map<string, number>()
+  /** The runs up to this claim and this version are known to have left no second set. */
+  readonly #cleared = new Map<string, { readonly claim: number; readonly version: number }>()
 
   constructor(parts: Parts) {
     this.#parts = parts
   }
 
   /** Returns the host that may have newer files than those here, so that the machine must wait; undefined: none. */
-  rivalOf(id: KeptId): Rival | undefined {
+  rivalOf(id: KeptId, isStarted: boolean = false): Rival | undefined {
     const { self, records, store, machineOf, isConnected, hasLeft } = this.#parts
     if (this.#discarding.has(keyOf(id))) return this.#discarding.get(keyOf(id))
     const [note, machine, violin] = [store.noteOf(id), machineOf(id), records.view.violins.get(id.violin)]
     if (note.kind !== 'here' || machine === undefined || violin === undefined) return undefined
     const rival = laterRunner(machine, violin.runs, self, note.claim ?? 0)
     if (rival === undefined || hasLeft(rival.host)) return undefined
-    if (rival.claim <= (this.#clearedClaims.get(keyOf(id)) ?? 0)) return undefined
+    const { claim = 0, version = 0 } = this.#cleared.get(keyOf(id)) ?? {}
+    // A start here is published late, so the record alone stops no machine.
+    if (rival.claim === null ? isStarted || violin.version <= version : rival.claim <= claim) return undefined
     // Files without a claim may have come from that host, whose record is then outdated.
     return note.claim !== undefined || isConnected(rival.host) ? rival : undefined
   }
@@ -71,13 +73,16 @@ export class KeptDuplicates {
       })
   }
 
-  /** Spares the check of the runs up to a claim. */
-  clear(id: KeptId, claim: number): void {
-    this.#clearedClaims.set(keyOf(id), claim)
+  /** Spares the check of the runs up to a claim and the current version. */
+  clear(id: KeptId, claim: number | null): void {
+    this.#cleared.set(keyOf(id), {
+      claim: claim ?? this.#cleared.get(keyOf(id))?.claim ?? 0,
+      version: this.#parts.records.view.violins.get(id.violin)?.version ?? 0
+    })
   }
 
   forget(id: KeptId): void {
-    this.#clearedClaims.delete(keyOf(id))
+    this.#cleared.delete(keyOf(id))
   }
 
   async #resolve(id: KeptId, rival: Rival): Promise<void> {

@@ -108,7 +108,7 @@ export class KeptFiles {
   }
 
   /** Returns why an entity must not run here now, even if it does; null: it may. Starts to get its files. */
-  waitsFor(violin: ViolinView, entity: SliceEntity): string | null {
+  waitsFor(violin: ViolinView, entity: SliceEntity, isStarted: boolean): string | null {
     if (entity.keptSince === undefined) return null
     const { store, handover, slices, nameOf } = this.#parts
     const id = { violin: violin.id, entity: entity.name, since: entity.keptSince }
@@ -117,7 +117,7 @@ export class KeptFiles {
     const slice = slices.get(violin.id)
     if (slice?.supports('keptFiles') === false)
       return `an older release started ${violin.name} on this host, and cannot keep files; run \`violin down ${violin.name}\`, then \`violin up\``
-    const rival = this.#duplicates.rivalOf(id)
+    const rival = this.#duplicates.rivalOf(id, isStarted)
     if (rival !== undefined) return `waits for ${nameOf(rival.host)}, which may have newer files`
     if (store.has(id)) return this.#removals.has(keyOf(id)) ? 'prepares its files' : null
     const former = this.#attempts.get(keyOf(id))

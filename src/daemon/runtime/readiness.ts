@@ -129,13 +129,14 @@ export class Readiness {
     const starting = this.#parts.configuring.get(violin.id)?.entities ?? []
     const ready = part.entities.filter((entity) => {
       const { name, image } = entity
-      const keptReason = this.#parts.keptFiles.waitsFor(violin, entity)
-      if (keptReason === null && this.#parts.violins.isRunning(violin.id, name)) return true
-      const imageReason = image.hash === null ? undefined : missing.get(image.hash)
-      const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)
       // The slice restarts a failed machine by itself, with the files that it has.
       const hasFiles =
         (this.#parts.violins.configured(violin.id, name) ?? findByName(starting, name)) !== undefined
+      const isRunning = this.#parts.violins.isRunning(violin.id, name)
+      const keptReason = this.#parts.keptFiles.waitsFor(violin, entity, isRunning || hasFiles)
+      if (keptReason === null && isRunning) return true
+      const imageReason = image.hash === null ? undefined : missing.get(image.hash)
+      const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)
       const reason =
         keptReason ??
         imageReason ??
