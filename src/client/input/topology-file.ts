@@ -11,6 +11,7 @@ import type { Service } from '#api/contract.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { filesMemory, limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
 import type { ImageRow } from '#api/results.ts'
+import { chooseReading } from '#importer/former/choose-reading.ts'
 import { type DeclaredFile, type FileAccess, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { withFormerFiles } from '#importer/former/files.ts'
@@ -127,10 +128,11 @@ export async function readTopology(
       : file === '-'
         ? openInput(await readInput(), onOutside)
         : openTopology(file ?? findTopologyFile('.'), labRoot, onOutside)
+  const build = buildImage && onceEach(buildImage)
   const parse = async ({ text, ...source }: TopologyText): Promise<Topology> =>
     service === undefined
       ? parseTopology(text, { ...source, ...settings })
-      : parseWithImages(text, { ...source, ...settings }, service, { pullImage, buildImage })
+      : parseWithImages(text, { ...source, ...settings }, service, { pullImage, buildImage: build })
   if (!('lab' in opened)) return { ...(await parse(opened)), ...(name === undefined ? {} : { name }) }
   const images = service ?? { images: () => Promise.resolve([]) }
   const missingImages = await (getImages ?? findImages(images))(imagesOf(opened.lab))
@@ -156,17 +158,22 @@ export async function readTopology(
     const entities = withNeededMemory(former.entities, await images.images({}))
     return { ...topology, former: { lans: former.lans, entities } }
   }
-  const current = await complete(converted, lab)
-  const restarts = (await countRestarts?.(current)) ?? 0
-  if (countRestarts === undefined || restarts === 0) return current
-  try {
+  const earlier = (): Promise<Topology> => {
     const again = { ...opened, lab: lab.readWith?.(linePatterns) ?? lab, notes: new Notes() }
-    const earlier = await complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
-    return (await countRestarts(earlier)) < restarts ? earlier : current
-  } catch (error: unknown) {
-    if (error instanceof ViolinError) return current
-    throw error
+    return complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
   }
+  return chooseReading({
+    current: () => complete(converted, lab),
+    earlier,
+    countRestarts,
+    note: reportFileNote
+  })
+}
+
+/** A lab can be parsed twice, and a failed build must not run again. */
+function onceEach(build: (image: string) => Promise<void>): typeof build {
+  const builds = new Map<string, Promise<void>>()
+  return (image) => builds.get(image) ?? (builds.set(image, build(image)).get(image) as Promise<void>)
 }
 
 /** Returns the names of the variables that a topology file declares; null: it is a lab. Throws ViolinError. */
