@@ -36,7 +36,7 @@ async function play(lab: Lab, image: HostImage): Promise<void> {
 
   const outer = join(import.meta.dirname, 'outer.violin.yaml')
   await steps.step('level 1: outer.violin.yaml is applied on them', async () => {
-    await princeton.violin('apply', outer)
+    await princeton.violin('up', outer)
   })
   const [a, b] = ['a', 'b'].map((name) =>
     machine(onHost(princeton, []), 'outer', name, princeton.violinArgv())
@@ -72,7 +72,7 @@ async function found(name: string, first: Place, second: Place, topology: string
   })
   const text = readFileSync(join(import.meta.dirname, topology), 'utf8')
   await steps.step(`${name}: ${topology} is applied in ${first.name}`, async () => {
-    await run(first, ['violin', 'apply', '-'], text)
+    await run(first, ['violin', 'up', '-'], text)
   })
 }
 

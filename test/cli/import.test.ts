@@ -221,7 +221,7 @@ describe('violin apply of a lab', () => {
     }
     const conf = await bench.violin(['apply', '-'], { cwd, input: 'a[0]=A\n' })
     assert.equal(conf.status, 2)
-    assert.match(conf.stderr, /^violin: standard input is the lab\.conf .*; apply its folder: /m)
+    assert.match(conf.stderr, /^violin: standard input is the lab\.conf .*; name its folder: /m)
   })
 
   it('prefers the topology file of a folder', async () => {

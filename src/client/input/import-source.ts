@@ -87,7 +87,7 @@ export function readLabInput(data: Uint8Array, name: string, notes: Notes): Fore
   throw new ViolinError(
     'usage',
     `${name} is the lab.conf of a Kathará lab, which has more files`,
-    'apply its folder: violin up FOLDER'
+    'name its folder: violin up FOLDER'
   )
 }
 

@@ -63,7 +63,7 @@ export class TapMaker {
       throw new ViolinError(
         'refused',
         `the slice created no network namespace for ${wanted.entity}`,
-        'apply the topology again'
+        'run `violin up` again'
       )
     try {
       this.#assertOwned(namespace, wanted.entity)
