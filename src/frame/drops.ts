@@ -26,7 +26,8 @@ export const dropReason = {
   'interface-busy': 18,
   'too-long': 19,
   'access-denied': 20,
-  'flood-queue': 21
+  'flood-queue': 21,
+  'forwarder-busy': 22
 } as const
 
 export type DropReason = keyof typeof dropReason

@@ -12,6 +12,7 @@ const TUNGETIFF = 0x800454d2
 const TUNSETOFFLOAD = 0x400454d0
 const TUNSETVNETHDRSZ = 0x400454d8
 const TUNSETCARRIER = 0x400454e2
+const TUNGETDEVNETNS = 0x54e3
 const IFF_TAP_NO_PI = 0x0002 | 0x1000
 const IFF_VNET_HDR = 0x4000
 /** Offload of checksums and of TCP segmentation for IPv4 and IPv6, also with ECN. */
@@ -100,6 +101,17 @@ export function tapHeaderBytes(fd: number): number {
   request.bytes.fill(0)
   check(ioctlCall(fd, TUNGETIFF, request.address) as number, 'TUNGETIFF')
   return (request.view.getUint16(16, true) & IFF_VNET_HDR) === 0 ? 0 : vnetHeaderBytes
+}
+
+/** Returns the present name of a TAP's interface. Throws SyscallError. */
+export function tapName(fd: number): string {
+  check(ioctlCall(fd, TUNGETIFF, request.address) as number, 'TUNGETIFF')
+  return Buffer.from(request.bytes.subarray(0, request.bytes.indexOf(0))).toString()
+}
+
+/** Opens the network namespace of a TAP. Throws SyscallError: EPERM without CAP_NET_ADMIN there. */
+export function openTapNetwork(fd: number): number {
+  return check(ioctlCall(fd, TUNGETDEVNETNS, 0) as number, 'TUNGETDEVNETNS')
 }
 
 /**

@@ -155,6 +155,25 @@ test('flows outlast the daemon, but not a frozen slice', async () => {
   }
 })
 
+/** Sends 2,000 frames over an emulated link while the forwarder does not run. Its queue takes 500. */
+async function assertOverflowsCounted() {
+  await net.setLink('a:eth0', { delay: '1ms' })
+  await sh('a', `arp -s 10.0.0.2 ${await sh('b', 'cat /sys/class/net/eth0/address')}`)
+  const network = await networkOf(host, 'net/a')
+  process.kill(sliceOf(host), 'SIGSTOP')
+  try {
+    inNetwork(network, 'bash', '-c', 'for _ in {1..2000}; do echo >/dev/udp/10.0.0.2/9; done')
+  } finally {
+    process.kill(sliceOf(host), 'SIGCONT')
+  }
+  await until('an answer', answers, Boolean)
+  const { frames = 0 } = (await countersOf('a')).drops.find(({ reason }) => reason === 'forwarder-busy') ?? {}
+  assert.ok(frames >= 1_400 && frames < 1_520, `${frames} frames`)
+  await net.resetLink('a:eth0')
+}
+
+test('frames that the forwarder reads too late count as dropped', assertOverflowsCounted)
+
 test('a flow follows a move, and nothing of its port stays', async () => {
   const leftovers = async () => [
     inNetwork(cacheNetwork(host), 'ip', '-o', 'link').split('\n').length,
@@ -194,4 +213,5 @@ test('VIOLIN_FLOW_CACHE=off gives machines TAPs', async () => {
   await host.startDaemon({ VIOLIN_FLOW_CACHE: 'off' })
   await apply(host, topology)
   await sh('a', 'ls /sys/class/net/eth0/tun_flags; ping -c1 -W5 b')
+  await assertOverflowsCounted()
 })

@@ -29,7 +29,12 @@ export const noTiming: Timing = {
 const fields = Object.keys(noTiming) as readonly (keyof Timing)[]
 
 /** Reasons of drops that the emulated network would not have. */
-export const overloadDrops: ReadonlySet<string> = new Set(['delay-queue', 'interface-busy', 'flood-queue'])
+export const overloadDrops: ReadonlySet<string> = new Set([
+  'delay-queue',
+  'interface-busy',
+  'flood-queue',
+  'forwarder-busy'
+])
 /** Even an idle host can take this long to run a thread. */
 export const wakeUpMs = 0.3
 

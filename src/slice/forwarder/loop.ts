@@ -380,8 +380,9 @@ export class ForwarderLoop implements DescriptorWatcher {
       lans: this.#lans.reports(),
       trunks: this.#trunks.reports(),
       shortcuts: this.#lans.shortcutReports(),
-      drops: this.#buffers.drops.report(),
       ports: this.#ports.reports(this.#now),
+      // The reports of the ports add to these counters.
+      drops: this.#buffers.drops.report(),
       lanDrops: this.#lans.dropReports(),
       cpuMs: threadCpuMs()
     })

@@ -9,6 +9,7 @@ import {
   netlinkProtocol,
   receiveAll,
   subscribe,
+  valuesAt,
   words
 } from './netlink.ts'
 
@@ -16,6 +17,7 @@ const AF_NETLINK = 16
 const SOCK_RAW_CLOEXEC = 3 | 0o2000000
 const RTM_NEWLINK = 16
 const RTM_DELLINK = 17
+const RTM_GETLINK = 18
 const RTM_NEWADDR = 20
 const RTM_NEWROUTE = 24
 const NLM_F_CREATE_EXCL = netlinkFlag.create | netlinkFlag.exclusive
@@ -27,6 +29,7 @@ const IFLA_MTU = 4
 const IFLA_TXQLEN = 13
 const IFLA_OPERSTATE = 16
 const IFLA_LINKINFO = 18
+const IFLA_STATS64 = 23
 const IFLA_GROUP = 27
 const IFLA_NET_NS_FD = 28
 const IFLA_NUM_TX_QUEUES = 31
@@ -152,6 +155,15 @@ export function isLinkUp(socket: number, index: number): boolean | null {
   ifreq.writeInt32LE(index, 16)
   const isFound = [SIOCGIFNAME, SIOCGIFFLAGS].every((call) => ioctlCall(socket, call, ifreq) === 0)
   return isFound ? (ifreq.readUInt16LE(16) & IFF_UP) !== 0 : null
+}
+
+/** Returns the number of frames that an interface has dropped instead of sending them. */
+export function unsentFrames(socket: number, index: number): number {
+  const header = words(0, index, 0, 0)
+  const [link] = exchange(socket, `read interface ${index}`, message(RTM_GETLINK, 0, header))
+  const [statistics] = link === undefined ? [] : valuesAt(link.body.subarray(header.length), IFLA_STATS64)
+  // `tx_dropped` is the eighth counter of struct rtnl_link_stats64.
+  return Number(statistics?.readBigUInt64LE(7 * 8) ?? 0)
 }
 
 export function subscribeToLinks(socket: number): void {

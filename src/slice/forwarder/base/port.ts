@@ -39,6 +39,8 @@ export interface Port {
   setCarrier?(up: boolean): void
   /** Returns whether the machine has set its interface up. Absent: the port cannot see that. */
   isInterfaceUp?(): boolean
+  /** Calls `dropped` for the frames that the kernel has dropped because `receive` came too late. */
+  countOverflows?(): void
   /** Ends a batch of `send` and `receive`: notifies the machine once. */
   flush(): void
   close(): void

@@ -128,6 +128,7 @@ export class MachinePorts {
   reports(nowMs: number): PortReport[] {
     return Array.from(this.#byId.values(), (entry) => {
       const { mac, lan, counters, drops, lateness } = entry
+      entry.port?.countOverflows?.()
       const queues = linkDirections.flatMap((direction) => {
         const report = linkOf(entry, direction).report(nowMs)
         return report === null ? [] : [{ direction, ...report }]

@@ -3,9 +3,18 @@ import { dropReason } from '#frame/drops.ts'
 import { maxFrameBytes } from '#frame/ethernet.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
 import { epollEvents } from '#syscalls/epoll.ts'
-import { close, errno, lastErrno, writeFrom } from '#syscalls/libc.ts'
+import { openNetlinkSocket } from '#syscalls/jails/enter.ts'
+import { indexOf, unsentFrames } from '#syscalls/jails/rtnetlink.ts'
+import { close, errno, lastErrno, SyscallError, writeFrom } from '#syscalls/libc.ts'
 import { frameLengths, readFrames } from '#syscalls/read-frames.ts'
-import { isTapUp, setTapCarrier, supportsLongUdp, tapHeaderBytes } from '#syscalls/tap.ts'
+import {
+  isTapUp,
+  openTapNetwork,
+  setTapCarrier,
+  supportsLongUdp,
+  tapHeaderBytes,
+  tapName
+} from '#syscalls/tap.ts'
 import { type Arena, type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
 
 /** Length of the longest frame, offload header included. */
@@ -24,6 +33,9 @@ export class TapPort implements Port {
   readonly #fd: number
   readonly #watcher: DescriptorWatcher
   readonly #events: PortEvents
+  /** Whether a batch was full since the last count. Otherwise the queue has not overflowed. */
+  #hadBacklog = false
+  #overflows = 0
 
   constructor(fd: number, watcher: DescriptorWatcher, events: PortEvents) {
     this.#fd = fd
@@ -49,7 +61,29 @@ export class TapPort implements Port {
       arena.length[arena.count++] = length
       arena.end = (at + length + 7) & ~7
     }
+    this.#hadBacklog ||= count === max
     return count
+  }
+
+  countOverflows(): void {
+    if (!this.#hadBacklog) return
+    this.#hadBacklog = false
+    try {
+      const total = this.readOverflows()
+      if (total > this.#overflows) this.#events.dropped(dropReason['forwarder-busy'], total - this.#overflows)
+      this.#overflows = total
+    } catch (error: unknown) {
+      // The TAP is gone, or in a namespace of the host.
+      if (!(error instanceof SyscallError)) throw error
+    }
+  }
+
+  /** Throws SyscallError. */
+  protected readOverflows(): number {
+    using descriptors = new DisposableStack()
+    const network = descriptors.adopt(openTapNetwork(this.#fd), close)
+    const socket = descriptors.adopt(openNetlinkSocket(network), close)
+    return unsentFrames(socket, indexOf(socket, tapName(this.#fd)))
   }
 
   send(arena: Arena, offset: number, length: number): boolean {

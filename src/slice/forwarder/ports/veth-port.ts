@@ -1,7 +1,7 @@
 /** Connects a veth to the worker as a port. Its frames pass a TAP, but its state and its carrier are those of the veth. */
 import { ignoring } from '#core/base/errors.ts'
 import { dropReason } from '#frame/drops.ts'
-import { isLinkUp, setLinkUp } from '#syscalls/jails/rtnetlink.ts'
+import { isLinkUp, setLinkUp, unsentFrames } from '#syscalls/jails/rtnetlink.ts'
 import { close } from '#syscalls/libc.ts'
 import type { VethSource } from '../base/contract.ts'
 import type { Arena, DescriptorWatcher, PortEvents } from '../base/port.ts'
@@ -54,6 +54,10 @@ export class VethPort extends TapPort {
   override close(): void {
     super.close()
     close(this.source.inner.socket)
+  }
+
+  protected override readOverflows(): number {
+    return unsentFrames(this.source.sockets.route, this.source.tap.index)
   }
 
   #isOuterUp(): boolean | null {
