@@ -173,3 +173,13 @@ test('a lab keeps the reading of release 0.3.0 while that avoids a restart', asy
   assert.deepEqual(await up(true), ['a'])
   assert.deepEqual(await up(), [])
 })
+
+test('a lab keeps the reading of release 0.3.0 if this host lacks the image for the new one', async () => {
+  const imageOf = ({ entities }: Topology) => entities[0]?.image
+  const readHere = () => readTopology(join(owner.dir, 'tools'), { images: () => Promise.resolve([]) })
+  const files = { 'lab.conf': 'a[0]=wire\n', 'a.startup': 'if tcpdump -D; then true; fi\n' }
+  assert.equal(imageOf(await read(files, 'tools')), 'router')
+  assert.equal(imageOf(await readHere()), 'tiny')
+  await read({ 'a.startup': 'tcpdump -D\n' }, 'tools')
+  await assert.rejects(readHere, /image router, which this host does not have/)
+})
