@@ -8,8 +8,7 @@ import { dirname, join } from 'node:path'
 import { once } from 'node:events'
 import { errorData } from '#core/base/errors.ts'
 import type { ExperimentStep } from '#core/spec/experiment.ts'
-import { timingProblem } from '#core/status/timing.ts'
-import { type Span, type Verdict, verdictOf } from '#core/status/verdict.ts'
+import { type Span, timesBehind, type Verdict, verdictOf } from '#core/status/verdict.ts'
 import { makeFolder, syncPath } from '#process/durable.ts'
 import type { AppendableFile } from './actions.ts'
 import { behindLabel, type Plot, type Series } from '#plot/plot.ts'
@@ -125,7 +124,7 @@ export class Results {
       return [step, { fromMs: began?.atMs ?? 0, atMs: ended?.atMs ?? Infinity }]
     })
     this.#verdict = verdictOf(samples, new Map(spans), unknownHosts)
-    this.#behind = samples.filter((sample) => timingProblem(sample.host, sample) !== null)
+    this.#behind = timesBehind(samples, new Map(spans))
     await this.writeFile(resultNames.timing, `${JSON.stringify({ ...this.#verdict, samples }, null, 2)}\n`)
     return this.#verdict
   }
@@ -187,10 +186,10 @@ export class Results {
       }))
   }
 
-  /** A point stands for the time since the point before it. */
+  /** A point stands for the time since the point before it, and the first one for as long as the second. */
   #marked(series: Series): Series {
     const behind = series.points.map(([seconds], index) => {
-      const since = series.points[index - 1]?.[0] ?? seconds
+      const since = series.points[index - 1]?.[0] ?? 2 * seconds - (series.points[1]?.[0] ?? seconds)
       return this.#behind.some(({ fromMs, atMs }) => fromMs < seconds * 1_000 && atMs >= since * 1_000)
     })
     return { ...series, behind }

@@ -7,11 +7,17 @@ import type { TimingSample } from '#core/status/verdict.ts'
 /** Large VIOLINs are sampled less often, so that sampling does not load their hosts. */
 const pauseMs = 500
 const pauseMsPerNic = 2
+/** A large slice reads the waits of its threads only every few samples. This many may follow the end of a run. */
+const maxFinalSamples = 8
 
 export class TimingLog {
   readonly samples: TimingSample[] = []
   /** The hosts with machines. */
   readonly #hosts: Set<string>
+  /** The hosts that have missed the baseline, and those whose latest waits are still unread. */
+  readonly #late = new Set<string>()
+  readonly #unread = new Set<string>()
+  #hasBaseline = false
   readonly #read: () => Promise<Stats>
   readonly #totals = new Map<string, { readonly atMs: number; readonly timing: Timing }>()
   #cut = new AbortController()
@@ -30,22 +36,36 @@ export class TimingLog {
     for (const { host, timing } of stats?.hosts ?? []) {
       if (timing === null) continue
       const before = this.#totals.get(host)
+      const sample = before && { host, fromMs: before.atMs, atMs, ...timingBetween(before.timing, timing) }
+      if (sample?.elapsedMs === 0 && atMs - sample.fromMs >= pauseMs) {
+        this.#unread.add(host)
+        continue
+      }
+      this.#unread.delete(host)
       this.#totals.set(host, { atMs, timing })
-      if (before !== undefined)
-        this.samples.push({ host, fromMs: before.atMs, atMs, ...timingBetween(before.timing, timing) })
+      if (sample !== undefined) this.samples.push(sample)
     }
+    if (!this.#hasBaseline) for (const host of this.#hosts) if (!this.#totals.has(host)) this.#late.add(host)
+    this.#hasBaseline = true
   }
 
-  /** Samples until `end`, and once after it. */
+  /** Samples until `end`, and after it until the samples are complete. */
   async follow(now: () => number, end: AbortSignal): Promise<void> {
     for (let isLast = false; !isLast;) {
-      const waitMs = pauseMs + pauseMsPerNic * (this.#latest?.nics.length ?? 0)
       const { signal: cut } = (this.#cut = new AbortController())
-      await setTimeout(waitMs, null, { signal: AbortSignal.any([end, cut]) }).catch(() => null)
+      await setTimeout(this.#waitMs, null, { signal: AbortSignal.any([end, cut]) }).catch(() => null)
       isLast = end.aborted
       const atMs = cut.aborted ? (cut.reason as number) : now()
       await this.sample(atMs)
     }
+    for (let count = 0; count < maxFinalSamples && this.#unread.size > 0; count++) {
+      await setTimeout(this.#waitMs)
+      await this.sample(now())
+    }
+  }
+
+  get #waitMs(): number {
+    return pauseMs + pauseMsPerNic * (this.#latest?.nics.length ?? 0)
   }
 
   /** Samples at the end of a step, so that the traffic of the next one does not count for it. */
@@ -53,10 +73,12 @@ export class TimingLog {
     this.#cut.abort(atMs)
   }
 
-  /** The hosts whose samples are missing or end early. */
+  /** The hosts whose samples are missing, begin late or end early. */
   get unknownHosts(): string[] {
     return [...this.#hosts].filter(
       (host) =>
+        this.#late.has(host) ||
+        this.#unread.has(host) ||
         !this.samples.some((one) => one.host === host) ||
         (this.#latest?.hosts?.some((one) => one.host === host && one.timing === null) ?? true)
     )

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { noTiming, type Timing, timingProblem } from '#core/status/timing.ts'
-import { verdictOf } from '#core/status/verdict.ts'
+import { timesBehind, verdictOf } from '#core/status/verdict.ts'
 
 const second = { ...noTiming, frames: 100, elapsedMs: 1_000 }
 const problem = (timing: Partial<Timing>): string => timingProblem('p1', { ...second, ...timing }) ?? ''
@@ -42,4 +42,48 @@ test('only the steps of a bad time are unfaithful, and a silent host makes the o
     steps: { early: true, hit: false }
   })
   assert.deepEqual(verdictOf(samples, steps, ['old']).steps, { early: null, hit: false })
+})
+
+const minute = (lateMsAt: (second: number) => number) =>
+  Array.from({ length: 60 }, (_, at) => ({
+    ...second,
+    host: 'p1',
+    fromMs: at * 1_000,
+    atMs: (at + 1) * 1_000,
+    lateMs: lateMsAt(at)
+  }))
+const long = new Map([['long', { fromMs: 0, atMs: 60_000 }]])
+
+test('a long step does not hide an overload of two samples', () => {
+  const verdict = (...bad: number[]) =>
+    verdictOf(
+      minute((at) => (bad.includes(at) ? 200 : 0)),
+      long,
+      []
+    )
+  assert.deepEqual([verdict(5, 6).faithful, verdict(5, 7).faithful], [false, true])
+})
+
+test('plots mark a whole step that is late only in the sum of its samples', () => {
+  assert.deepEqual(
+    timesBehind(
+      minute(() => 38),
+      long
+    ),
+    [...long.values()]
+  )
+  const samples = minute((at) => (at === 5 ? 9_000 : 0))
+  assert.deepEqual(timesBehind(samples, long), [samples[5]])
+})
+
+test('a short step that prints earlier results is marked with its run', () => {
+  const steps = new Map([['print', { fromMs: 59_000, atMs: 59_050 }]])
+  assert.deepEqual(
+    verdictOf(
+      minute((at) => (at < 30 ? 200 : 0)),
+      steps,
+      []
+    ).steps,
+    { print: false }
+  )
 })

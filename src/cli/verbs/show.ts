@@ -64,16 +64,21 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     if (watch === true) return watchChanges(this, name, json === true)
     if (stats === true) {
       const counters = await this.service.stats({ name })
-      return json === true ? printJson(counters) : print(statsText(counters))
+      if (json === true) return printJson(counters)
+      print(statsText(counters))
+      return reportWarnings(counters.behind ?? [])
     }
     const show = await showOf(this, name)
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
     // The hosts of a lab are lost together, and nobody keeps it for long.
-    const warnings = [...(show.behind ?? []), ...(isLabHost(this.dir) ? [] : (show.warnings ?? []))]
-    for (const text of warnings.flatMap(warningLines)) report(paragraph(text, process.stderr))
+    reportWarnings([...(show.behind ?? []), ...(isLabHost(this.dir) ? [] : (show.warnings ?? []))])
   }
 })
+
+function reportWarnings(warnings: readonly string[]): void {
+  for (const text of warnings.flatMap(warningLines)) report(paragraph(text, process.stderr))
+}
 
 /** Returns a VIOLIN, or else the one that has an entity or a vLAN of this name. */
 async function showOf({ service }: Context, name: string): Promise<Show> {

@@ -18,17 +18,22 @@ export interface Verdict {
   readonly steps: Readonly<Record<string, Faithful>>
 }
 
+/** A shorter step may only print what an earlier one has measured, so it shares the verdict of the whole run. */
+const minMeasuringMs = 500
+
 /** Judges a whole run, and each step that has measured. A short step can be wrong in a long run that looks right. */
 export function verdictOf(
   samples: readonly TimingSample[],
   steps: ReadonlyMap<string, Span>,
   unknownHosts: readonly string[]
 ): Verdict {
-  const ofSteps = Array.from(steps, ([step, { fromMs, atMs }]) => ({
-    step,
-    problems: problemsIn(samples.filter((one) => one.atMs > fromMs && one.fromMs < atMs))
-  }))
-  const byHost = new Map([...problemsIn(samples), ...ofSteps.flatMap(({ problems }) => problems)])
+  const ofRun = problemsIn(samples)
+  const ofSteps = Array.from(steps, ([step, span]) => {
+    const own = samplesIn(span, samples)
+    const inherited = span.atMs - span.fromMs < minMeasuringMs ? ofRun : []
+    return { step, problems: [...inherited, ...problemsIn(lastingOverloads(own)), ...problemsIn(own)] }
+  })
+  const byHost = new Map([...ofRun, ...ofSteps.flatMap(({ problems }) => problems)])
   const otherwise = unknownHosts.length > 0 ? null : true
   return {
     faithful: byHost.size === 0 && otherwise,
@@ -42,10 +47,32 @@ export function verdictOf(
   }
 }
 
+/** Returns the times that plots mark: each bad sample, and each step whose other samples are bad in their sum. */
+export function timesBehind(samples: readonly TimingSample[], steps: ReadonlyMap<string, Span>): Span[] {
+  const others = samples.filter((one) => !isBad(one))
+  const slowSteps = [...steps.values()].filter((span) => problemsIn(samplesIn(span, others)).length > 0)
+  return [...samples.filter(isBad), ...slowSteps]
+}
+
 /** Returns the worst of several verdicts. */
 export function allFaithful(parts: readonly { readonly faithful?: Faithful }[]): Faithful {
   if (parts.some(({ faithful }) => faithful === false)) return false
   return parts.every(({ faithful }) => faithful === true) ? true : null
+}
+
+function isBad(sample: TimingSample): boolean {
+  return timingProblem(sample.host, sample) !== null
+}
+
+function samplesIn({ fromMs, atMs }: Span, samples: readonly TimingSample[]): TimingSample[] {
+  return samples.filter((one) => one.atMs > fromMs && one.fromMs < atMs)
+}
+
+/** Returns the bad samples that follow a bad one of their host. The sum of a long step would hide them. */
+function lastingOverloads(samples: readonly TimingSample[]): TimingSample[] {
+  const bad = samples.filter(isBad)
+  const ends = new Set(bad.map(({ host, atMs }) => `${host} ${atMs}`))
+  return bad.filter(({ host, fromMs }) => ends.has(`${host} ${fromMs}`))
 }
 
 function problemsIn(samples: readonly TimingSample[]): (readonly [host: string, problem: string])[] {

@@ -54,6 +54,8 @@ export class LinkDirection {
   isTransparent = true
   /** Whether its owner has it in the list of links with waiting frames. A flag costs each frame less than a set. */
   isListed = false
+  /** The configured delay without jitter, or the shortest one of a trace. */
+  delayMs = 0
   readonly #environment: LinkEnvironment
   readonly #target: number
   readonly #dropped: DropListener
@@ -87,6 +89,10 @@ export class LinkDirection {
     this.#settings = settings
     this.isTransparent = isTransparent(settings)
     const { seed, trace, rateBps } = settings
+    this.delayMs =
+      trace?.delaysUs === undefined
+        ? settings.delayMs
+        : Array.from(trace.delaysUs).reduce((a, b) => Math.min(a, b)) / 1_000
     // The sequences continue while the seed stays, so that a change does not repeat earlier decisions.
     if (seed !== former.seed) {
       this.#seeded = seed === null ? null : new LinkRandom(seed)
@@ -102,11 +108,6 @@ export class LinkDirection {
       this.#busyUntilMs = nowMs
     }
     if (isNewRate || queueSettings.some((name) => settings[name] !== former[name])) this.#replaceQueue(nowMs)
-  }
-
-  /** The configured delay, without jitter; 0 if a trace sets it. */
-  get delayMs(): number {
-    return this.#settings.trace?.delaysUs === undefined ? this.#settings.delayMs : 0
   }
 
   /** Time by which {@link advance} must be called, so that no frame is late; Infinity: no frame waits. */

@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Stats } from '#api/results.ts'
+import { noTiming } from '#core/status/timing.ts'
+import { TimingLog } from '#experiment/timing-log.ts'
+
+/** Takes a sample each second. An answer is the time that the host's waits cover; null: it is silent. */
+async function logOf(...answers: (number | null)[]) {
+  const log = new TimingLog(['p1'], () => {
+    const elapsedMs = answers.shift() ?? null
+    const timing = elapsedMs === null ? null : { ...noTiming, elapsedMs }
+    return Promise.resolve({ nics: [], hosts: [{ host: 'p1', timing }] } as unknown as Stats)
+  })
+  for (let atMs = 0; answers.length > 0; atMs += 1_000) await log.sample(atMs)
+  return log
+}
+
+test('a host is unknown unless its samples cover the start and the end of a run', async () => {
+  assert.deepEqual((await logOf(0, null, 2_000)).unknownHosts, [])
+  assert.deepEqual((await logOf(null, 1_000, 2_000)).unknownHosts, ['p1'])
+  assert.deepEqual((await logOf(0, 1_000, 1_000)).unknownHosts, ['p1'])
+})
+
+test('a sample lasts until the host has read the waits of its machines', async () => {
+  const { samples } = await logOf(0, 0, 0, 3_000)
+  assert.deepEqual(
+    samples.map(({ fromMs, atMs }) => [fromMs, atMs]),
+    [[0, 3_000]]
+  )
+})
