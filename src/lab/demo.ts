@@ -100,7 +100,7 @@ async function runSteps(lab: Lab, steps: Steps, findings: Results): Promise<void
     await Promise.all(others.map((host) => joinMesh(host, token)))
     await lab.waitUntilConverged([user])
   })
-  await steps.step(`apply figure2.yaml on ${user.name}, which runs no entity`, async () => {
+  await steps.step(`start figure2.yaml on ${user.name}, which runs no entity`, async () => {
     const { status, stderr } = await user.runViolin(['apply', '-', ...patience], { input: figure2() })
     if (status !== 0) throw new Error(stderr.trim())
   })

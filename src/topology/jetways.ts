@@ -195,7 +195,7 @@ function checkMode(source: Source, path: Path, jetway: FileJetway, lan: FileLan)
     throw source.errorAt(
       [...path, 'on'],
       'mode ports opens the ports on the host that applies the file',
-      'omit `on:`, and run `violin up` on that host',
+      'omit `on:`, and run `violin up FILE` on that host',
       'key'
     )
   if (mode !== 'ports' && !optional && on === undefined)

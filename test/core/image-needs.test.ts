@@ -33,7 +33,7 @@ test('an entity gets only hosts of its architecture that read its image', () => 
 
 test('a refusal names the architectures, or the release', () => {
   const needs = { architecture: 'amd64', format: 2 } as const
-  const remedy = 'use a host that is amd64, or run `violin up` on one that is arm64'
+  const remedy = 'use a host that is amd64, or run `violin up FILE` on one that is arm64'
   assert.throws(() => hostsFor(needs, { on: 'pi' }), {
     message: 'web cannot run on pi, which is arm64, but the image is for amd64',
     remedy

@@ -231,7 +231,7 @@ test('a host reports a change of its own that a later version from another host 
   await until([one], () => onlyViolin(one)?.version === 3)
   const lost = await lostVersionOf(one)
   const says =
-    /^version 2, signed here at \S+, was replaced by version 3, which purdue signed at \S+ and which lacks these changes; run `violin up` again, or repeat the change$/
+    /^version 2, signed here at \S+, was replaced by version 3, which purdue signed at \S+ and which lacks these changes; run `violin up FILE` again, or repeat the change$/
   assert.match(lost ?? '', says)
   assert.deepEqual(await eventTexts(one, 'version-lost'), [lost])
   assert.throws(() => one.changes.assertCurrent(mine), /changed again \(version 3\)/)

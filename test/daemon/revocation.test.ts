@@ -247,7 +247,7 @@ test('`show` and `delete` name a revoked host and the reason for its missing ent
     entities.map(({ host, state, reason }) => [host, state, reason]),
     [
       ['princeton', 'running', ''],
-      ['purdue', 'unreachable', 'its hosts were revoked; run `violin up` again to place it']
+      ['purdue', 'unreachable', 'its hosts were revoked; run `violin up FILE` again to place it']
     ]
   )
   assert.deepEqual(stale, [])

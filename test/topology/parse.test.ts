@@ -315,7 +315,7 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'published ports on another host',
     lines(...head, 'jetways: { p: { lan: lan1, on: h, mode: ports, ports: ["80:a:80"] } }'),
-    't.yaml:4:28: mode ports opens the ports on the host that applies the file; omit `on:`, and run `violin up` on that host'
+    't.yaml:4:28: mode ports opens the ports on the host that applies the file; omit `on:`, and run `violin up FILE` on that host'
   ],
   [
     'two live bridges of one vLAN',

@@ -98,7 +98,7 @@ export function assertCanSave(spec: Spec, name: string, replaces: boolean): void
     throw new ViolinError(
       'refused',
       `no machine of ${violin} has files or memory that a checkpoint could save`,
-      'set `keep: true` or `driver: qemu`, and run `violin up`'
+      'set `keep: true` or `driver: qemu`, and run `violin up FILE`'
     )
   // It counts as stopped, so it would stay stopped after a rollback.
   const waiting = ownMachinesOf(spec).find(({ waitsFor }) => waitsFor !== undefined)
@@ -152,7 +152,7 @@ export function assertCanRollBack(
     throw new ViolinError(
       'refused',
       `the machines of ${spec.name} have changed since the checkpoint ${name}`,
-      `run \`violin up\` with the topology of version ${baseVersionOf(id)}, and the addresses of that time; hosts and link conditions may differ`
+      `run \`violin up FILE\` with the topology of version ${baseVersionOf(id)}, and the addresses of that time; hosts and link conditions may differ`
     )
   for (const { host, machines } of parts) {
     const moved = ownMachinesOf(spec).filter(
@@ -164,7 +164,7 @@ export function assertCanRollBack(
     const start = moved[0]?.stopped === true ? `, then violin start ${spec.name}/${names[0]}` : ''
     const how =
       moved[0]?.pinned === true
-        ? `set \`on: ${nameOf(host)}\`, and run \`violin up\``
+        ? `set \`on: ${nameOf(host)}\`, and run \`violin up FILE\``
         : `violin migrate ${spec.name}/${names[0]} --to ${nameOf(host)}${start}`
     throw new ViolinError(
       'refused',

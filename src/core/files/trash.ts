@@ -115,7 +115,7 @@ export function assertFits(
     throw new ViolinError(
       'refused',
       `${describeItem(item)} need ${missing}`,
-      `set that for ${entity.name}, and run \`violin up\``
+      `set that for ${entity.name}, and run \`violin up FILE\``
     )
 }
 

@@ -130,7 +130,7 @@ function checkDhcp(spec: Spec, lan: string, driver: DriverName): void {
   throw new ViolinError(
     'refused',
     `${lan} has no DHCP server`,
-    'omit `--ip dhcp`, or add `dhcp: true` to the vLAN and run `violin up`'
+    'omit `--ip dhcp`, or add `dhcp: true` to the vLAN and run `violin up FILE`'
   )
 }
 

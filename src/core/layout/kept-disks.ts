@@ -30,7 +30,7 @@ export function withKeptDisks(topology: Topology, former: Spec | null, formats: 
     throw new ViolinError(
       'topology-invalid',
       `the files that ${entity.name} keeps need ${wasDisk ? `\`image: ${name}\`` : 'an image that is no disk'}`,
-      'leave its image as it is, or run `violin up` once with `keep: false`, which moves them to the trash'
+      'leave its image as it is, or run `violin up FILE` once with `keep: false`, which moves them to the trash'
     )
   }
   return { ...topology, entities: topology.entities.map(bind) }

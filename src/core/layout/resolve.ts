@@ -173,14 +173,14 @@ function keptFilesOf(
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`driver: ${former.driver}\``,
-      'leave its driver as it is, or run `violin up` once with `keep: false`, which moves them to the trash'
+      'leave its driver as it is, or run `violin up FILE` once with `keep: false`, which moves them to the trash'
     )
   // Without the ids of their owners, not even root could open them.
   if (former?.keptSince !== undefined && former.users === true && users !== true)
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`users: true\``,
-      'leave that word, or run `violin up` once with `keep: false`, which moves them to the trash'
+      'leave that word, or run `violin up FILE` once with `keep: false`, which moves them to the trash'
     )
   return { keptSince: former?.keptSince ?? nextVersion, keptOn: former?.keptOn }
 }
@@ -243,7 +243,7 @@ export function addressedEntities(topology: Topology, previous: Spec | null): Ad
       throw new ViolinError(
         'topology-invalid',
         `${entity.name} runs the image ${tinyImage.name}, which does not support the IPv6 of ${lan}`,
-        'set `image: router` or `driver: netns` in the file, and run `violin up`'
+        'set `image: router` or `driver: netns` in the file, and run `violin up FILE`'
       )
   }
   const addresses = assignAddresses(topology, previous)

@@ -232,7 +232,7 @@ export class Attachments {
       throw new ViolinError(
         'refused',
         `${violin.name} is your own VIOLIN`,
-        `add ${vhost} to its topology file and run \`violin up\``
+        `add ${vhost} to its topology file and run \`violin up FILE\``
       )
     assertHasDriver(host, driver)
     const version = await this.#parts.offers.addGuest(violin, { ...guestOf(request), name: vhost, driver })

@@ -78,7 +78,7 @@ function assertValid({ name, spec }: ViolinView, checks: readonly Check[]): void
     throw new ViolinError(
       'usage',
       `this host has no checks of ${name}`,
-      `add \`checks:\` to its topology and run \`violin up\`, or name a file: violin check ${name} FILE`
+      `add \`checks:\` to its topology and run \`violin up FILE\`, or name a file: violin check ${name} FILE`
     )
   const entities = (spec?.entities ?? []).map((entity) => entity.name)
   const names = new Set<string>()

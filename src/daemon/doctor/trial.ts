@@ -250,7 +250,13 @@ function checkLimits(host: HostId, slice: Slice): readonly Check[] {
   })
   if (missing.length > 0) return missing.map(({ detail, remedy }) => limited('limits', detail, remedy))
   if (!readKernel(`${slice.pid}/cgroup`).includes(hostGroupName(host)))
-    return [limited('limits', 'VIOLINs are not limited: the kernel refuses new groups in /sys/fs/cgroup')]
+    return [
+      limited(
+        'limits',
+        'VIOLINs are not limited: the kernel refuses new groups in /sys/fs/cgroup',
+        'give the daemon a writable control group, or run only VIOLINs of owners whom you trust'
+      )
+    ]
   return [passed('limits', 'the kernel limits processor time, memory and processes of each VIOLIN')]
 }
 

@@ -10,7 +10,7 @@ export const eventKinds = {
   'entity-booting': 'An entity is booting.',
   'entity-running': 'An entity is up.',
   'entity-stopped': 'An entity stopped.',
-  'entity-failed': 'An entity failed; correct the cause in the text and run `violin up` again.',
+  'entity-failed': 'An entity failed; correct the cause in the text and run `violin up FILE` again.',
   'entity-warning': 'An entity runs, but part of it does not work; see the text.',
   'entity-superseded':
     'Another host runs the same entity with a higher claim; the ports of the copy here are closed.',
@@ -32,7 +32,7 @@ export const eventKinds = {
   'not-reached': 'A host did not answer `violin events NAME`; its events are missing from the output.',
   'not-detached': 'This host could not be removed from a vLAN; run `violin detach`.',
   'version-lost':
-    'Another host signed a version that lacks a change that was signed here; run `violin up` again, or repeat the change.',
+    'Another host signed a version that lacks a change that was signed here; run `violin up FILE` again, or repeat the change.',
   role: 'The role of this host in a shared VIOLIN changed.',
   'signed-anew': 'A record that would have expired was signed again.',
   ends: 'A record expires soon; the text says what renews it.',

@@ -176,7 +176,7 @@ export class TopologyFiles {
     else if (this.#replaced.has(set)) this.#checks.set(set, 'damaged')
     else {
       this.#replaced.add(set)
-      const remedy = 'if no other host has them, run `violin up` again'
+      const remedy = 'if no other host has them, run `violin up FILE` again'
       eventLog.add('files-damaged', null, `fetching the damaged files of ${violin.name} again; ${remedy}`)
       await this.#queue.run(() => store.remove(set)).catch(() => undefined)
       this.#checks.delete(set)
@@ -189,7 +189,7 @@ export class TopologyFiles {
     try {
       loaded ??= this.#read(sets)
     } catch (error: unknown) {
-      const remedy = 'change a file of the topology, and run `violin up` again'
+      const remedy = 'change a file of the topology, and run `violin up FILE` again'
       loaded = `the files of the topology cannot be read: ${errorData(error).message}; ${remedy}`
     }
     this.#loaded.set(sets.join(), loaded)

@@ -71,7 +71,7 @@ export class CheckpointHosts implements AsyncDisposable {
         throw new ViolinError(
           'refused',
           'it is no longer a member',
-          'give its machines other hosts, and run `violin up`'
+          'give its machines other hosts, and run `violin up FILE`'
         )
       const signal = AbortSignal.timeout(queueMs + holdLeaseMs)
       if (host !== self) await peers.connect(host).then(() => records.sync.run(host, [id], signal))

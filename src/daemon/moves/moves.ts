@@ -197,7 +197,7 @@ export class Moves {
     throw new ViolinError(
       'no-placement',
       `${name} cannot move to ${target.name}${why}`,
-      pinned ? 'change `on:` in the file and run `violin up`' : 'choose another host'
+      pinned ? 'change `on:` in the file and run `violin up FILE`' : 'choose another host'
     )
   }
 

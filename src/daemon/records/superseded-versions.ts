@@ -135,5 +135,5 @@ function changeOf(violin: ViolinId, stored: StoredVersion | null): RecordChange 
  */
 export function describeLost({ version, at, current }: SupersededVersion, by: string): string {
   const [own, other] = [at, current.at].map((time) => new Date(time).toISOString())
-  return `version ${version}, signed here at ${own}, was replaced by version ${current.version}, which ${by} signed at ${other} and which lacks these changes; run \`violin up\` again, or repeat the change`
+  return `version ${version}, signed here at ${own}, was replaced by version ${current.version}, which ${by} signed at ${other} and which lacks these changes; run \`violin up FILE\` again, or repeat the change`
 }

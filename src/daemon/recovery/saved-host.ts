@@ -56,6 +56,6 @@ export function revokedHost({ summary }: SavedHost, path: string): ViolinError {
   return new ViolinError(
     'revoked',
     `${path} is the file of ${summary.name}, which was revoked`,
-    'use the file of its successor, or join with a new invite and run `violin up` for each topology file'
+    'use the file of its successor, or join with a new invite and run `violin up FILE` for each topology file'
   )
 }

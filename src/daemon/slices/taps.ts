@@ -63,7 +63,7 @@ export class TapMaker {
       throw new ViolinError(
         'refused',
         `the slice created no network namespace for ${wanted.entity}`,
-        'run `violin up` again'
+        'run `violin up FILE` again'
       )
     try {
       this.#assertOwned(namespace, wanted.entity)

@@ -51,11 +51,11 @@ export function buildShow(
       if (missingHosts.includes(null) || missingHosts.length === 0) return shown
       // Keep the state: a revoked host may still run the entity, without contact to the mesh.
       return missingHosts.includes('revoked')
-        ? { ...shown, reason: 'its hosts were revoked; run `violin up` again to place it' }
+        ? { ...shown, reason: 'its hosts were revoked; run `violin up FILE` again to place it' }
         : {
             ...shown,
             state: 'stopped' as const,
-            reason: 'its hosts left the mesh; run `violin up` again to place it'
+            reason: 'its hosts left the mesh; run `violin up FILE` again to place it'
           }
     })
   const lans = spec?.lans.map((lan) => showLan(violin, spec, lan, statuses, nameOf)) ?? []

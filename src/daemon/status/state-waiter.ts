@@ -98,7 +98,7 @@ export class StateWaiter {
           throw new ViolinError(
             'boot-failed',
             `${entity.name} did not start: ${reason}`,
-            `change the file and run \`violin up\` again, or remove it: violin down ${violin.name}`
+            `change the file and run \`violin up FILE\` again, or remove it: violin down ${violin.name}`
           )
         }
         if (state !== 'refused') continue

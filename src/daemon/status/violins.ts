@@ -112,7 +112,7 @@ export class Violins {
       throw new ViolinError(
         'unknown-violin',
         `this host knows no VIOLIN ${nameOrId}; ${parent.name} has such an entity`,
-        `write ${parent.name}; to remove only ${nameOrId}, delete it from the file and run \`violin up\``
+        `write ${parent.name}; to remove only ${nameOrId}, delete it from the file and run \`violin up FILE\``
       )
     const existingNames = all.flatMap((violin) => (violin.spec === null ? [] : [violin.name]))
     const knownNames = [...new Set(existingNames)].toSorted()

@@ -119,7 +119,7 @@ function jetwayOf(spec: Spec, violin: string, name: string): SpecEntity {
     'unknown-entity',
     `${violin} has no jetway ${name}`,
     jetwayNames.length === 0
-      ? 'add one under `jetways:` and run `violin up`'
+      ? 'add one under `jetways:` and run `violin up FILE`'
       : `it has ${jetwayNames.join(', ')}`
   )
 }

@@ -136,7 +136,7 @@ export class Planner {
     const warnings = Array.from(
       Map.groupBy(problems.keys(), (name) => problems.get(name)),
       ([problem, names]) =>
-        `no connection to the real network through ${names.join(', ')}: ${problem}, then run \`violin up\` again`
+        `no connection to the real network through ${names.join(', ')}: ${problem}, then run \`violin up FILE\` again`
     )
     return { ...planned, warnings: [...planned.warnings, ...warnings] }
   }

@@ -81,7 +81,8 @@ function expectedBy(issue: Issue): string[] {
   if (issue.code === 'invalid_union') {
     const all = issue.errors.flat().flatMap(expectedBy)
     // A text also stands for a number or a boolean.
-    return all.includes('a text') ? all.filter((one) => one !== 'a number' && one !== 'true or false') : all
+    const { string: text = '', number, boolean } = typeNames
+    return all.includes(text) ? all.filter((one) => one !== number && one !== boolean) : all
   }
   if (issue.code === 'invalid_value') return issue.values.map(String)
   return issue.code === 'invalid_type' ? [typeNames[issue.expected] ?? 'another value'] : []

@@ -79,6 +79,6 @@ export function imageRemedy(
   if (needs === undefined || unfit === undefined) return null
   if (hosts.some((host) => imageObjection(needs, host) === null)) return null
   return imageObjection({ ...needs, architecture: null }, unfit) === null
-    ? `use a host that is ${needs.architecture}, or run \`violin up\` on one that is ${unfit.architecture}`
+    ? `use a host that is ${needs.architecture}, or run \`violin up FILE\` on one that is ${unfit.architecture}`
     : 'upgrade violin there, or use another host'
 }

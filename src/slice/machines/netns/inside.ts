@@ -170,7 +170,7 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
     throw new ViolinError(
       'boot-failed',
       `${name} ${failure}${lastWords && `: ${lastWords}`}`,
-      'correct the topology file and run `violin up` again'
+      'correct the topology file and run `violin up FILE` again'
     )
   } finally {
     for (const stream of [stdin, stdout, stderr]) stream.destroy()

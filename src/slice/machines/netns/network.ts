@@ -27,7 +27,7 @@ export function configureNetwork(jail: Jail, entity: SpecEntity, sysfs: number |
     throw new ViolinError(
       'boot-failed',
       `its network cannot be configured: ${errorData(error).message}`,
-      'correct the topology file and run `violin up` again',
+      'correct the topology file and run `violin up FILE` again',
       { cause: error }
     )
   } finally {

@@ -94,6 +94,6 @@ export function assertSameHardware(setup: PlatformSetup, saved: Platform): void 
       throw new ViolinError(
         'refused',
         `the memory of ${setup.entity.name} was saved with another \`${word}:\``,
-        'run `violin up` with the topology of the checkpoint first'
+        'run `violin up FILE` with the topology of the checkpoint first'
       )
 }
