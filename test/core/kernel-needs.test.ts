@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type KernelGaps, kernelNeedsOf, kernelWarnings, prepareKernel } from '#core/run/kernel-needs.ts'
+import {
+  featuresOf,
+  type KernelGaps,
+  kernelNeedsOf,
+  kernelWarnings,
+  prepareKernel
+} from '#core/run/kernel-needs.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 
 const file = (path: string, text: string) => ({ path, mode: 0o644, data: new TextEncoder().encode(text) })
@@ -66,4 +72,9 @@ test('a warning depends on the kernel of the driver, and its remedy provides the
   assert.deepEqual(warnings('netns', 'router', 'srv6', { netns: ['srv6'], uml: ['srv6'] }), [
     'the kernel of p1 lacks SRv6; use `--driver uml` or `driver: uml`, and run `violin kernel build` on p1'
   ])
+})
+
+test('a quoted # begins no comment', () => {
+  assert.equal(featuresOf('echo "step #1"; ip link add b type bond', 'command').length, 1)
+  assert.deepEqual(featuresOf('echo step # ip link add b type bond', 'command'), [])
 })

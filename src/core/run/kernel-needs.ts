@@ -1,5 +1,6 @@
 /** Finds the kernel features that the scripts and FRR configurations of a machine use, and describes those that are missing. */
 import { listFirst } from '../base/list-first.ts'
+import { withoutComments } from '../base/shell.ts'
 import { latin1Text } from '../routing/services.ts'
 import type { MachineDriver } from '../spec/drivers.ts'
 import { tinyImage } from '../spec/image.ts'
@@ -37,7 +38,7 @@ export function kernelNeedsOf({ run, files }: Scripted): Map<string, string> {
 
 /** Returns the names of the features that one line uses. */
 export function featuresOf(line: string, language: Line['language']): string[] {
-  const text = line.slice(0, maxLine).replace(/(?:^|\s)#.*/, '')
+  const text = withoutComments(line.slice(0, maxLine))
   return Object.keys(kernelFeatures).filter((name) => kernelFeatures[name]?.[language]?.test(text) === true)
 }
 

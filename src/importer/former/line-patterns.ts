@@ -5,6 +5,8 @@ import type { Node } from '../node.ts'
 import { beyondBusybox, calledScripts, isBashScript, programs, startCommandOf } from '../services/services.ts'
 import { ipv6Text, meaningOf } from '../startup/commands.ts'
 
+const comment = /(?:^|\s)#.*/
+
 export const linePatterns: ScriptReader = {
   calls: (lines) => lines.flatMap(simpleCommands).map(callOf),
   unconditional: (lines) =>
@@ -53,7 +55,7 @@ export function isCommand(line: string): boolean {
 
 /** Splits a line of a script at `;` and `&&`, and removes its comment. Lines with quotes stay whole. */
 function simpleCommands(command: ForeignCommand): ForeignCommand[] {
-  const line = command.text.replace(/(?:^|\s)#.*/, '')
+  const line = command.text.replace(comment, '')
   if (command.words !== undefined || /["']/.test(line)) return [command]
   const parts = line.split(/;|&&/).filter((text) => text.trim() !== '')
   return parts.map((text) => (text === command.text ? command : { ...command, text }))
@@ -79,6 +81,8 @@ export function neededRouterImage(node: Node): boolean {
     const parsed = meaningOf(isInHereDoc ? [] : plainWords(text))
     if (parsed.kind === 'service' && startCommandOf(parsed.service) !== undefined) return true
     const usesQueue = /^[^#]*\btc\s+(?:qdisc|class|filter)\s/.test(text)
-    return lineNeedsRouterImage(text) || usesQueue || featuresOf(text, 'command').length > 0
+    return (
+      lineNeedsRouterImage(text) || usesQueue || featuresOf(text.replace(comment, ''), 'command').length > 0
+    )
   })
 }
