@@ -3,8 +3,6 @@
  * withdraws an entry once an owner has adopted it.
  */
 import { isEphemeral } from '#core/admission/ephemeral.ts'
-import { SerialQueue } from '#core/async/serial-queue.ts'
-import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
 import { assertAddressFor } from '#core/networks/admissions.ts'
 import { entryOf } from '#core/layout/networks.ts'
@@ -17,6 +15,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { requestConfirmation, serveConfirmations, witnessesOf } from './entry-witness.ts'
 
 /** Time limit for exchanging records with the connected holders. Slower ones get them by anti-entropy. */
@@ -31,11 +30,11 @@ export class OwnEntries {
   readonly #parts: Parts
   readonly #self: HostId
   readonly #unlisten: () => void
-  readonly #timer: NodeJS.Timeout
   readonly #backoff = new Backoff<ViolinId>(() => this.#check())
-  readonly #queued = new Set<ViolinId>()
-  readonly #queue = new SerialQueue()
-  #isClosed = false
+  readonly #loop = new ReconcileLoop<ViolinId>(
+    () => this.#update(),
+    (failure, id) => this.#parts.eventLog.add('network-failed', this.network(id), failure)
+  )
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -43,13 +42,12 @@ export class OwnEntries {
     serveConfirmations(parts)
     this.#unlisten = parts.records.onChange(() => this.#check())
     parts.mesh.on(({ kind }) => kind === 'member-connected' && this.#check())
-    this.#timer = setInterval(() => this.#check(), renewEveryMs)
+    this.#loop.repeat(renewEveryMs)
   }
 
   close(): void {
-    this.#isClosed = true
+    void this.#loop.close()
     this.#unlisten()
-    clearInterval(this.#timer)
     this.#backoff.close()
   }
 
@@ -76,7 +74,7 @@ export class OwnEntries {
 
   /** States an entry with this name, or a similar one if it is taken. `ip`: the address of a new member. Throws ViolinError. */
   state(id: ViolinId, name: string, routes: readonly string[], ip?: string): Promise<void> {
-    return this.#queue.run(async () => {
+    return this.#loop.queue.run(async () => {
       // Other hosts may have joined since the last exchange.
       await this.#exchange(id)
       const network = this.network(id)?.network
@@ -90,7 +88,7 @@ export class OwnEntries {
 
   /** States that this host has left. Returns whether another holder has received that. */
   leave(id: ViolinId): Promise<boolean> {
-    return this.#queue.run(async () => {
+    return this.#loop.queue.run(async () => {
       await this.#publish({ violin: id, entry: 'left', confirmation: null })
       return this.#exchange(id)
     })
@@ -152,22 +150,18 @@ export class OwnEntries {
   }
 
   #check(): void {
-    if (this.#isClosed) return
+    void this.#loop.update()
+  }
+
+  async #update(): Promise<void> {
     for (const id of this.#parts.records.view.violins.keys()) {
-      if (this.#queued.has(id) || this.#backoff.isWaiting(id) || this.#dueStep(id) === null) continue
-      this.#queued.add(id)
-      void this.#queue
-        .run(async () => (this.#isClosed ? true : ((await this.#dueStep(id)?.()) ?? true)))
-        .catch((error: unknown) => {
-          this.#parts.eventLog.add('network-failed', this.network(id), errorData(error).message)
-          return false
-        })
-        .then((isDone) => {
-          this.#queued.delete(id)
-          if (this.#isClosed) return
-          if (isDone && this.#dueStep(id) === null) this.#backoff.succeeded(id)
-          else this.#backoff.failed(id)
-        })
+      const step = this.#loop.isClosed || this.#backoff.isWaiting(id) ? null : this.#dueStep(id)
+      if (step === null) continue
+      let isDone = false
+      await this.#loop.attempt(id, async () => void (isDone = await step()))
+      if (this.#loop.isClosed) return
+      if (isDone && this.#dueStep(id) === null) this.#backoff.succeeded(id)
+      else this.#backoff.failed(id)
     }
   }
 
