@@ -3,7 +3,7 @@
  * src/mesh/gossip.ts, joined as the virtual hosts are, each buffer delayed as the virtual network delays it.
  * Records are published one after another; when each node has each is compared.
  *
- * Run: `bin/run test/bench/gossip.ts`, or as a part of `npm run sim -- report`.
+ * Run: `npm run bench -- gossip`, or as a part of `npm run sim -- report`.
  */
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
@@ -220,7 +220,7 @@ function record(number: number): Uint8Array {
 async function compare(records: number): Promise<Result> {
   const { deliveries: real, hops } = await realDeliveries(records)
   const virtual = virtualDeliveries(virtualMesh(records, hops))
-  const about = { runs: records, seed, command: 'bin/run test/bench/gossip.ts' }
+  const about = { runs: records, seed, command: 'npm run bench -- gossip' }
   const rows: Row[] = [
     {
       name: 'one step from a real node to the next',
@@ -287,7 +287,7 @@ function at(values: readonly number[], share: number): number {
 }
 
 const values = readOptions({
-  command: 'bin/run test/bench/gossip.ts',
+  command: 'npm run bench -- gossip',
   measures: "The simulator's gossip beside a hundred libp2p nodes in this process.",
   options: { json, long: flag('200 records in index of 30') }
 })

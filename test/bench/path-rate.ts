@@ -1,7 +1,7 @@
 /**
  * Compares the rate that a trunk measures with that of a path which the kernel limits.
  *
- *     bin/run test/bench/path-rate.ts --help
+ *     npm run bench -- path-rate --help
  *
  * Needs root and tc.
  */
@@ -12,7 +12,7 @@ import { printReport, row } from './report.ts'
 import { json, needs, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
-  command: 'bin/run test/bench/path-rate.ts',
+  command: 'npm run bench -- path-rate',
   measures: 'The rate that a trunk measures on a limited path. Needs root and tc.',
   options: { json, runs: numberOption('runs', 5), mbps: numberOption('of the path, Mbit/s', 20) },
   check: () => needs('tc')

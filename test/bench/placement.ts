@@ -3,7 +3,7 @@
  * round robin. The lower bound counts pinned entities only, as if all others were at the vSwitch. The round trips are those
  * measured between regions of a cloud, and others computed from distances of real cities.
  *
- * Run: `bin/run test/bench/placement.ts`.
+ * Run: `npm run bench -- placement`.
  */
 import { distanceMs, moveTowards, origin } from '#core/layout/placement/coordinate.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
@@ -124,7 +124,7 @@ function compare({ names, roundTrips }: Sites, networks: number): Readonly<Recor
 }
 
 const options = readOptions({
-  command: 'bin/run test/bench/placement.ts',
+  command: 'npm run bench -- placement',
   measures: 'the round trip between two machines of a vLAN with several placements',
   options: { json, networks: numberOption('networks', 200, 1, 10_000) }
 })

@@ -148,7 +148,7 @@ function memory(pool: LargePool): Row[] {
 }
 
 const values = readOptions({
-  command: 'bin/run --expose-gc test/bench/records.ts',
+  command: 'npm run bench -- records',
   measures: 'What records cost at the sizes that are planned for.',
   options: { json, long: flag('the same: it has no longer form') }
 })

@@ -2,7 +2,7 @@
  * Compares how TCP passes a path that loses packets: over a plain vLAN, where the machines send lost packets again, over
  * a vLAN with `reliability: fec`, and over a tunnel through one TCP connection. The path is the link of an outer vLAN.
  *
- * Run: `bin/run test/bench/reliability.ts`. Needs root, iperf3 and openvpn.
+ * Run: `npm run bench -- reliability`. Needs root, iperf3 and openvpn.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,7 +20,7 @@ const omittedSeconds = 3
 const ways = ['none', 'fec', 'TCP tunnel'] as const
 
 const options = readOptions({
-  command: 'bin/run test/bench/reliability.ts',
+  command: 'npm run bench -- reliability',
   measures: 'the rate of a TCP connection over a path of 100 Mb/s that loses packets',
   options: {
     json,

@@ -3,7 +3,7 @@
  * it), Narada (Chu, Rao and Zhang: A Case for End System Multicast, SIGMETRICS 2000), and IP multicast,
  * which uses each link once. Computed on links between real cities, not measured.
  *
- * Run: `bin/run test/bench/replication.ts`.
+ * Run: `npm run bench -- replication`.
  */
 import { fullMeshHosts } from '#core/base/trunk-limits.ts'
 import { areNeighbours, groupBySite } from '#core/layout/replication.ts'
@@ -263,7 +263,7 @@ function compare(sites: number, hostsPerSite: number, networks: number): Map<str
 }
 
 const options = readOptions({
-  command: 'bin/run test/bench/replication.ts',
+  command: 'npm run bench -- replication',
   measures: 'the copies of a broadcast frame on the links of the underlay',
   options: { json, networks: numberOption('networks', 100, 1, 10_000) }
 })

@@ -14,7 +14,8 @@ test('package.json has at most 20 scripts, and each one that a text names', () =
 
 test('`npm run bench` runs each benchmark that names it', () => {
   const named = globSync('test/bench/*.ts').flatMap(
-    (file) => /command: 'npm run bench -- (\w+)'/.exec(read(file))?.[1] ?? []
+    (file) => /command: 'npm run bench -- ([\w-]+)'/.exec(read(file))?.[1] ?? []
   )
-  assert.deepEqual(new Set(/^names='(.*)'/m.exec(read('bin/bench'))?.[1]?.split(' ')), new Set(named))
+  const lists = [...read('bin/bench').matchAll(/^(?:names|studies)='(.*)'/gm)]
+  assert.deepEqual(new Set(lists.flatMap(([, list = '']) => list.split(' '))), new Set(named))
 })
