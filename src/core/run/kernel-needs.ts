@@ -38,7 +38,8 @@ export function kernelNeedsOf({ run, files }: Scripted): Map<string, string> {
 
 /** Returns the names of the features that one line uses. */
 export function featuresOf(line: string, language: Line['language']): string[] {
-  const text = withoutComments(line.slice(0, maxLine))
+  const start = line.slice(0, maxLine)
+  const text = start.includes('#') ? withoutComments(start) : start
   return Object.keys(kernelFeatures).filter((name) => kernelFeatures[name]?.[language]?.test(text) === true)
 }
 
