@@ -68,6 +68,8 @@ export const networkOperations: Readonly<Record<string, Operation>> = {
   exit: onOtherHost(4, (network, host) => {
     const member = network.members.get(host)
     if (member === undefined) return null
+    // `exit use` refuses a host that the rules keep from the Internet.
+    if (!member.usesExit && network.denied?.from === host && network.denied.to === 'internet') return null
     member.usesExit = !member.usesExit
     return member.usesExit ? ['exit', 'use', networkName] : ['exit', 'off']
   }),
