@@ -2,11 +2,14 @@ import assert from 'node:assert/strict'
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Duplex } from 'node:stream'
 import { test } from 'node:test'
+import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { FileLosses } from '#daemon/files/file-losses.ts'
+import { MovedFiles } from '#daemon/files/moved-files.ts'
 
 const violin = 'a'.repeat(64) as ViolinId
 const entity = { name: 'm', hosts: ['old', 'new'], generation: 0 } as unknown as SpecEntity
@@ -104,4 +107,46 @@ test('after a vNIC with an MTU was added, a crash is a loss, and a restart for a
   warningAfter('second', 9_000, 1_400)
   assert.equal(warningAfter('third', 9_000, 1_300), '')
   await losses.close()
+})
+
+/** Returns the warning after a move from a host that had no machine to copy, and has published these states. */
+async function warningAfterEmptyMove(...states: string[]) {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-losses-'))
+  for (const state of states) await started(folder.path, [{ name: 'm', state, claim: 1 }]).close()
+  const losses = started(folder.path, [])
+  const fetched = Promise.withResolvers<void>()
+  const noMachine = () =>
+    new Duplex({
+      read() {
+        this.destroy(new ViolinError('not-running-here', 'm boots', 'wait'))
+      }
+    })
+  const moved = new MovedFiles({
+    ...{
+      losses,
+      folder: join(folder.path, 'moved'),
+      log: silentLog,
+      nameOf: String,
+      onChange: fetched.resolve
+    },
+    ...{ records: { onChange() {} }, memory: { fetch() {} }, isLost: () => false, hasDiskImage: () => false },
+    files: {
+      otherHosts: (_violin: unknown, _entity: unknown, isWanted: () => boolean) => ['old'].filter(isWanted),
+      ranOn: () => states.at(-1) === 'running',
+      openForMove: noMachine,
+      roomFor() {}
+    }
+  } as never)
+  const machine = { ...entity, files: [], nics: [], claim: 2 }
+  moved.waitsFor({ id: violin } as never, machine)
+  await fetched.promise
+  assert.equal(moved.waitsFor({ id: violin } as never, machine), null)
+  losses.started({ id: violin } as never, machine, { id: 'run', origin: null }, 2, false)
+  await losses.close()
+  return losses.warningOf(violin, 'm')
+}
+
+test('a move reports the files of a machine that has crashed on its former host meanwhile', async () => {
+  assert.match(await warningAfterEmptyMove('running', 'pending'), /without the files that it had on old/)
+  assert.equal(await warningAfterEmptyMove('pending', 'booting'), '')
 })

@@ -112,6 +112,12 @@ export class FileLosses {
     return this.#ownRun(violin, entity) !== undefined
   }
 
+  /** Returns whether a machine has run on any host, as far as this one has noticed. */
+  hadFiles(violin: ViolinId, entity: string): boolean {
+    const last = this.#runs.of(violin).get(entity)
+    return last !== undefined && last.isStarting !== true
+  }
+
   /** Returns whether {@link started} has handled a run. */
   knowsRun(violin: ViolinId, entity: string, { id }: EntityRun): boolean {
     return this.#ownRun(violin, entity)?.id === id
@@ -143,6 +149,11 @@ export class FileLosses {
   /** Notes that the next start lacks files. `where` completes "the files that it had". */
   expect(violin: ViolinId, entity: string, where: string): void {
     this.#expected.set(`${violin} ${entity}`, where)
+  }
+
+  /** Withdraws {@link expect}, because a later attempt has got the files. */
+  expectNone(violin: ViolinId, entity: string): void {
+    this.#expected.delete(`${violin} ${entity}`)
   }
 
   /** Handles that a machine runs. `isComplete`: it has got all files that it had. */

@@ -204,7 +204,7 @@ export class MovedFiles {
     entity: SpecEntity,
     transfer: Transfer
   ): Promise<void> {
-    const { nameOf, onChange, log } = this.#parts
+    const { losses, nameOf, onChange, log } = this.#parts
     const [violin, name] = [view.id, entity.name]
     let from: HostId | null = null
     try {
@@ -213,9 +213,10 @@ export class MovedFiles {
         transfer.path = await this.#fetchFromMachine(from, violin, entity)
         if (transfer.path === null) continue
         transfer.from = from
+        losses.expectNone(violin, name)
         break
       }
-      if (from !== null && transfer.path === null) this.#expectLoss(view, entity)
+      if (from !== null && transfer.path === null) this.#expectLoss(view, entity, from)
       if (transfer.path === null && entity.snapshotSeconds !== undefined)
         await this.#fetchCopy(violin, entity)
       transfer.reason = ''
@@ -250,10 +251,12 @@ export class MovedFiles {
   }
 
   /** Notes the loss of the files of a machine that no host could pack, unless it has never run. */
-  #expectLoss(violin: ViolinView, entity: SpecEntity): void {
+  #expectLoss(violin: ViolinView, entity: SpecEntity, asked: HostId): void {
     const { files, losses, nameOf } = this.#parts
     const [former] = files.otherHosts(violin, entity, (host) => files.ranOn(host, violin.id, entity.name))
-    if (former !== undefined) losses.expect(violin.id, entity.name, `on ${nameOf(former)}`)
+    // After a crash during the move, no record says any more that the machine runs.
+    if (former !== undefined || losses.hadFiles(violin.id, entity.name))
+      losses.expect(violin.id, entity.name, `on ${nameOf(former ?? asked)}`)
   }
 
   /** Returns the largest overlay that can move here. Until its machine runs, this host also has its archive. */
