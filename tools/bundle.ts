@@ -24,6 +24,7 @@ const programs = {
   slice: 'src/slice/main.ts',
   'port-mapper': 'src/daemon/nat/port-mapper.ts',
   'relay-worker': 'src/daemon/relay/relay-worker.ts',
+  'task-worker': 'src/daemon/records/task-worker.ts',
   'forwarder-worker': 'src/slice/forwarder-worker.ts',
   'console-worker': 'src/slice/vhost/console-worker.ts',
   lab: 'src/lab/main.ts',

@@ -58,7 +58,14 @@ export async function openHost(
   const exposed = await findReadableSecrets(dir)
   if (exposed !== null) eventLog.add('secrets-open', null, `${exposed.what}: ${exposed.remedy}`)
   const records = cleanup.adopt(
-    new Records({ root: identity.mesh, self: identity.id, store, eventLog, log }),
+    new Records({
+      root: identity.mesh,
+      self: identity.id,
+      store,
+      taskProgram: programs.tasks,
+      eventLog,
+      log
+    }),
     (one) => one.close()
   )
   if (records.unread.notice !== null) eventLog.add('records-unread', null, records.unread.notice)

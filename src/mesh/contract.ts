@@ -176,7 +176,7 @@ export interface Mesh {
   openPlainSocket(peer: HostId, signal: AbortSignal): Promise<Socket | null>
   /** Sets the function that takes over the plain connections of other members at once. */
   servePlainSockets(accept: (socket: Socket, from: HostId) => void): void
-  subscribe(topic: string, validate: (bytes: Uint8Array, from: HostId) => Verdict): void
+  subscribe(topic: string, validate: (bytes: Uint8Array, from: HostId) => Verdict | Promise<Verdict>): void
   unsubscribe(topic: string): void
   /** Publishes a message; needs no subscription. Equal bytes within two minutes are relayed once. */
   publish(topic: string, bytes: Uint8Array): Promise<void>

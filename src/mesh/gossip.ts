@@ -138,7 +138,7 @@ export class Gossip {
     this.#gossip = service as GossipSubWithReports
     this.#topics = topicsByService.get(service) ?? new Set()
     this.#log = log
-    service.addEventListener('gossipsub:message', ({ detail }) => this.#validateMessage(detail))
+    service.addEventListener('gossipsub:message', ({ detail }) => void this.#validateMessage(detail))
   }
 
   subscribe(topic: string, validate: Validate): void {
@@ -197,20 +197,22 @@ export class Gossip {
     }
   }
 
-  #validateMessage({ msgId, propagationSource, msg }: GossipsubMessage): void {
+  async #validateMessage({ msgId, propagationSource, msg }: GossipsubMessage): Promise<void> {
     const source = propagationSource.toString()
     const allowed = this.#messageBuckets.get(source).take(performance.now())
-    const verdict = allowed ? this.#verdict(msg.topic, msg.data, hostIdOfPeer(propagationSource)) : 'ignore'
+    const verdict = allowed
+      ? await this.#verdict(msg.topic, msg.data, hostIdOfPeer(propagationSource))
+      : 'ignore'
     if (!allowed || verdict === 'reject') this.#gossip.score.addPenalty(source, 1, verdict)
     this.#gossip.reportMessageValidationResult(msgId, source, verdicts[verdict])
   }
 
-  #verdict(topic: string, bytes: Uint8Array, from: HostId): Verdict {
+  async #verdict(topic: string, bytes: Uint8Array, from: HostId): Promise<Verdict> {
     const validate = this.#validators.get(topic)
     if (validate === undefined) return 'ignore'
     if (bytes.byteLength > maxGossipBytes) return 'reject'
     try {
-      return validate(bytes, from)
+      return await validate(bytes, from)
     } catch (error: unknown) {
       this.#log('validator failed', { topic, from, reason: asError(error).message })
       return 'ignore'

@@ -7,10 +7,10 @@ import { memoryOf } from '#core/layout/limits.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { withKeptPlaces } from '#core/files/kept-files.ts'
-import { planChanges } from '#core/run/plan.ts'
+import { planChanges } from '#core/plan/plan.ts'
 import { entity, host, id, lan, meshes, rank, router, settle, topologies, topology } from './topologies.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
-import type { Change } from '#core/run/plan.ts'
+import type { Change } from '#core/plan/plan.ts'
 import type { EntityFile, Spec, SpecEntity, Topology, TopologyNic } from '#core/spec/spec.ts'
 
 const hosts = [host('A'), host('B')]

@@ -54,7 +54,7 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   moves: {
     sources:
-      src(`core/run/ core/status/ core/files/ core/layout/ core/liveness/ daemon/files/ daemon/runtime/ daemon/violins/ daemon/share/ daemon/moves/
+      src(`core/run/ core/plan/ core/status/ core/files/ core/layout/ core/liveness/ daemon/files/ daemon/runtime/ daemon/violins/ daemon/share/ daemon/moves/
       daemon/status/ process/copy/ slice/copies/`),
     tests: [
       ...tests(

@@ -27,7 +27,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     records: ['base', 'ip', 'spec', 'admission', 'layout', 'networks'],
     run: ['base', 'spec', 'layout', 'routing', 'access', 'records'],
     status: ['base', 'spec', 'layout', 'access', 'records', 'run'],
-    files: ['base', 'spec', 'routing', 'records', 'run', 'status']
+    files: ['base', 'spec', 'routing', 'records', 'run', 'status'],
+    plan: ['base', 'spec', 'layout', 'access', 'records', 'run']
   },
   daemon: {
     slices: [],
@@ -79,7 +80,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'violins',
       'attach'
     ],
-    recovery: ['local', 'slices', 'records', 'peers', 'membership', 'files', 'status', 'violins', 'networks'],
+    recovery: ['slices', 'local', 'records', 'peers', 'membership', 'files', 'status', 'violins', 'networks'],
     moves: ['local', 'records', 'peers', 'images', 'files', 'runtime', 'status', 'violins'],
     share: ['local', 'events', 'records', 'peers', 'membership', 'runtime', 'status', 'violins']
   }

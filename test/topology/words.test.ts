@@ -16,7 +16,7 @@ const { topologyOfSpec } = await import('#core/layout/editable-topology.ts')
 const { resolveTopology } = await import('#core/layout/resolve.ts')
 const { specFromWire, specToWire } = await import('#core/records/format/spec-body.ts')
 const { recordVersionOf } = await import('#core/records/format/versions.ts')
-const { planChanges } = await import('#core/run/plan.ts')
+const { planChanges } = await import('#core/plan/plan.ts')
 const { writeTopologyText } = await import('#topology/output/write.ts')
 const { parseTopology } = await import('#topology/parse.ts')
 

@@ -184,9 +184,25 @@ export function signRecord(
   signer: Signer,
   crypto: Crypto
 ): SignedRecord {
-  const fields = fieldsOf(draft, signer.publicKey, crypto)
-  const signature = signer.sign(signedBytes(root, recordKinds.indexOf(draft.kind), encodeCbor(fields)))
-  const bytes = encodeCbor([...fields, signature])
+  const bytes = withSignature(draft, encodeDraft(draft, signer.publicKey, crypto), root, signer)
+  return validOwnRecord(draft, verifyRecord(bytes, root, crypto))
+}
+
+/** The first step of {@link signRecord}. It needs no secret, so another thread can take it. */
+export function encodeDraft(draft: RecordDraft, author: PublicKey, crypto: Crypto): Uint8Array {
+  return encodeCbor(fieldsOf(draft, author, crypto))
+}
+
+/** Returns the bytes of the record for an encoded draft. Throws ViolinError `too-large`. */
+export function withSignature(
+  draft: RecordDraft,
+  encoded: Uint8Array,
+  root: PublicKey,
+  signer: Signer
+): Uint8Array {
+  const signature = signer.sign(signedBytes(root, recordKinds.indexOf(draft.kind), encoded))
+  // 0x8a is the head of a list of ten fields.
+  const bytes = concatBytes(Uint8Array.of(0x8a), encoded.subarray(1), encodeCbor(signature))
   const { spec = null } = draft.kind === 'violin' ? draft.body : {}
   const maxBytes = maxBytesOf(draft.kind)
   if (bytes.length > maxBytes) {
@@ -198,15 +214,18 @@ export function signRecord(
       'split it into several VIOLINs, or move large files into an image (docs/reference/limits.md)'
     )
   }
-  const record = verifyRecord(bytes, root, crypto)
-  if (isInvalidRecord(record)) {
-    throw new ViolinError(
-      'refused',
-      `${spec?.name ?? `this ${draft.kind} record`} cannot be stored: ${record.reason}`,
-      'see docs/reference/limits.md'
-    )
-  }
-  return record
+  return bytes
+}
+
+/** Returns the verified record of a draft. Throws ViolinError `refused` if it is invalid. */
+export function validOwnRecord(draft: RecordDraft, record: SignedRecord | InvalidRecord): SignedRecord {
+  if (!isInvalidRecord(record)) return record
+  const name = (draft.kind === 'violin' ? draft.body.spec?.name : null) ?? `this ${draft.kind} record`
+  throw new ViolinError(
+    'refused',
+    `${name} cannot be stored: ${record.reason}`,
+    'see docs/reference/limits.md'
+  )
 }
 
 function maxBytesOf(kind: RecordKind | undefined): number {

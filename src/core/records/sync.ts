@@ -168,6 +168,25 @@ export function applySync(
   return { ...synced, next: isComplete ? null : encodeMessage(reply) }
 }
 
+/** Returns the records that a message would make a set verify. Throws ViolinError `refused` for an invalid message. */
+export function recordsInSync(set: RecordSet, bytes: Uint8Array, access: SyncAccess): Uint8Array[] {
+  return unpack(set, decodeMessage(bytes), access).records
+}
+
+/** `withoutBase`: the deltas whose base was replaced after this host had listed it. */
+function unpack(
+  set: RecordSet,
+  message: Message,
+  access: SyncAccess
+): { records: Uint8Array[]; withoutBase: Delta[] } {
+  const deltas = message.deltas.filter(({ violin }) => access.allows(violin))
+  const rebuilt = refusingMalformed(() => deltas.map((delta) => rebuildRecord(set, delta)))
+  return {
+    records: [...rebuilt.filter((one) => one !== null), ...message.records],
+    withoutBase: deltas.filter((_, index) => rebuilt[index] === null)
+  }
+}
+
 function handleMessage(
   set: RecordSet,
   bytes: Uint8Array,
@@ -178,14 +197,11 @@ function handleMessage(
   const allowed = (domain: Domain): boolean => access.allows(isMeshDomain(domain) ? 'mesh' : domain)
   const isAcceptable = (record: SignedRecord): boolean =>
     (allowed(domainOf(record)) || access.provesHolder(record)) && access.wants(record)
-  const deltas = message.deltas.filter(({ violin }) => allowed(violin))
-  const rebuilt = refusingMalformed(() => deltas.map((delta) => rebuildRecord(set, delta)))
-  const records = [...rebuilt.filter((one) => one !== null), ...message.records]
+  const { records, withoutBase } = unpack(set, message, access)
   const { outdated, beaten, ...taken } = mergeRecords(set, records, now, isAcceptable)
   const isOffered = message.items.some((item) => item.kind === 'range' && (item.offers ?? 0) >= syncFormat)
   const reply = new Reply(set, now, isOffered ? syncFormat : message.format, access.isOlder === true)
-  // The base of such a delta was replaced after this host had listed it.
-  for (const [index, { violin }] of deltas.entries()) if (rebuilt[index] === null) reply.compareAgain(violin)
+  for (const { violin } of withoutBase) reply.compareAgain(violin)
   for (const record of beaten) reply.beaten(record)
   for (const item of message.items) {
     if (allowed(item.domain)) reply.answer(item)

@@ -1,8 +1,8 @@
 /** Provides the platform's hashes and signatures to the core. */
 import {
-  createHash,
   createPrivateKey,
   createPublicKey,
+  hash,
   randomBytes,
   sign,
   verify,
@@ -31,7 +31,7 @@ function importPublic(key: PublicKey): KeyObject | null {
 }
 
 export const crypto: Crypto = {
-  sha256: (bytes) => createHash('sha256').update(bytes).digest(),
+  sha256: (bytes) => hash('sha256', bytes, 'buffer'),
   verify(key, bytes, signature) {
     const object = signature.length === 64 ? importPublic(key) : null
     return object !== null && verify(null, bytes, object, signature)

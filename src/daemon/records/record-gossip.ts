@@ -2,6 +2,7 @@
  * Gossips records. Each VIOLIN has its own topic, to which only the hosts that keep its records subscribe. A
  * VIOLIN with long records has a second one for their deltas.
  */
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { type GossipMessage, gossipMessageOf } from '#core/records/delta.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
@@ -16,9 +17,12 @@ import { crypto } from '../local/crypto.ts'
 /** The topic of all members. */
 export const meshTopic = 'mesh'
 
+/** Maximum number of deltas that wait for their verification. The records of further ones arrive by synchronisation. */
+const maxWaitingDeltas = 256
+
 export interface RecordGossipOptions {
   readonly set: RecordSet
-  readonly receive: (message: GossipMessage, from: HostId) => Verdict
+  readonly receive: (message: GossipMessage, from: HostId) => Verdict | Promise<Verdict>
   /** Returns whether a member would reject a handover, and blame its sender. Such meshes only synchronise them. */
   readonly hasOlderHosts: () => boolean
   readonly holdersReadDeltas: (violin: ViolinId) => boolean
@@ -30,6 +34,8 @@ export class RecordGossip {
   /** True: the topic carries deltas. */
   #topics: ReadonlyMap<string, boolean> = new Map()
   #mesh: Mesh | null = null
+  readonly #deltas = new SerialQueue<string>()
+  #waitingDeltas = 0
 
   constructor(options: RecordGossipOptions) {
     this.#options = options
@@ -51,8 +57,20 @@ export class RecordGossip {
     }
     for (const topic of this.#topics.keys()) if (!topics.has(topic)) mesh.unsubscribe(topic)
     for (const [topic, isDelta] of topics)
-      if (!this.#topics.has(topic)) mesh.subscribe(topic, (bytes, from) => receive({ bytes, isDelta }, from))
+      if (!this.#topics.has(topic))
+        mesh.subscribe(topic, (bytes, from) =>
+          isDelta ? this.#receiveDelta(topic, bytes, from) : receive({ bytes, isDelta }, from)
+        )
     this.#topics = topics
+  }
+
+  /** The deltas of a VIOLIN take turns, because the record that is being verified can be the base of the next one. */
+  async #receiveDelta(topic: string, bytes: Uint8Array, from: HostId): Promise<Verdict> {
+    if (this.#waitingDeltas >= maxWaitingDeltas) return 'ignore'
+    this.#waitingDeltas++
+    return this.#deltas
+      .runFor(topic, () => this.#options.receive({ bytes, isDelta: true }, from))
+      .finally(() => this.#waitingDeltas--)
   }
 
   async publish(record: SignedRecord): Promise<void> {

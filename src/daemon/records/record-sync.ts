@@ -6,24 +6,27 @@ import { provesHolder } from '#core/records/holders.ts'
 import type { Scope, SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import {
-  type SyncAccess,
-  type SyncResult,
   answerSync,
   applySync,
   maxSyncBytes,
   maxSyncRounds,
-  syncRequest
+  recordsInSync,
+  type SyncAccess,
+  syncRequest,
+  type SyncResult
 } from '#core/records/sync.ts'
 import type { MeshView } from '#core/records/view.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { monotonicNow, type NeighbourClocks } from './neighbour-clocks.ts'
+import type { RecordVerifier } from './record-verifier.ts'
 
 /** Time limit of one synchronisation; the next round resumes it. */
 const syncTimeoutMs = 20_000
 
 export interface RecordSyncOptions {
   readonly set: RecordSet
+  readonly verifier: RecordVerifier
   readonly clocks: NeighbourClocks
   readonly now: () => WallTime
   readonly view: () => MeshView
@@ -60,9 +63,7 @@ export class RecordSync {
   /** Answers requests from now on, and synchronises with each member that is or becomes connected. */
   attach(mesh: Mesh): void {
     this.#mesh = mesh
-    mesh.serve('sync', { maxRequestBytes: maxSyncBytes }, (body, from) =>
-      Promise.resolve(this.#answer(body, from))
-    )
+    mesh.serve('sync', { maxRequestBytes: maxSyncBytes }, (body, from) => this.#answer(body, from))
     mesh.on((event) => {
       // Both sides start a synchronisation, because the side that connects first may not be verified by the other yet.
       if (event.kind === 'member-connected') void this.runInBackground(event.peer)
@@ -98,7 +99,7 @@ export class RecordSync {
     also: readonly ViolinId[],
     signal: AbortSignal
   ): Promise<boolean> {
-    const { set, clocks, view, wants } = this.#options
+    const { set, verifier, clocks, view, wants } = this.#options
     const beganAt = monotonicNow()
     const isOlder = this.#options.isOlder(peer)
     const shares = (scope: Scope): boolean =>
@@ -115,11 +116,13 @@ export class RecordSync {
       const sentAt = monotonicNow()
       const answer: Uint8Array = await mesh.request(peer, 'sync', request, signal)
       const [receivedAt, now] = [monotonicNow(), this.#options.now()]
-      const applied = applySync(set, answer, now, access)
-      clocks.addSample(peer, applied.remoteTime, sentAt, receivedAt, now)
-      this.#completeNewViolins(applied, peer)
-      if (applied.accepted.length > 0) await this.#options.onRecords(applied)
-      request = applied.next
+      request = await verifier.ahead(recordsInSync(set, answer, access), async () => {
+        const applied = applySync(set, answer, now, access)
+        clocks.addSample(peer, applied.remoteTime, sentAt, receivedAt, now)
+        this.#completeNewViolins(applied, peer)
+        if (applied.accepted.length > 0) await this.#options.onRecords(applied)
+        return applied.next
+      })
     }
     const { size } = this.#incomplete
     for (const [violin, { since, sender }] of this.#incomplete)
@@ -148,8 +151,8 @@ export class RecordSync {
     if (peer !== undefined) void this.runInBackground(peer)
   }
 
-  #answer(body: Uint8Array, from: HostId): Uint8Array {
-    const { set, now, isHolder, wants } = this.#options
+  #answer(body: Uint8Array, from: HostId): Promise<Uint8Array> {
+    const { set, verifier, now, isHolder, wants } = this.#options
     const access: SyncAccess = {
       // The filter `wants` accepts records of unknown VIOLINs only if they name this host.
       allows: (scope) => scope === 'mesh' || !set.hasViolin(scope) || isHolder(scope, from),
@@ -157,12 +160,14 @@ export class RecordSync {
       isOlder: this.#options.isOlder(from) === true,
       provesHolder: (record) => provesHolder(record, from)
     }
-    const synced = answerSync(set, body, now(), access)
-    if (synced.rejected > 0)
-      this.#options.log.warn('a peer sent invalid records', { from, count: synced.rejected })
-    this.#completeNewViolins(synced, from)
-    if (synced.accepted.length > 0) void this.#options.onRecords(synced)
-    return synced.answer
+    return verifier.ahead(recordsInSync(set, body, access), () => {
+      const synced = answerSync(set, body, now(), access)
+      if (synced.rejected > 0)
+        this.#options.log.warn('a peer sent invalid records', { from, count: synced.rejected })
+      this.#completeNewViolins(synced, from)
+      if (synced.accepted.length > 0) void this.#options.onRecords(synced)
+      return synced.answer
+    })
   }
 
   /** Asks the sender of new VIOLINs for all of their records, so that this host learns where their machines run. */

@@ -16,13 +16,16 @@ import { holdersOf, wantsRecord } from '#core/records/holders.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxBytesPerAuthor, maxViolinsPerOwner, maxLargeBytesPerAuthor } from '#core/records/quota.ts'
 import {
+  maxRecordBytes,
+  maxVersion,
   type RecordDraft,
   type RevocationRecord,
   type RunsRecord,
   type SignedRecord,
-  maxRecordBytes,
-  maxVersion,
-  signRecord
+  signRecord,
+  validOwnRecord,
+  type ViolinDraft,
+  withSignature
 } from '#core/records/record.ts'
 import { type MergeResult, RecordSet } from '#core/records/set.ts'
 import type { SyncResult } from '#core/records/sync.ts'
@@ -41,12 +44,14 @@ import { FormerRecords } from './former-records.ts'
 import { RecordGossip } from './record-gossip.ts'
 import { RecordLoader } from './record-loader.ts'
 import { RecordSync } from './record-sync.ts'
+import { RecordVerifier } from './record-verifier.ts'
+import { isLarge, TaskThread } from './task-thread.ts'
 import { UnreadRecords } from './unread-records.ts'
 import { MissingRecordGrace } from './missing-record-grace.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { RecordStore, storeKey } from './record-store.ts'
 import { MembershipStatus } from './membership-status.ts'
-import { describeLost, SupersededVersions } from './superseded-versions.ts'
+import { contentHashes, describeLost, SupersededVersions } from './superseded-versions.ts'
 
 /** Interval for synchronising with a random neighbour, which limits the delay of records that gossip lost. */
 const syncEveryMs = 3_000
@@ -66,6 +71,8 @@ export interface RecordsOptions {
   readonly store: Store
   /** Returns this host's time; default: the machine's clock. */
   readonly wallNow?: () => WallTime
+  /** Replaces task-worker.ts. */
+  readonly taskProgram?: URL | undefined
   readonly eventLog: Pick<EventLog, 'add'>
   readonly log: Log
 }
@@ -78,6 +85,8 @@ export class Records {
   readonly superseded: SupersededVersions
   readonly sync: RecordSync
   readonly unread: UnreadRecords = new UnreadRecords()
+  readonly thread: TaskThread
+  readonly verifier: RecordVerifier
   readonly #self: HostId
   readonly #syncRounds = new QuietRounds(quietSyncMs)
   readonly #wallNow: () => WallTime
@@ -103,7 +112,9 @@ export class Records {
 
   /** Loads the store; merging drops records that expired meanwhile. */
   constructor(options: RecordsOptions) {
-    this.set = new RecordSet({ root: options.root, crypto })
+    this.thread = new TaskThread(options.taskProgram)
+    this.verifier = new RecordVerifier(options.root, this.thread)
+    this.set = new RecordSet({ root: options.root, crypto, verify: (bytes) => this.verifier.verify(bytes) })
     this.consents = new Consents(options.store, options.self)
     this.former = new FormerRecords(this.set, options.self)
     this.membership = new MembershipStatus({
@@ -131,6 +142,7 @@ export class Records {
     })
     this.sync = new RecordSync({
       set: this.set,
+      verifier: this.verifier,
       clocks: this.#clocks,
       now: () => this.now,
       view: () => this.view,
@@ -232,7 +244,11 @@ export class Records {
   }
 
   /** Verifies, merges and stores records that came neither by gossip nor by the regular synchronisation. */
-  async add(records: readonly Uint8Array[]): Promise<void> {
+  add(records: readonly Uint8Array[]): Promise<void> {
+    return this.verifier.ahead(records, () => this.#add(records))
+  }
+
+  async #add(records: readonly Uint8Array[]): Promise<void> {
     const { results, revoked } = this.set.mergeAll(records, this.now)
     const merged = results.filter((one) => one.verdict === 'accepted')
     if (merged.length === 0) return
@@ -287,11 +303,31 @@ export class Records {
 
   /** Signs a record without publishing it. Throws ViolinError if it could not be published. */
   sign(draft: RecordDraft, signer: Signer): SignedRecord {
-    const record = signRecord(draft, this.set.root, signer, crypto)
+    return this.#publishable(draft, signRecord(draft, this.set.root, signer, crypto))
+  }
+
+  /** Throws the ViolinError that {@link publish} would throw. */
+  async assertPublishable(draft: ViolinDraft, signer: Signer): Promise<void> {
+    if (isLarge(draft.body.spec)) await this.#signInThread(draft, signer)
+    else this.sign(draft, signer)
+  }
+
+  async #signInThread(draft: ViolinDraft, signer: Signer): Promise<SignedRecord> {
+    const { root } = this.set
+    const { encoded, content } = await this.thread.run('encodeVersion', draft, signer.publicKey)
+    const bytes = withSignature(draft, encoded, root, signer)
+    const record = validOwnRecord(draft, await this.thread.run('verifyRecord', bytes, root))
+    contentHashes.set(record, content)
+    return this.#publishable(draft, record)
+  }
+
+  #publishable(draft: RecordDraft, record: SignedRecord): SignedRecord {
     if (record.kind === 'violin')
       this.unread.assertNewestReadable(record, this.set.get(record.kind, record.author, record.key))
-    if (record.kind === 'violin' || isRevoking(record))
-      this.#assertAccepted(draft, this.set.fork().merge(record, this.now))
+    if (record.kind !== 'violin' && !isRevoking(record)) return record
+    const trial = this.set.fork().merge(record, this.now)
+    // `publish` handles a version that has arrived since the draft.
+    if (record.kind !== 'violin' || trial.reason !== 'not-newer') this.#assertAccepted(draft, trial)
     return record
   }
 
@@ -300,7 +336,20 @@ export class Records {
    * Throws ViolinError.
    */
   async publish(draft: RecordDraft, signer: Signer): Promise<SignedRecord> {
-    const record = this.sign(draft, signer)
+    const record =
+      draft.kind === 'violin' && isLarge(draft.body.spec)
+        ? await this.#signInThread(draft, signer)
+        : this.sign(draft, signer)
+    const current =
+      record.kind === 'violin' && record.body.spec !== null
+        ? this.set.get('violin', record.author, record.key)
+        : null
+    if (current !== null && (current.version >= record.version || current.body.ended !== null))
+      throw new ViolinError(
+        'refused',
+        'another host has changed the VIOLIN at the same time',
+        'repeat the command'
+      )
     // Records of owners and admins must be stored before they take effect. A host's own record can be signed again.
     if (record.kind === 'violin' || isRevoking(record)) {
       const change = { key: storeKey(record), value: record.bytes }
@@ -487,12 +536,16 @@ export class Records {
     this.#livenessListener = listener
   }
 
-  #receiveGossip(message: GossipMessage, from: HostId): Verdict {
+  #receiveGossip(message: GossipMessage, from: HostId): Verdict | Promise<Verdict> {
     if (!message.isDelta && isLivenessMessage(message.bytes))
       return this.#livenessListener(message.bytes, from)
     const bytes = recordInGossip(this.set, message)
-    const merged =
-      typeof bytes === 'string' ? { verdict: bytes } : this.receive(bytes, (record) => this.#wants(record))
+    if (typeof bytes === 'string') return bytes === 'rejected' ? 'reject' : 'ignore'
+    return this.verifier.ahead([bytes], () => this.#mergeGossiped(bytes))
+  }
+
+  #mergeGossiped(bytes: Uint8Array): Verdict {
+    const merged = this.receive(bytes, (record) => this.#wants(record))
     if (merged.verdict === 'rejected') return 'reject'
     if (merged.verdict !== 'accepted') return 'ignore'
     return this.#budget.take(merged.record.chain, performance.now()) ? 'accept' : 'ignore'

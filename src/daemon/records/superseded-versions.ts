@@ -4,7 +4,7 @@
  */
 import * as z from 'zod'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
-import type { ViolinRecord } from '#core/records/record.ts'
+import type { SignedRecord, ViolinRecord } from '#core/records/record.ts'
 import {
   type SupersededVersion,
   contentHash,
@@ -73,8 +73,7 @@ export class SupersededVersions {
     if (lost === null) return
     const stored = this.#signed.get(violin.id) as StoredVersion
     // Nothing is lost if the VIOLIN was deleted, or if both versions have the same content.
-    if (violin.ended !== null || stored.content === contentHash(violin.record.body, crypto))
-      return this.forget(violin.id)
+    if (violin.ended !== null || stored.content === contentOf(violin.record)) return this.forget(violin.id)
     if (stored.told) return
     const reported = { ...stored, told: true }
     this.#signed.set(violin.id, reported)
@@ -117,11 +116,20 @@ function parseVersion(value: Uint8Array): StoredVersion | null {
   }
 }
 
+/** The known results of {@link contentHash}, which takes a second for the largest VIOLIN. */
+export const contentHashes: WeakMap<SignedRecord, string> = new WeakMap()
+
+function contentOf(record: ViolinRecord): string {
+  const content = contentHashes.get(record) ?? contentHash(record.body, crypto)
+  contentHashes.set(record, content)
+  return content
+}
+
 /** Returns the data to store for a version; null for a deletion, which no other version outranks. */
 function versionOf(record: ViolinRecord): StoredVersion | null {
   if (record.body.ended !== null) return null
   const { version, at, hash } = signedVersionOf(record)
-  return { version, at, hash, content: contentHash(record.body, crypto), told: false }
+  return { version, at, hash, content: contentOf(record), told: false }
 }
 
 function changeOf(violin: ViolinId, stored: StoredVersion | null): RecordChange {

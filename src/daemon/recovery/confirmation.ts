@@ -12,7 +12,7 @@ import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
 import { namesHost } from '#core/records/holders.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
-import { applySync, maxSyncRounds, type SyncAccess, syncRequest } from '#core/records/sync.ts'
+import { applySync, maxSyncRounds, recordsInSync, type SyncAccess, syncRequest } from '#core/records/sync.ts'
 import { type ViolinView, viewRecords } from '#core/records/view.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { jsonProtocol } from '../local/wire.ts'
@@ -189,7 +189,10 @@ export class Confirmation {
     const received: SignedRecord[] = []
     let request = ids.length === 0 ? null : syncRequest(set, ids, records.now)
     for (let round = 0; request !== null && round < maxSyncRounds; round++) {
-      const applied = applySync(set, await mesh.request(peer, 'sync', request, signal), records.now, access)
+      const answer = await mesh.request(peer, 'sync', request, signal)
+      const applied = await records.verifier.ahead(recordsInSync(set, answer, access), () =>
+        applySync(set, answer, records.now, access)
+      )
       received.push(...applied.accepted)
       request = applied.next
     }

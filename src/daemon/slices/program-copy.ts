@@ -15,6 +15,8 @@ export interface Programs {
   readonly slice: SliceProgram
   /** The thread of the datagram relay; absent in a source tree. */
   readonly relay?: URL
+  /** The same for the tasks of large VIOLINs. */
+  readonly tasks?: URL
 }
 
 /** Copies the installed programs to `folder` and returns the copies. In a source tree, returns the sources. */
@@ -32,7 +34,8 @@ export async function copyPrograms(folder: string): Promise<Programs> {
   const parts = [...installed.parts, modulesFolder]
   return {
     slice: { root: folder, parts, main: installed.main, modules: new Map(), isCopy: true },
-    relay: pathToFileURL(join(folder, dirname(installed.main), 'relay-worker.js'))
+    relay: pathToFileURL(join(folder, dirname(installed.main), 'relay-worker.js')),
+    tasks: pathToFileURL(join(folder, dirname(installed.main), 'task-worker.js'))
   }
 }
 

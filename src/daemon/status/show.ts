@@ -23,6 +23,7 @@ import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState }
 import { crypto } from '../local/crypto.ts'
 import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
 import { describeLost } from '../records/superseded-versions.ts'
+import { mapInTurns } from '../records/map-in-turns.ts'
 import type { HostStatus } from './statuses.ts'
 
 /** Status by host; null: the host does not answer; absent: it has not answered yet. */
@@ -35,30 +36,30 @@ export type MissingHost = 'left' | 'revoked'
  * Returns the output of `violin show`. `nameOf` returns the display names of hosts. `goneOf` returns why a host is no
  * longer a member. `lost`: a version signed on this host that another version superseded.
  */
-export function buildShow(
+export async function buildShow(
   violin: ViolinView,
   statuses: StatusMap,
   nameOf: (host: HostId) => string,
   goneOf: (host: HostId) => MissingHost | null,
   lost: SupersededVersion | null = null
-): Show {
+): Promise<Show> {
   const { spec } = violin
-  const entities = (spec?.entities ?? [])
-    .filter(({ jetway }) => jetway === undefined)
-    .map((entity) => {
-      const shown = showEntity(violin, entity, statuses, nameOf)
-      const missingHosts = entity.hosts.map(goneOf)
-      if (missingHosts.includes(null) || missingHosts.length === 0) return shown
-      // Keep the state: a revoked host may still run the entity, without contact to the mesh.
-      return missingHosts.includes('revoked')
-        ? { ...shown, reason: 'its hosts were revoked; run `violin up FILE` again to place it' }
-        : {
-            ...shown,
-            state: 'stopped' as const,
-            reason: 'its hosts left the mesh; run `violin up FILE` again to place it'
-          }
-    })
-  const lans = spec?.lans.map((lan) => showLan(violin, spec, lan, statuses, nameOf)) ?? []
+  const machines = (spec?.entities ?? []).filter(({ jetway }) => jetway === undefined)
+  const entities = await mapInTurns(machines, (entity) => {
+    const shown = showEntity(violin, entity, statuses, nameOf)
+    const missingHosts = entity.hosts.map(goneOf)
+    if (missingHosts.includes(null) || missingHosts.length === 0) return shown
+    // Keep the state: a revoked host may still run the entity, without contact to the mesh.
+    return missingHosts.includes('revoked')
+      ? { ...shown, reason: 'its hosts were revoked; run `violin up FILE` again to place it' }
+      : {
+          ...shown,
+          state: 'stopped' as const,
+          reason: 'its hosts left the mesh; run `violin up FILE` again to place it'
+        }
+  })
+  const lans =
+    spec === null ? [] : await mapInTurns(spec.lans, (lan) => showLan(violin, spec, lan, statuses, nameOf))
   const [dark, ...others] = lansWithoutCandidate(violin, statuses)
   const problem = spec === null || dark === undefined ? null : missingVswitchProblem(spec, dark, nameOf)
   const more =

@@ -357,7 +357,13 @@ export class Violins {
           ? 'revoked'
           : null
     const lost = this.#parts.records.superseded.lost(violin)
-    const built = buildShow(violin, statuses, (host) => this.#parts.peers.nameOf(host), missingHost, lost)
+    const built = await buildShow(
+      violin,
+      statuses,
+      (host) => this.#parts.peers.nameOf(host),
+      missingHost,
+      lost
+    )
     const framesOnly = Array.from(passing, (host) => this.#parts.peers.nameOf(host))
     const show = {
       ...built,

@@ -103,7 +103,7 @@ export class ViolinEditor {
       if (violin?.sharing == null || !isNeeded(violin)) return false
       this.assertOwnerValid(violin)
       const { signer } = signingKeyFor(host.ownerKeys, violin)
-      await records.publish(draftCopy(this.#parts, violin, violin.sharing), signer)
+      await records.publish(await draftCopy(this.#parts, violin, violin.sharing), signer)
       return true
     })
   }
@@ -211,7 +211,7 @@ export class ViolinEditor {
   /** Signs and stores a version, or the deletion, within {@link inTurn}. Throws ViolinError `refused` if another version outranks it. */
   async publish(before: ViolinView | null, content: Content, grants?: readonly Grant[]): Promise<ViolinView> {
     this.assertOwnerValid(before)
-    const draft = draftVersion(this.#parts, before, content, grants)
+    const draft = await draftVersion(this.#parts, before, content, grants)
     if (before !== null && draft.body.sharing !== undefined) await this.#shareImages(before, content.spec)
     const { signer } = signingKeyFor(this.#parts.host.ownerKeys, before)
     const record = await this.#parts.records.publish(draft, signer)

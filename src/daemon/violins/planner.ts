@@ -1,33 +1,30 @@
 /** Turns a topology into the specification of a VIOLIN's next version, and into the steps that lead there. */
-import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
-import { expectedRunner, withMoveSources, withoutOutdatedSpares } from '#core/run/claims.ts'
-import { ascii, hex } from '#core/base/derive.ts'
+import { accessWarnings } from '#core/access/bind.ts'
+import { expectedRunner } from '#core/run/claims.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { findInherited, withInherited } from '#core/layout/inherited.ts'
-import { withInits } from '#core/layout/inits.ts'
-import { keptQemuImages, withKeptDisks } from '#core/layout/kept-disks.ts'
-import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
-import { placeWhole } from '#core/layout/placement/whole.ts'
-import { type Change, type Keeper, planChanges, startedBy } from '#core/run/plan.ts'
+import { findInherited, type Inherited } from '#core/layout/inherited.ts'
+import { keptQemuImages } from '#core/layout/kept-disks.ts'
+import type { PlacementHost } from '#core/layout/placement/placement.ts'
+import type { PlannedSpec, SpecRequest } from '#core/plan/plan-spec.ts'
+import type { Change, Keeper } from '#core/plan/plan.ts'
 import { expectedKeeper, strandedMachines } from '#core/files/kept-files.ts'
-import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
+import { nameWarnings, planNotes } from '#core/plan/plan-notes.ts'
 import { sizeProblem, sizeRemedy } from '#core/records/least-size.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting } from '#core/layout/start-order.ts'
 import type { Quality } from '#core/layout/placement/best-places.ts'
-import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
+import type { Placement } from '#core/layout/resolve.ts'
+import { namedHosts } from '#core/run/reconcile.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { hostInterfaceOf } from '#core/spec/host-interface.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '#core/spec/spec.ts'
-import { withFileSets } from '#core/spec/stored-files.ts'
 import type { Plan } from '#api/results.ts'
 import { checkFile } from '#slice/machines/virtual/archive.ts'
 import { hostAboveLoadedBytes, maxHostLoadedBytes } from '#core/files/file-index.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { someOf } from '#core/base/suggest.ts'
-import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
 import { assertInterfaceFree } from '../doors/host-interface.ts'
 import { assertForwarding } from '../doors/nat.ts'
@@ -36,6 +33,7 @@ import type { Images } from '../images/images.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { RoundTrips } from '../peers/round-trips.ts'
+import { isLarge } from '../records/task-thread.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
 import { machinesInOlderSlices, readersOf } from './outdated-hosts.ts'
@@ -59,14 +57,6 @@ function checkFiles({ entities }: Spec): void {
 
 function awayIn({ entities }: Placement): Map<string, string> {
   return new Map([...entities].flatMap(([name, { away, why }]) => (away ? [[name, why] as const] : [])))
-}
-
-interface Placed {
-  readonly placement: Placement
-  /** As the record has it, and with the files of its entities. */
-  readonly spec: Spec
-  readonly loaded: Spec
-  readonly changes: readonly Change[]
 }
 
 export interface Planned {
@@ -170,7 +160,7 @@ export class Planner {
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
     const former = existing === null || update ? [] : this.#defined.others(existing)
-    let inherited = findInherited(completeTopology, former, images)
+    const inherited = findInherited(completeTopology, former, images)
     const keptImages = [
       ...inherited.flatMap(({ entity }) => entity.imageHash ?? []),
       ...keptQemuImages(formerSpec)
@@ -180,41 +170,27 @@ export class Planner {
       ...keptImages.map((hash) => [hash, hash] as const)
     ])
     const programs = await this.#parts.images.programsOf(topology.entities, images)
-    const older = await machinesInOlderSlices(this.#parts, existing, topology.lans)
-    const rank = (name: string, host: HostId): string =>
-      hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
-    const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
-    const stranded = this.#stranded(formerSpec, runs, hosts)
-    const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
-    const place = (candidates: readonly PlacementHost[]): Placed => {
-      const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
-      const wanted = withKeptDisks(current, formerSpec, needs)
-      const placeOn = (some: readonly PlacementHost[]): Placement => {
-        const placed = placeEntities(wanted, some, formerSpec, rank, needs, stranded, runnerOf)
-        return this.#withSafeSpares(placed, formerSpec, runs)
-      }
-      const { among } = topology
-      const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
-      const spec = withBoundAccess(resolveTopology(wanted, placement, formerSpec, images), formerSpec)
-      const changes = this.#changes(formerSpec, spec, placement, runs, older)
-      // A machine that restarts anyway gets the current values.
-      const started = startedBy(changes)
-      const staying = inherited.filter(({ entity }) => !started.has(entity.name))
-      if (staying.length === inherited.length) {
-        checkFiles(spec)
-        const kept = new Set(inherited.map(({ entity }) => entity.name))
-        return { placement, spec: withFileSets(spec, fileSets, kept), loaded: spec, changes }
-      }
-      inherited = staying
-      return place(candidates)
-    }
-    const first = place(hosts)
-    const readers = readersOf(first.spec, hosts, this.#parts.records.view.members, existing?.sharing != null)
-    const { placement, spec, loaded, changes } = readers.hosts === null ? first : place(readers.hosts)
+    const inOlderSlices = await machinesInOlderSlices(this.#parts, existing, topology.lans)
+    const { view, thread } = this.#parts.records
+    const runs = (existing && view.runs.get(existing.id)) ?? new Map()
+    const place = (
+      candidates: readonly PlacementHost[],
+      staying: readonly Inherited[]
+    ): Promise<PlannedSpec> =>
+      thread.runIf(isLarge(topology) || isLarge(formerSpec), 'planSpec', {
+        ...{ topology: completeTopology, former: formerSpec, hosts: candidates, inherited: staying },
+        ...{ fileSets, runs, images, needs, programs, inOlderSlices },
+        ...this.#stateOfHosts(formerSpec, runs, hosts)
+      })
+    const first = await place(hosts, inherited)
+    const readers = readersOf(first.spec, hosts, view.members, existing?.sharing != null)
+    const last = readers.hosts === null ? first : await place(readers.hosts, first.inherited)
+    const { placement, spec, loaded, changes } = last
+    checkFiles(loaded)
     this.#assertLoadable(loaded)
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
     const away = awayIn(placement)
-    const notes = [...planNotes(topology, changes, inherited, spec), ...this.#sharingNotes(existing)]
+    const notes = [...planNotes(topology, changes, last.inherited, spec), ...this.#sharingNotes(existing)]
     const { quality = null } = placement
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
     const warnings = [
@@ -226,50 +202,26 @@ export class Planner {
     return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
   }
 
-  /** Corrects the lists of hosts, so that no running machine stops because of them. */
-  #withSafeSpares(placement: Placement, former: Spec | null, runs: ViolinView['runs']): Placement {
-    const current = withoutOutdatedSpares(placement, former, runs)
-    return withMoveSources(current, former, runs, (host) => this.#isGone(host))
-  }
-
-  #isGone(host: HostId): boolean {
-    return this.#parts.peers.isFormerMember(host) || this.#parts.isLost(host)
-  }
-
-  #stranded(
+  #stateOfHosts(
     spec: Spec | null,
     runs: ViolinView['runs'],
     hosts: readonly PlacementHost[]
-  ): Map<string, HostId> {
-    const { peers } = this.#parts
+  ): Pick<SpecRequest, 'gone' | 'stranded' | 'keepers'> {
+    const { peers, records } = this.#parts
     const silent = new Set(hosts.flatMap(({ id, isSilent }) => (isSilent === true ? id : [])))
-    return strandedMachines(spec, runs, {
-      answers: (host) => peers.isConnected(host) && !silent.has(host),
-      isLost: (host) => this.#isGone(host)
-    })
-  }
-
-  #changes(
-    before: Spec | null,
-    after: Spec,
-    placement: Placement,
-    runs: ViolinView['runs'],
-    inOlderSlices: ReadonlySet<string>
-  ): Change[] {
+    const answers = (host: HostId): boolean => peers.isConnected(host) && !silent.has(host)
+    const isLost = (host: HostId): boolean => peers.isFormerMember(host) || this.#parts.isLost(host)
     const keeperOf = (entity: SpecEntity): Keeper => {
       const keeper = expectedKeeper(entity, runs)
       if (keeper === undefined) return 'member'
-      if (this.#parts.peers.isFormerMember(keeper)) return 'gone'
-      return this.#parts.records.hasCapability(keeper, 'trash') ? 'member' : 'older'
+      if (peers.isFormerMember(keeper)) return 'gone'
+      return records.hasCapability(keeper, 'trash') ? 'member' : 'older'
     }
-    return planChanges(
-      before,
-      after,
-      placement,
-      (entity) => expectedRunner(runs, entity),
-      keeperOf,
-      inOlderSlices
-    )
+    return {
+      gone: new Set([...runs.keys(), ...(spec === null ? [] : namedHosts(spec))].filter(isLost)),
+      stranded: strandedMachines(spec, runs, { answers, isLost }),
+      keepers: new Map(spec?.entities.map((entity) => [entity.name, keeperOf(entity)]))
+    }
   }
 
   #assertLoadable({ entities }: Spec): void {

@@ -5,7 +5,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
-import { replacesAll, startedBy } from '#core/run/plan.ts'
+import { replacesAll, startedBy } from '#core/plan/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Check } from '#core/spec/check.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
@@ -63,7 +63,10 @@ export class Topologies {
     const owner = signingKeyFor(this.#parts.host.ownerKeys, existing).signer
     const spec = await this.#nextSpec(topology, planned)
     if (existing === null || !isDeepEqual(existing.spec, spec))
-      this.#parts.records.sign(draftVersion(this.#parts, existing, { spec, ended: null }), owner)
+      await this.#parts.records.assertPublishable(
+        await draftVersion(this.#parts, existing, { spec, ended: null }),
+        owner
+      )
     const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
     const plan = {
       ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),

@@ -1,13 +1,13 @@
 /** Builds the next version of a VIOLIN, or its deletion, before the owner signs it. */
 import { randomBytes } from 'node:crypto'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, WallTime } from '#core/base/ids.ts'
+import type { HostId, Signer, WallTime } from '#core/base/ids.ts'
 import { withNewGenerations } from '#core/run/generations.ts'
 import { type ViolinBody, violinIdOf } from '#core/records/format/bodies.ts'
 import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { nextLineage } from '#core/records/lineage.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
-import { maxLifetimeMs, maxVersion, packedIfLarge, type ViolinDraft } from '#core/records/record.ts'
+import { maxLifetimeMs, maxVersion, type ViolinDraft } from '#core/records/record.ts'
 import { type Grant, maxGrants, type Sharing } from '#core/records/format/sharing-body.ts'
 import { currentSharing, nextSharing } from '#core/records/sharing/access.ts'
 import { grantTo, needsAnswer } from '#core/records/sharing/consent.ts'
@@ -21,6 +21,7 @@ import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
+import { isLarge } from '../records/task-thread.ts'
 
 /** Content of a new version, or of the deletion. */
 export type Content =
@@ -33,12 +34,12 @@ export type DraftParts = HostParts<'host' | 'records' | 'peers'>
  * Returns the next version, or the deletion, before it is signed. Throws ViolinError `refused` if no higher version
  * exists, or if the version would drop settings of a newer release. `grants` replace the current ones.
  */
-export function draftVersion(
+export async function draftVersion(
   { host, records, peers }: DraftParts,
   before: ViolinView | null,
   content: Content,
   grants?: readonly Grant[]
-): ViolinDraft {
+): Promise<ViolinDraft> {
   if (before?.spec != null && content.spec !== null && losesUnknownFields(before.spec, content.spec))
     throw new ViolinError(
       'refused',
@@ -77,9 +78,18 @@ export function draftVersion(
     } as ViolinBody,
     chain: ownerChain
   }
-  const packed = packedIfLarge(draft, signer.publicKey, crypto)
+  const packed = await withPacking(records, draft, signer)
   assertReadable({ host, records, peers }, packed.body, before)
   return packed
+}
+
+async function withPacking(
+  { thread }: DraftParts['records'],
+  draft: ViolinDraft,
+  { publicKey }: Signer
+): Promise<ViolinDraft> {
+  const packed = await thread.runIf(isLarge(draft.body.spec), 'packingOf', draft, publicKey)
+  return packed === undefined ? draft : { ...draft, body: { ...draft.body, packed } }
 }
 
 /** Returns the field `sharing` of the next version; null: the VIOLIN is not shared. */
@@ -111,7 +121,7 @@ function withOwnAnswer(
 }
 
 /** Returns a record that repeats the state of a shared VIOLIN. It is no change, so the VIOLIN keeps its version. */
-export function draftCopy(parts: DraftParts, violin: ViolinView, sharing: SharedState): ViolinDraft {
+export function draftCopy(parts: DraftParts, violin: ViolinView, sharing: SharedState): Promise<ViolinDraft> {
   const { host, records } = parts
   const { id, founding, signedSpec: spec, ended } = violin
   const current = currentSharing(sharing)
@@ -128,7 +138,7 @@ export function draftCopy(parts: DraftParts, violin: ViolinView, sharing: Shared
     body: { founding, spec, ended, ...upon, sharing: { ...current, grants } } as ViolinBody,
     chain
   }
-  return packedIfLarge(draft, signer.publicKey, crypto)
+  return withPacking(records, draft, signer)
 }
 
 /**

@@ -14,9 +14,9 @@ import {
   type MachineSpec,
   restartCauses,
   restartsInOlderSlice
-} from './machine-change.ts'
-import { machineSpecOf } from './reconcile.ts'
-import { lostSharedPaths } from './shared-folders.ts'
+} from '../run/machine-change.ts'
+import { machineSpecOf } from '../run/reconcile.ts'
+import { lostSharedPaths } from '../run/shared-folders.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
 
 export interface Change {

@@ -1,0 +1,73 @@
+/** Places a topology, and returns its specification with the changes that lead there. Input and result are plain data. */
+import { withBoundAccess } from '../access/bind.ts'
+import { ascii, hex } from '../base/derive.ts'
+import type { Crypto, HostId } from '../base/ids.ts'
+import { type Inherited, withInherited } from '../layout/inherited.ts'
+import { type Programs, withInits } from '../layout/inits.ts'
+import { withKeptDisks } from '../layout/kept-disks.ts'
+import type { ImageNeeds } from '../layout/placement/image-needs.ts'
+import { placeEntities, type PlacementHost } from '../layout/placement/placement.ts'
+import { placeWhole } from '../layout/placement/whole.ts'
+import { type Placement, resolveTopology } from '../layout/resolve.ts'
+import type { RunsRecord } from '../records/record.ts'
+import type { ImageHash } from '../spec/image.ts'
+import type { Spec, SpecEntity, Topology } from '../spec/spec.ts'
+import { withFileSets } from '../spec/stored-files.ts'
+import { expectedRunner, withMoveSources, withoutOutdatedSpares } from '../run/claims.ts'
+import { type Change, type Keeper, planChanges, startedBy } from './plan.ts'
+
+export interface SpecRequest {
+  readonly topology: Topology
+  readonly fileSets: readonly ImageHash[]
+  /** The current specification, with the files of its entities. */
+  readonly former: Spec | null
+  readonly runs: ReadonlyMap<HostId, RunsRecord>
+  readonly hosts: readonly PlacementHost[]
+  readonly inherited: readonly Inherited[]
+  readonly images: ReadonlyMap<string, ImageHash>
+  readonly needs: ReadonlyMap<string, ImageNeeds>
+  readonly programs: Programs
+  readonly stranded: ReadonlyMap<string, HostId>
+  readonly inOlderSlices: ReadonlySet<string>
+  /** The hosts of the VIOLIN that have left the mesh or are lost. */
+  readonly gone: ReadonlySet<HostId>
+  /** The state of the host with the kept files, by the name of each current entity. */
+  readonly keepers: ReadonlyMap<string, Keeper>
+}
+
+export interface PlannedSpec {
+  readonly placement: Placement
+  /** As the record has it. */
+  readonly spec: Spec
+  /** The same with the files of its entities. */
+  readonly loaded: Spec
+  readonly changes: readonly Change[]
+  /** The machines that keep their inherited values. */
+  readonly inherited: readonly Inherited[]
+}
+
+/** Throws ViolinError if the topology cannot be placed. */
+export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
+  const { topology, former, runs, hosts, inherited, needs } = request
+  const rank = (name: string, host: HostId): string =>
+    hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
+  const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
+  const keeperOf = ({ name }: SpecEntity): Keeper => request.keepers.get(name) ?? 'member'
+  const current = withInits(withInherited(topology, inherited, former), request.programs, inherited)
+  const wanted = withKeptDisks(current, former, needs)
+  const placeOn = (some: readonly PlacementHost[]): Placement => {
+    const placed = placeEntities(wanted, some, former, rank, needs, request.stranded, runnerOf)
+    // No running machine may stop because of its list of hosts.
+    const safe = withoutOutdatedSpares(placed, former, runs)
+    return withMoveSources(safe, former, runs, (host) => request.gone.has(host))
+  }
+  const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
+  const loaded = withBoundAccess(resolveTopology(wanted, placement, former, request.images), former)
+  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf, request.inOlderSlices)
+  // A machine that restarts anyway gets the current values.
+  const started = startedBy(changes)
+  const staying = inherited.filter(({ entity }) => !started.has(entity.name))
+  if (staying.length < inherited.length) return planSpec({ ...request, inherited: staying }, crypto)
+  const kept = new Set(inherited.map(({ entity }) => entity.name))
+  return { placement, spec: withFileSets(loaded, request.fileSets, kept), loaded, changes, inherited }
+}
