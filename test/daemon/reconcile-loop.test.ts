@@ -34,3 +34,25 @@ test('closing waits for the running update, and skips the next', async () => {
   await loop.close()
   assert.equal(updates, 1)
 })
+
+test('a subject that fails or hangs delays no other, and its retries come ever later', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const steps = { hangs: () => new Promise(() => undefined), fails: () => Promise.reject(new Error('full')) }
+  const [started, reported]: [string[], string[]] = [[], []]
+  let now = 0
+  const update = (): void => {
+    for (const [name, step] of Object.entries(steps).filter(([one]) => loop.isDue(one))) {
+      started.push(`${name} at ${now}`)
+      loop.run(name, step).catch(() => undefined)
+    }
+  }
+  const loop = new ReconcileLoop<string>(update, (text) => reported.push(text))
+  await loop.update()
+  while (now < 3_000) {
+    await setImmediate()
+    now += 500
+    t.mock.timers.tick(500)
+  }
+  assert.deepEqual(started, ['hangs at 0', 'fails at 0', 'fails at 500', 'fails at 1500'])
+  assert.deepEqual(reported, ['full'])
+})

@@ -18,6 +18,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'
 import { isTreeArchive } from '#slice/copies/archive.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { fileHistory } from '#slice/status.ts'
@@ -67,20 +68,16 @@ export interface SnapshotsParts extends HostParts<'records' | 'mesh' | 'eventLog
 
 export class Snapshots {
   readonly #parts: SnapshotsParts
-  /** When the next copy may begin after a failure, by path. */
-  readonly #retryAt = new Map<string, number>()
-  /** The last reported failure, by path. */
-  readonly #failures = new Map<string, string>()
+  /** Its subjects are the paths of the copies. */
+  readonly #loop = new ReconcileLoop<string>(() => this.#check())
   /** When this host noticed that a machine moves, by path. */
   readonly #movingSince = new Map<string, number>()
-  readonly #timer: NodeJS.Timeout
   /** Transfers to one path run one after the other. */
   readonly #transfers = new SerialQueue<string>()
-  #isChecking = false
 
   constructor(parts: SnapshotsParts) {
     this.#parts = parts
-    this.#timer = setInterval(() => void this.#check(), checkMs).unref()
+    this.#loop.repeat(checkMs)
     snapshotHistoryProtocol.serve(parts.mesh, (request, from) =>
       this.#settledCopy(this.#pathFor(request, from))
     )
@@ -90,7 +87,7 @@ export class Snapshots {
   }
 
   close(): void {
-    clearInterval(this.#timer)
+    void this.#loop.close()
   }
 
   /** Returns the path of this host's copy of a machine; null: there is none. */
@@ -101,10 +98,10 @@ export class Snapshots {
 
   /** Returns a warning if the last copy of a machine has failed; empty: it has not. */
   warningOf(violin: ViolinId, name: string): string {
-    if (this.#failures.size === 0) return ''
     const entity = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
-    const failure = entity && this.#failures.get(this.#pathOf(violin, entity))
-    return failure === undefined ? '' : `its files are not copied: ${failure}`
+    const failure =
+      entity?.snapshotSeconds === undefined ? null : this.#loop.failureOf(this.#pathOf(violin, entity))
+    return failure === null ? '' : `its files are not copied: ${failure}`
   }
 
   /**
@@ -141,8 +138,8 @@ export class Snapshots {
       if (violin === undefined && records.missingRecordGraceMs(id) > 0) continue
       const entities = (violin?.spec?.entities ?? []).filter((entity) => this.#isKept(entity))
       const kept = entities.map((entity) => this.#pathOf(id, entity))
-      for (const path of this.#failures.keys())
-        if (path.startsWith(join(folder, id)) && !kept.includes(path)) this.#failures.delete(path)
+      for (const path of this.#loop.failedSubjects)
+        if (path.startsWith(join(folder, id)) && !kept.includes(path)) this.#loop.succeeded(path)
       const paths = readdirSync(join(folder, id)).map((name) => join(folder, id, name))
       const unused = paths.filter((path) => !kept.some((one) => `${path}.`.startsWith(`${one}.`)))
       for (const path of kept.length === 0 ? [join(folder, id)] : unused)
@@ -175,17 +172,11 @@ export class Snapshots {
   }
 
   async #check(): Promise<void> {
-    if (this.#isChecking) return
-    this.#isChecking = true
-    try {
-      for (const violin of this.#parts.records.view.violins.values())
-        for (const entity of violin.spec?.entities ?? [])
-          if (this.#isKept(entity) && this.#isDue(violin.id, entity))
-            await Promise.race([this.#copy(violin, entity), turnEnd()])
-      this.prune()
-    } finally {
-      this.#isChecking = false
-    }
+    for (const violin of this.#parts.records.view.violins.values())
+      for (const entity of violin.spec?.entities ?? [])
+        if (this.#isKept(entity) && this.#isDue(violin.id, entity))
+          await Promise.race([this.#copy(violin, entity), turnEnd()])
+    this.prune()
   }
 
   #isKept({ snapshotSeconds, hosts, stopped }: SpecEntity): boolean {
@@ -194,8 +185,7 @@ export class Snapshots {
 
   #isDue(violin: ViolinId, entity: SpecEntity): boolean {
     const path = this.#pathOf(violin, entity)
-    if (this.#transfers.busyKeys().includes(path) || (this.#retryAt.get(path) ?? 0) > performance.now())
-      return false
+    if (this.#transfers.busyKeys().includes(path) || !this.#loop.isDue(path)) return false
     if (this.#waitsForMove(violin, entity)) return false
     const copiedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
     // A time in the future is from before the clock was corrected.
@@ -223,13 +213,12 @@ export class Snapshots {
       // A machine that does not run yet is asked again at the next check.
       const isStored = await this.#store(violin.id, entity, () => files.open(from, violin.id, entity))
       if (isStored && from === self) onOwnCopy(violin.id)
-      this.#retryAt.delete(path)
-      this.#failures.delete(path)
+      this.#loop.succeeded(path)
     } catch (error: unknown) {
-      this.#retryAt.set(path, performance.now() + retryMs)
+      this.#loop.retryLater(path, retryMs)
       const { message } = errorData(error)
-      if (this.#failures.get(path) === message) return
-      this.#failures.set(path, message)
+      if (this.#loop.failureOf(path) === message) return
+      this.#loop.setFailure(path, message)
       const text = `the files of ${entity.name} could not be copied from ${nameOf(from)}: ${message}`
       eventLog.add('snapshot-failed', { id: violin.id, name: violin.name }, text)
     }

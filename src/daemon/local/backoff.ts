@@ -1,7 +1,5 @@
 /** Delays retries, separately for each key: twice as long after each failure, up to a limit. */
 
-/** First and longest delay. */
-const firstPauseMs = 500
 const maxPauseMs = 30_000
 /** After this time without a failure, the next one counts as the first. */
 const resetAfterMs: number = 5 * 60_000
@@ -28,7 +26,7 @@ export class Backoff<Key> {
   }
 
   /** Notes a failure and schedules a retry unless one is pending. */
-  failed(key: Key): void {
+  failed(key: Key, firstPauseMs = 500): void {
     if (this.#closed) return
     const state = this.#states.get(key) ?? { failures: 0, retryTimer: null, resetTimer: undefined }
     clearTimeout(state.resetTimer)
@@ -45,7 +43,7 @@ export class Backoff<Key> {
   /** Notes a success; earlier failures are forgotten if no other follows for a while. */
   succeeded(key: Key): void {
     const state = this.#states.get(key)
-    if (state === undefined) return
+    if (state === undefined || this.#closed) return
     if (state.retryTimer !== null) clearTimeout(state.retryTimer)
     state.retryTimer = null
     clearTimeout(state.resetTimer)

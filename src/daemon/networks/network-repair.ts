@@ -5,7 +5,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { withoutRetryNotice } from '#core/status/reasons.ts'
 import { assertNoOverlap } from '../doors/attached.ts'
 import type { Doors } from '../doors/doors.ts'
-import { Backoff } from '../local/backoff.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 
 /** This host's entity in a private network. */
@@ -27,7 +27,7 @@ export class NetworkRepair {
   /** Why attaching this host last failed. The reason stays during further attempts. */
   readonly #failures = new Map<ViolinId, string>()
   /** Keeps a fight with another program that configures the interface slow. */
-  readonly #backoff = new Backoff<ViolinId>(() => this.check())
+  readonly #loop = new ReconcileLoop<ViolinId>(() => this.check())
 
   constructor(parts: Parts, joined: () => readonly Joined[]) {
     this.#parts = parts
@@ -35,7 +35,7 @@ export class NetworkRepair {
   }
 
   close(): void {
-    this.#backoff.close()
+    void this.#loop.close()
   }
 
   hasFailed(id: ViolinId): boolean {
@@ -64,12 +64,12 @@ export class NetworkRepair {
       else if (status?.state === 'running') this.#failures.delete(id)
       const givenUp = reconciler.failureOf(id, joined.entity)
       if (givenUp !== null) this.#failures.set(id, givenUp)
-      if (this.#backoff.isWaiting(id)) continue
+      if (!this.#loop.isDue(id)) continue
       if (givenUp === null && doors.blockedReason(id, joined.entity) === '') {
-        this.#backoff.succeeded(id)
+        this.#loop.succeeded(id)
         continue
       }
-      this.#backoff.failed(id)
+      this.#loop.retryLater(id)
       // `detachedReason` reports the cause while it lasts.
       this.repair(joined).catch(() => undefined)
     }

@@ -1,9 +1,7 @@
 /** Keeps the records of this owner's private networks true, without a command. */
-import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { withoutAttachedHosts } from '#core/layout/networks.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import { Backoff } from '../local/backoff.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Violins } from '../status/violins.ts'
@@ -19,7 +17,6 @@ interface Parts extends HostParts<'records' | 'peers' | 'eventLog'> {
 export class NetworkUpkeep {
   readonly #parts: Parts
   readonly #unlisten: () => void
-  readonly #backoff = new Backoff<ViolinId>(() => this.check())
   readonly #loop = new ReconcileLoop<ViolinId>(
     () => this.#signDue(),
     (failure) => this.#parts.eventLog.add('network-failed', null, failure)
@@ -36,7 +33,6 @@ export class NetworkUpkeep {
   close(): void {
     void this.#loop.close()
     this.#unlisten()
-    this.#backoff.close()
   }
 
   /** Signs the versions that are due. */
@@ -51,15 +47,15 @@ export class NetworkUpkeep {
       const { id, spec } = violin
       if (spec === null || !violins.isMine(violin)) continue
       // The effective spec also has the entries that members stated themselves.
-      if (this.#corrected(id, spec) === violin.signedSpec || this.#backoff.isWaiting(id)) continue
+      if (this.#corrected(id, spec) === violin.signedSpec || !this.#loop.isDue(id)) continue
       // Another host with the owner's key may have signed a later version while this one was off.
       const isCurrent =
         violin.ownerHosts.length === 1 ||
         [...violin.holders].some((host) => records.sync.lastStartedAt(host, id) !== null)
-      if (isCurrent) signing.push(this.#sign(id))
-      else this.#backoff.failed(id)
+      if (isCurrent) signing.push(this.#loop.run(id, () => this.#sign(id)))
+      else this.#loop.retryLater(id)
     }
-    await Promise.all(signing)
+    await Promise.allSettled(signing)
   }
 
   /** Returns a spec that says who may join, without the names and addresses of former members. */
@@ -70,15 +66,6 @@ export class NetworkUpkeep {
 
   async #sign(id: ViolinId): Promise<void> {
     const { changes } = this.#parts
-    try {
-      const violin = await changes.change(id, (spec) => this.#corrected(id, spec))
-      this.#backoff.succeeded(id)
-      void changes.distributeInBackground(violin)
-    } catch (error: unknown) {
-      this.#loop.setFailure(id, errorData(error).message)
-      this.#backoff.failed(id)
-    }
-    // Another host may have been revoked meanwhile.
-    this.check()
+    void changes.distributeInBackground(await changes.change(id, (spec) => this.#corrected(id, spec)))
   }
 }

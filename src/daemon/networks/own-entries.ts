@@ -13,7 +13,6 @@ import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { Backoff } from '../local/backoff.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { requestConfirmation, serveConfirmations, witnessesOf } from './entry-witness.ts'
@@ -30,7 +29,6 @@ export class OwnEntries {
   readonly #parts: Parts
   readonly #self: HostId
   readonly #unlisten: () => void
-  readonly #backoff = new Backoff<ViolinId>(() => this.#check())
   readonly #loop = new ReconcileLoop<ViolinId>(
     () => this.#update(),
     (failure, id) => this.#parts.eventLog.add('network-failed', this.network(id), failure)
@@ -40,15 +38,14 @@ export class OwnEntries {
     this.#parts = parts
     this.#self = parts.host.identity.id
     serveConfirmations(parts)
-    this.#unlisten = parts.records.onChange(() => this.#check())
-    parts.mesh.on(({ kind }) => kind === 'member-connected' && this.#check())
+    this.#unlisten = parts.records.onChange(() => void this.#loop.update())
+    parts.mesh.on(({ kind }) => kind === 'member-connected' && void this.#loop.update())
     this.#loop.repeat(renewEveryMs)
   }
 
   close(): void {
     void this.#loop.close()
     this.#unlisten()
-    this.#backoff.close()
   }
 
   /** Returns a private network whose record says who may join; null: this host holds none with that id. */
@@ -149,19 +146,15 @@ export class OwnEntries {
     return [...(records.view.violins.get(id)?.holders ?? [])].filter((host) => mesh.isMember(host))
   }
 
-  #check(): void {
-    void this.#loop.update()
-  }
-
   async #update(): Promise<void> {
     for (const id of this.#parts.records.view.violins.keys()) {
-      const step = this.#loop.isClosed || this.#backoff.isWaiting(id) ? null : this.#dueStep(id)
+      const step = this.#loop.isDue(id) ? this.#dueStep(id) : null
       if (step === null) continue
       let isDone = false
       await this.#loop.attempt(id, async () => void (isDone = await step()))
       if (this.#loop.isClosed) return
-      if (isDone && this.#dueStep(id) === null) this.#backoff.succeeded(id)
-      else this.#backoff.failed(id)
+      if (isDone && this.#dueStep(id) === null) this.#loop.succeeded(id)
+      else this.#loop.retryLater(id)
     }
   }
 

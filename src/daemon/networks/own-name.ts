@@ -4,7 +4,7 @@ import { correctedName } from '#core/admission/host-name.ts'
 import { errorData } from '#core/base/errors.ts'
 import { entryOf } from '#core/layout/networks.ts'
 import type { Progress } from '#api/results.ts'
-import { Backoff } from '../local/backoff.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { renameHost, type RenameParts } from './rename.ts'
 
 /** Time after its first records in which a new host yields its name to a namesake. */
@@ -12,15 +12,13 @@ const newForMs = 60_000
 
 export class OwnName {
   readonly #parts: RenameParts
-  readonly #backoff = new Backoff<null>(() => void this.correct())
+  readonly #loop: ReconcileLoop<null> = new ReconcileLoop(
+    () => (this.#loop.isDue(null) && this.#correctedName() !== null ? this.correct() : undefined),
+    (failure) => this.#parts.eventLog.add('network-failed', null, failure)
+  )
   #unlisten: () => void = () => undefined
   /** Until when this host is new, by the monotonic clock; null: it is new, and has no records of others yet. */
   #newUntil: number | null
-  /** The running correction; never rejects. */
-  #correcting: Promise<void> | null = null
-  /** Commands that rename this host. Its names differ meanwhile. */
-  #commands = 0
-  #lastFailure = ''
 
   /** Must run before this daemon publishes the record of its host. */
   constructor(parts: RenameParts) {
@@ -37,36 +35,34 @@ export class OwnName {
 
   start(): void {
     this.#unlisten = this.#parts.records.onChange((changed) => {
-      if (changed.some(({ kind }) => kind !== 'runs') && !this.#backoff.isWaiting(null)) void this.correct()
+      if (changed.some(({ kind }) => kind !== 'runs')) void this.#loop.update()
     })
     void this.correct()
   }
 
   close(): void {
     this.#unlisten()
-    this.#backoff.close()
+    void this.#loop.close()
   }
 
   /** Renames this host for a command. Throws ViolinError. */
   async *rename(name: string): AsyncGenerator<Progress, void, void> {
-    this.#commands++
-    try {
-      await this.#correcting
-      yield* renameHost(this.#parts, name)
-    } finally {
-      this.#commands--
-    }
+    using _turn = await this.#loop.turn(null)
+    yield* renameHost(this.#parts, name)
   }
 
   /** Renames this host if another one has its name. Never rejects. */
-  correct(): Promise<void> {
-    const name = this.#correcting === null && this.#commands === 0 ? this.#correctedName() : null
-    if (name !== null)
-      // Deferred, because the first steps publish a record, whose listener calls this method.
-      this.#correcting = Promise.resolve()
-        .then(() => this.#renameTo(name))
-        .finally(() => (this.#correcting = null))
-    return this.#correcting ?? Promise.resolve()
+  async correct(): Promise<void> {
+    using _turn = await this.#loop.turn(null)
+    const name = this.#correctedName()
+    if (name === null) return
+    try {
+      for await (const _ of renameHost(this.#parts, name)) continue
+    } catch (error: unknown) {
+      this.#loop.setFailure(null, `this host was not renamed to ${name}: ${errorData(error).message}`)
+    }
+    // Also after a success: another host may have chosen the same name.
+    this.#loop.retryLater(null)
   }
 
   #correctedName(): string | null {
@@ -96,17 +92,5 @@ export class OwnName {
         used: [...spec.lans, ...spec.entities].flatMap((one) => (one === own ? [] : one.name))
       }))
     })
-  }
-
-  async #renameTo(name: string): Promise<void> {
-    try {
-      for await (const _ of renameHost(this.#parts, name)) continue
-    } catch (error: unknown) {
-      const text = `this host was not renamed to ${name}: ${errorData(error).message}`
-      if (text !== this.#lastFailure) this.#parts.eventLog.add('network-failed', null, text)
-      this.#lastFailure = text
-    }
-    // Also after a success: another host may have chosen the same name.
-    this.#backoff.failed(null)
   }
 }

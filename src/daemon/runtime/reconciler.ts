@@ -18,7 +18,7 @@ import {
 import type { EntityStatus, SliceStatus } from '#slice/status.ts'
 import { isFirstRun } from '#core/run/claims.ts'
 import type { Limits } from '#core/layout/limits.ts'
-import { Backoff } from '../local/backoff.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
@@ -58,13 +58,15 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
 export class Reconciler {
   readonly #parts: ReconcilerParts
   readonly violins: RunningViolins
-  readonly #busy = new Set<ViolinId>()
   /** Configurations that are on their way to a slice. */
   readonly #configuring = new Map<ViolinId, LocalPart>()
   readonly #nextStatuses = new Map<ViolinId, Promise<SliceStatus | null>>()
   readonly #readiness: Readiness
   readonly #publisher: RunStatePublisher
-  readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
+  readonly #loop = new ReconcileLoop<ViolinId>(
+    () => this.reconcile(),
+    (failure, violin) => this.#parts.eventLog.add('step-failed', this.violins.subject(violin), failure)
+  )
   #retryTimer: NodeJS.Timeout | null = null
   #reportsTimer: NodeJS.Timeout | null = null
   #reportsDueAt = 0
@@ -73,7 +75,6 @@ export class Reconciler {
   /** Whether all running slices were adopted. Reconciling earlier could stop their entities, or start them twice. */
   #started = false
   #leaving = false
-  #closed = false
 
   constructor(parts: ReconcilerParts) {
     this.#parts = parts
@@ -101,7 +102,7 @@ export class Reconciler {
 
   /** Compares records with slices and starts the necessary steps. Cheap when nothing changed. */
   reconcile(): void {
-    if (this.#closed || !this.#started) return
+    if (this.#loop.isClosed || !this.#started) return
     // With a wrong clock, valid records can look expired and expired ones valid.
     if (this.#parts.records.clockIsWrong && !this.#leaving) return
     void this.#parts.keptFiles.prune()
@@ -223,8 +224,7 @@ export class Reconciler {
   }
 
   close(): void {
-    this.#closed = true
-    this.#backoff.close()
+    void this.#loop.close()
     this.#publisher.close()
     for (const timer of [this.#retryTimer, this.#reportsTimer]) if (timer !== null) clearTimeout(timer)
   }
@@ -327,7 +327,7 @@ export class Reconciler {
     this.#parts.claims.sliceEnded(violin)
     this.#closeUnusedDoors(violin, null)
     this.violins.changed(violin)
-    this.#backoff.failed(violin)
+    this.#loop.retryLater(violin)
   }
 
   #closeUnusedDoors(violin: ViolinId, part: LocalPart | null): void {
@@ -383,26 +383,13 @@ export class Reconciler {
 
   #startStep(step: ReconcileStep): void {
     const { violin } = step
-    if (this.#busy.has(violin) || this.#backoff.isWaiting(violin)) return
-    this.#busy.add(violin)
+    if (!this.#loop.isDue(violin)) return
     if (step.kind === 'run') this.#configuring.set(violin, step.part)
-    void this.#runStep(step)
-      .then(
-        () => this.#backoff.succeeded(violin),
-        (error: unknown) => {
-          const { message } = errorData(error)
-          this.violins.getOrAdd(violin).error = message
-          this.#parts.eventLog.add('step-failed', this.violins.subject(violin), message)
-          this.violins.changed(violin)
-          this.#backoff.failed(violin)
-        }
-      )
-      .finally(() => {
-        this.#busy.delete(violin)
-        this.#configuring.delete(violin)
-        // The records may have changed meanwhile.
-        this.reconcile()
-      })
+    const run = (): Promise<void> => this.#runStep(step).finally(() => this.#configuring.delete(violin))
+    this.#loop.run(violin, run).catch((error: unknown) => {
+      this.violins.getOrAdd(violin).error = errorData(error).message
+      this.violins.changed(violin)
+    })
   }
 
   /** A slice of an older release would ignore access rules. */

@@ -2,13 +2,12 @@
  * Follows the shared VIOLINs of this host: signs its answers and copies of their state, reports new roles and lost changes,
  * and forgets a VIOLIN after this host's role has ended.
  */
-import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { describeLostParts, grantedRole, lostParts, needsCopy } from '#core/records/sharing/access.ts'
 import { followGrant, keepsAlive, needsAnswer } from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Progress } from '#api/results.ts'
-import { Backoff } from '../local/backoff.ts'
+import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { ownerKeyFor, signingKeyFor } from '../peers/owner-keys.ts'
 import type { Violins } from '../status/violins.ts'
@@ -25,16 +24,19 @@ interface Reported {
   readonly version: number
   readonly role: string | null
   readonly lost: readonly string[]
-  readonly failure?: string
 }
 
 export class SharedCopies {
   readonly #parts: Parts
   readonly #unlisten: () => void
-  readonly #backoff = new Backoff<ViolinId>(() => this.#check())
-  readonly #running = new Map<ViolinId, Promise<unknown>>()
+  readonly #loop = new ReconcileLoop<ViolinId>(
+    () => this.#check(),
+    (failure, id) => {
+      const text = `this host could not sign a copy of the current version: ${failure}`
+      this.#parts.eventLog.add('step-failed', this.#parts.records.view.violins.get(id) ?? null, text)
+    }
+  )
   readonly #reported = new Map<ViolinId, Reported>()
-  #isClosed = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -48,17 +50,14 @@ export class SharedCopies {
     })
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true
+  close(): Promise<void> {
     this.#unlisten()
-    this.#backoff.close()
-    await Promise.allSettled(this.#running.values())
+    return this.#loop.close()
   }
 
   /** Signs the answer of this host, and sends it to the holders. Returns warnings. Throws ViolinError, and then retries. */
-  async publishAnswer(violin: ViolinView): Promise<readonly Progress[]> {
-    while (this.#running.has(violin.id)) await this.#running.get(violin.id)?.catch(() => undefined)
-    return this.#start(violin, true)
+  publishAnswer(violin: ViolinView): Promise<readonly Progress[]> {
+    return this.#loop.run(violin.id, () => this.#update(violin, true))
   }
 
   #shared(): ViolinView[] {
@@ -66,27 +65,17 @@ export class SharedCopies {
   }
 
   #check(): void {
-    if (this.#isClosed) return
     const { violins } = this.#parts.records.view
     for (const id of this.#reported.keys()) if (!violins.has(id)) this.#reported.delete(id)
     for (const violin of this.#shared()) {
       const { id } = violin
       this.#followRole(violin)
       this.#report(violin)
-      if (this.#running.has(id) || this.#backoff.isWaiting(id)) continue
+      if (!this.#loop.isDue(id)) continue
       if (!this.#needsCopy(violin) && this.#parts.records.isHolder(id, this.#parts.host.identity.id)) continue
-      // The update logs its failure.
-      this.#start(violin, false).catch(() => undefined)
+      // The loop logs a failure.
+      this.#loop.run(id, () => this.#update(violin, false)).catch(() => undefined)
     }
-  }
-
-  #start(violin: ViolinView, isAnswer: boolean): Promise<readonly Progress[]> {
-    const update = this.#update(violin, isAnswer).finally(() => {
-      this.#running.delete(violin.id)
-      this.#check()
-    })
-    this.#running.set(violin.id, update)
-    return update
   }
 
   /** Stores the consent that remains under the current grant. */
@@ -113,7 +102,7 @@ export class SharedCopies {
     const { eventLog, violins } = this.#parts
     const former = this.#reported.get(violin.id) ?? { version: 0, role: null, lost: [] }
     const { version, role, lost } = this.#factsOf(violin)
-    this.#reported.set(violin.id, { ...former, version, role, lost })
+    this.#reported.set(violin.id, { version, role, lost })
     if (version < former.version && violin.spec !== null)
       eventLog.add(
         'version-lost',
@@ -146,27 +135,17 @@ export class SharedCopies {
   }
 
   async #update(violin: ViolinView, isAnswer: boolean): Promise<readonly Progress[]> {
-    const { host, records, changes, eventLog } = this.#parts
+    const { host, records, changes } = this.#parts
     const { id } = violin
-    try {
-      const isSigned = await changes.copy(id, (current) => this.#needsCopy(current))
-      // The VIOLIN ends if its last owner has declined.
-      const hasLeft = (): boolean =>
-        !records.isHolder(id, host.identity.id) || (isSigned && !records.view.violins.has(id))
-      // Gossip may no longer reach the holders.
-      const sends = isAnswer || (isSigned && hasLeft())
-      const warnings: Progress[] = []
-      if (sends) for await (const row of changes.distribute(violin)) warnings.push(row)
-      if (hasLeft()) await records.forget(id)
-      this.#backoff.succeeded(id)
-      return warnings
-    } catch (error: unknown) {
-      const failure = `this host could not sign a copy of the current version: ${errorData(error).message}`
-      const reported = this.#reported.get(id) ?? this.#factsOf(violin)
-      if (reported.failure !== failure) eventLog.add('step-failed', violin, failure)
-      this.#reported.set(id, { ...reported, failure })
-      this.#backoff.failed(id)
-      throw error
-    }
+    const isSigned = await changes.copy(id, (current) => this.#needsCopy(current))
+    // The VIOLIN ends if its last owner has declined.
+    const hasLeft = (): boolean =>
+      !records.isHolder(id, host.identity.id) || (isSigned && !records.view.violins.has(id))
+    // Gossip may no longer reach the holders.
+    const sends = isAnswer || (isSigned && hasLeft())
+    const warnings: Progress[] = []
+    if (sends) for await (const row of changes.distribute(violin)) warnings.push(row)
+    if (hasLeft()) await records.forget(id)
+    return warnings
   }
 }

@@ -8,7 +8,6 @@ import type { JoinNetworkRequest } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { EventLog } from '../../events/event-log.ts'
-import { Backoff } from '../../local/backoff.ts'
 import {
   joinPatienceMs,
   loadPendingJoins,
@@ -16,6 +15,7 @@ import {
   type PendingJoin,
   savePendingJoins
 } from '../../local/pending-joins-file.ts'
+import { ReconcileLoop } from '../../local/reconcile-loop.ts'
 import { finishJoin, type FinishJoinParts } from './finish-join.ts'
 import type { NetworkMemberships } from '../network-memberships.ts'
 import type { Networks } from '../networks.ts'
@@ -38,17 +38,14 @@ const keyOf = ({ name = '' }: JoinNetworkRequest): string => name
 export class PendingJoins {
   readonly #parts: Parts
   readonly #joins = new Map<string, PendingJoin>()
-  /** The running attempt of each join; never rejects. */
-  readonly #attempts = new Map<string, Promise<void>>()
   /** The steps of the daemon's last attempt of each join, for the command that waits for it. */
   readonly #steps = new Map<string, Progress[]>()
-  readonly #backoff = new Backoff<string>(() => this.#resume())
+  readonly #loop = new ReconcileLoop<string>(() => this.#resume())
   readonly #started = Promise.withResolvers<void>()
   /** Networks that this ephemeral host has asked for again. Without records it asks once: one may have been deleted. */
   readonly #searched = new Set<string>()
   readonly #writes = new SerialQueue()
   #unlisten: () => void = () => undefined
-  #isClosed = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -64,9 +61,8 @@ export class PendingJoins {
   }
 
   close(): void {
-    this.#isClosed = true
     this.#unlisten()
-    this.#backoff.close()
+    void this.#loop.close()
   }
 
   /** Joins a network for a command, which waits while members are busy. Throws ViolinError. */
@@ -90,7 +86,7 @@ export class PendingJoins {
         if (!isTransient(error)) throw error
         const { code, message, remedy } = errorData(error)
         // With an invite, a member has just answered. Otherwise those that are needed may be off for long.
-        if (deadline.aborted || this.#isClosed || (key !== '' && code !== 'timeout'))
+        if (deadline.aborted || this.#loop.isClosed || (key !== '' && code !== 'timeout'))
           throw this.#joins.has(key)
             ? new ViolinError(code, message, `${remedy}; the daemon keeps trying`)
             : error
@@ -123,7 +119,7 @@ export class PendingJoins {
       }
     } catch (error: unknown) {
       // A daemon that stops makes its attempts fail.
-      if (!isTransient(error) && !this.#isClosed) await this.#set(keyOf(request), null)
+      if (!isTransient(error) && !this.#loop.isClosed) await this.#set(keyOf(request), null)
       throw error
     }
   }
@@ -131,27 +127,21 @@ export class PendingJoins {
   /** Waits until no other attempt of a join runs. After the disposal, the daemon continues a join that is still pending. */
   async #turn(key: string): Promise<Disposable> {
     await this.#started.promise
-    while (this.#attempts.has(key)) await this.#attempts.get(key)
-    const ended = Promise.withResolvers<void>()
-    this.#attempts.set(key, ended.promise)
-    const end = (): void => {
-      this.#attempts.delete(key)
-      if (this.#joins.has(key)) this.#backoff.failed(key)
-      ended.resolve()
-    }
-    return { [Symbol.dispose]: end }
+    const turn = new DisposableStack()
+    turn.use(await this.#loop.turn(key))
+    turn.defer(() => this.#joins.has(key) && this.#loop.retryLater(key))
+    return turn
   }
 
   #resume(): void {
-    for (const key of this.#joins.keys())
-      if (!this.#attempts.has(key) && !this.#backoff.isWaiting(key)) void this.#continue(key)
+    for (const key of this.#joins.keys()) if (this.#loop.isDue(key)) void this.#continue(key)
   }
 
   async #continue(key: string): Promise<void> {
     const { eventLog } = this.#parts
     using _turn = await this.#turn(key)
     const join = this.#joins.get(key)
-    if (join === undefined || this.#isClosed) return
+    if (join === undefined || this.#loop.isClosed) return
     const steps: Progress[] = []
     this.#steps.set(key, steps)
     try {
@@ -161,7 +151,7 @@ export class PendingJoins {
         if (row.kind === 'done') eventLog.add('network-joined', null, row.text)
         else if (row.kind === 'step') steps.push(row)
     } catch (error: unknown) {
-      if (isTransient(error) || this.#isClosed) return
+      if (isTransient(error) || this.#loop.isClosed) return
       const { message, remedy } = errorData(error)
       eventLog.add(
         'network-not-joined',
@@ -184,7 +174,7 @@ export class PendingJoins {
           : violin.spec !== null &&
             violin.version >= version &&
             entryOf(violin.spec, host.identity.id) === undefined
-      if (entity === null || !isDropped || this.#attempts.size > 0 || entries.pending(id) !== null) continue
+      if (entity === null || !isDropped || this.#loop.hasTurns || entries.pending(id) !== null) continue
       this.#searched.add(id)
       const request = {
         name: violin?.name ?? id,
@@ -195,7 +185,7 @@ export class PendingJoins {
       if (this.#joins.has(request.name)) continue
       // The join continues in memory.
       this.#set(request.name, pendingJoin(request)).catch(() => undefined)
-      this.#backoff.failed(request.name)
+      this.#loop.retryLater(request.name)
     }
   }
 
