@@ -57,7 +57,7 @@ export function meansOf(lines: readonly OutputLine[]): Value[] {
 /** Returns whether a shell command prints a measurement: it ends with ping or a client of iperf3, and keeps the output. */
 export function isMeasuring(command: string): boolean {
   const commands = parseScript(command)
-  const last = commands.slice(commands.findLastIndex(({ words }) => words[0] !== 'tee'))
+  const last = commands.slice(commands.findLastIndex(({ words }) => words.length > 0 && words[0] !== 'tee'))
   if (last.some(({ end, redirections }) => end === '&' || redirections.some((one) => /^[1&]?>/.test(one))))
     return false
   // Another program can run it, as `timeout` does.

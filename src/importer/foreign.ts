@@ -88,6 +88,8 @@ export interface ScriptReader {
   calls(lines: readonly ForeignCommand[]): Call[]
   unconditional(lines: readonly ForeignCommand[]): Call[]
   background(script: readonly ForeignCommand[]): { program: string; line: number }[]
+  /** Returns the lines in which to search for a text that can also be in a variable or a redirection. */
+  code(lines: readonly ForeignCommand[]): string[]
   mentionsIpv6(lines: readonly ForeignCommand[]): boolean
 }
 

@@ -30,7 +30,7 @@ export interface SimpleCommand {
   readonly words: readonly string[]
   /** The line of its program, counted from 1. */
   readonly line: number
-  /** Operators of its redirections, such as `2>`. */
+  /** Operators of its redirections, such as `2>`. Those of a loop or of braces form a command without words. */
   readonly redirections: readonly string[]
   /** The operator after it, such as `&&` or a line break. */
   readonly end: string
@@ -43,6 +43,7 @@ export function parseScript(script: string, entersHereDocuments = false): Simple
   return new Lexer(script, entersHereDocuments).commands
 }
 
+/** Also joins continued lines. */
 export function withoutComments(script: string): string {
   return new Lexer(script, false).code
 }
@@ -103,7 +104,7 @@ class Lexer {
     pattern.lastIndex = this.#at
     const token = pattern.exec(this.#text)?.[0] ?? ''
     this.#at += token.length
-    this.code += token
+    if (token !== '\\\n') this.code += token
     this.#line += token.split('\n').length - 1
     return token
   }
@@ -115,6 +116,7 @@ class Lexer {
     else if (token.startsWith('(')) Object.assign(scope, { words: [], word: null })
     else if (/^[\d&]?[<>]/.test(token)) {
       this.#endWord(scope)
+      if (scope.words.length === 0) scope.line = this.#line
       scope.redirections.push(token)
       scope.awaitsTarget = true
     } else if (/^[\n;&|)`]/.test(token)) this.#endCommand(token, scope)
@@ -155,7 +157,8 @@ class Lexer {
     this.#endWord(scope)
     const { words, line, redirections, mode } = scope
     const isNested = this.#depth + this.#outer.length > 0
-    if (words.length > 0) this.commands.push({ words, line, redirections, end, isNested })
+    if (mode !== 'data' && words.length + redirections.length > 0)
+      this.commands.push({ words, line, redirections, end, isNested })
     Object.assign(scope, { words: [], redirections: [], awaitsTarget: false })
     if (mode === 'head' || (mode === 'pattern' && end === ')')) scope.mode = 'command'
     else if (end === scope.closer) this.#scope = this.#outer.pop() as Scope

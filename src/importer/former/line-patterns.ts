@@ -17,6 +17,7 @@ export const linePatterns: ScriptReader = {
       const isInBackground = !isInHereDoc && /[^&\\]&$/.test(text.trimEnd()) && !text.includes(';')
       return isInBackground ? [{ program, line: index + 1 }] : []
     }),
+  code: (lines) => lines.map(({ text }) => text),
   mentionsIpv6: (lines) => lines.some(({ text }) => configuresIpv6(text))
 }
 
@@ -64,7 +65,7 @@ function simpleCommands(command: ForeignCommand): ForeignCommand[] {
 const usesProgram = new RegExp(
   `(?:^|[;&|(\`]|\\b(?:then|do|else|exec|nohup|sudo)\\s)\\s*(?:/[\\w/]+/)?(?:${programs})(?=[\\s;&|)]|$)`
 )
-const exceedsBusybox = new RegExp(`^[^#]*(?:${beyondBusybox.source})`)
+const exceedsBusybox = new RegExp(String.raw`^[^#]*(?:<<<|(?:\bsource|^\s*\.)\s|${beyondBusybox.source})`)
 
 export function lineNeedsRouterImage(line: string): boolean {
   return usesProgram.test(line) || isBashScript(line)

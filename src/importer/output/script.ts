@@ -31,7 +31,8 @@ export function labScript(
   )
   const tools: Tools = node.image === null ? toolsOf(node, tool, notes) : new Map()
   const needsIfconfig =
-    node.image === null && commands.some(({ text }) => /\bifconfig\s/.test(text) && text.includes('/'))
+    node.image === null &&
+    node.reader.code(commands).some((text) => /\bifconfig\s/.test(text) && text.includes('/'))
   const isTool = (program: string): boolean => tools.has(program) || (needsIfconfig && program === 'ifconfig')
   const programs = commands.flatMap(({ words = [] }) => {
     const [program, ...rest] = withoutAddressRace(words, node.frr)

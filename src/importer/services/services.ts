@@ -1,11 +1,11 @@
 /** Services and programs of imported labs that the image `router` contains and `tiny` lacks. */
-import { parseScript } from '#core/base/shell.ts'
+import { parseScript, type SimpleCommand } from '#core/base/shell.ts'
 import { featuresOf } from '#core/run/kernel-needs.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
 import { isFrr } from './frr.ts'
 import type { Node, NodeOptions } from '../node.ts'
-import { codeOf, commandsIn, programOf, servicesIn } from '../startup/commands.ts'
+import { commandsIn, programOf, servicesIn } from '../startup/commands.ts'
 
 /** Start commands of services, by the names of their units in labs. */
 const services: ReadonlyMap<string, string> = new Map([
@@ -26,16 +26,16 @@ export function startCommandOf(service: string): string | undefined {
   return services.get(service)
 }
 
-/** Syntax of bash, options of iproute2, programs that busybox lacks or has elsewhere, accounts, and folders of Debian. */
+/** Options of iproute2, programs that busybox lacks or has elsewhere, accounts, and folders of Debian. */
 export const beyondBusybox: RegExp = new RegExp(
-  String.raw`<<<|(?:\bsource|^\s*\.)\s|\btc\s+(?:qdisc|class|filter)\s|\bip\s+l\w*\s.*\b(?:group|type \w+) +\S|` +
+  String.raw`\btc\s+(?:qdisc|class|filter)\s|\bip\s+l\w*\s.*\b(?:group|type \w+) +\S|` +
     String.raw`\bbrctl\s|/sbin/(?:ifconfig|route|arp|ip)\s|\bip6?tables-(?:legacy|nft)\s|` +
     String.raw`\b(?:useradd|usermod|groupadd|chpasswd|passwd|chown)\b|\s/(?:home|etc/(?:ssl|os-release)|var/(?:spool|mail))\b`
 )
 
 /** Returns the lines of each shell script that a node's commands name, with the place of its file. */
-export function calledScripts({ foreign, files }: Node): ForeignCommand[][] {
-  const all = foreign.commands.map(({ text }) => text).join('\n')
+export function calledScripts({ foreign, files, reader }: Node): ForeignCommand[][] {
+  const all = reader.code(foreign.commands).join('\n')
   return files
     .filter(({ path }) => path.endsWith('.sh') && all.includes(path))
     .map(({ data, place }) =>
@@ -55,12 +55,22 @@ export function needsRouterImage(node: Node): boolean {
     .filter(({ words, redirections, end }) => words[0] !== 'echo' || redirections.length > 0 || end === '|')
     .flatMap(({ words }) => words.flatMap((word) => (/[\s;&|]/.test(word) ? parseScript(word) : [])))
   return (
-    [...calls, ...inner].some(({ words }) => routerProgram.test(programOf(words, /^(?:exec|nohup|sudo)$/))) ||
+    [...calls, ...inner].some(needsRouterProgram) ||
     servicesIn(calls).some(({ service }) => services.has(service)) ||
     (node.foreign.shutdown ?? []).some(({ text }) => isBashScript(text)) ||
-    codeOf(lines).some((line) => isBashScript(line) || beyondBusybox.test(line.slice(0, 300))) ||
+    node.reader.code(lines).some((line) => isBashScript(line) || beyondBusybox.test(line.slice(0, 300))) ||
     // `tiny` has no modules.
-    codeOf(node.commands.lines).some((line) => featuresOf(line, 'command').length > 0)
+    node.reader.code(node.commands.lines).some((line) => featuresOf(line, 'command').length > 0)
+  )
+}
+
+/** A here-string needs bash, and so may a file that the shell reads. */
+function needsRouterProgram({ words, redirections }: SimpleCommand): boolean {
+  const program = programOf(words, /^(?:exec|nohup|sudo)$/)
+  return (
+    routerProgram.test(program) ||
+    ['source', '.'].includes(program) ||
+    redirections.some((one) => one.endsWith('<<<'))
   )
 }
 

@@ -40,11 +40,6 @@ export function commandsIn(lines: readonly ForeignCommand[], inDocuments = false
   return lines.flatMap((line) => byLine.get(line) ?? [])
 }
 
-/** Returns the lines without comments, for the search of a text that can also be in a variable or a redirection. */
-export function codeOf(lines: readonly ForeignCommand[]): string[] {
-  return scriptsIn(lines).flatMap((script) => withoutComments(textOf(script)).split('\n'))
-}
-
 function unconditional(lines: readonly ForeignCommand[]): (SimpleCommand & Call)[] {
   let isConditional = false
   return commandsIn(lines).filter(({ words, end, isNested }) => {
@@ -65,7 +60,8 @@ export const lexer: ScriptReader = {
     unconditional(script).flatMap(({ words, end, line }) =>
       end === '&' ? [{ program: words.find((word) => word !== 'nohup') ?? '', line }] : []
     ),
-  mentionsIpv6: (lines) => codeOf(lines).some((line) => ipv6Text.test(line))
+  code: (lines) => scriptsIn(lines).flatMap((script) => withoutComments(textOf(script)).split('\n')),
+  mentionsIpv6: (lines) => lexer.code(lines).some((line) => ipv6Text.test(line))
 }
 
 /** The lines of a node, and the first address that they set on each vNIC, by its name in the lab. */

@@ -67,11 +67,26 @@ test('the image follows from commands, and not from comments or messages', () =>
     ['sh -c "iperf3 -s"', 'router'],
     ['cat >x <<E\ncurl x\nE', 'router'],
     ['echo "#" > /home/x', 'router'],
+    ['tc \\\n qdisc show dev eth0', 'router'],
+    ['cd /; . ./settings', 'router'],
+    ['while read a; do :; done <<<x', 'router'],
+    ['echo "the source is <<<here"', 'tiny'],
     ['# a; curl x', 'tiny'],
     ['echo "now do curl x"', 'tiny'],
     ['true # no ipv6', 'tiny']
   ] as const)
     assert.equal(imported(script).entities[0]?.image, image, script)
+})
+
+test('ifconfig and called scripts count on continued lines, and not in comments', () => {
+  const hasTool = (script: string): boolean =>
+    /^ifconfig_tool$/m.test(imported(script).entities[0]?.run ?? '')
+  assert.deepEqual(['ifconfig eth0 \\\n 10.0.0.1/24', ': # ifconfig eth0 10.0.0.1/24'].map(hasTool), [
+    true,
+    false
+  ])
+  const imageOf = (script: string) => imported(script, { 'a/x.sh': 'curl x' }).entities[0]?.image
+  assert.deepEqual(['sh /x.sh', ': # /x.sh'].map(imageOf), ['router', 'tiny'])
 })
 
 test('a service starts in any form of its command', () => {
