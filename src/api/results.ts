@@ -632,6 +632,8 @@ export interface Check {
   readonly ok: boolean
   /** The host works, but without this feature, or the feature was not tried. */
   readonly limited?: true
+  /** Its remedy matters only once the mesh has a second host. */
+  readonly forMeshes?: true
   readonly detail: string
   /** Empty if there is nothing to do. */
   readonly remedy: string

@@ -4,14 +4,14 @@ import type { Check } from '#api/results.ts'
 import { summarize } from '../../src/cli/host/checks.ts'
 
 const passed: Check = { name: 'disk', ok: true, detail: '', remedy: '' }
-const rootKey: Check = { ...passed, name: 'root key', limited: true, remedy: 'move it' }
+const rootKey: Check = { ...passed, name: 'root key', limited: true, forMeshes: true, remedy: 'move it' }
 const names = (checks: Check[], hosts: number): string[] => summarize(checks, hosts).map(({ name }) => name)
 
 test('doctor prints what needs action, and one line for the rest', () => {
   const checks: Check[] = [
     passed,
     { ...passed, limited: true },
-    { ...rootKey, name: 'limits' },
+    { ...passed, name: 'limits', limited: true, remedy: 'raise them' },
     { ...passed, name: 'ip', ok: false }
   ]
   assert.deepEqual(names(checks, 1), ['limits', 'ip', '2 checks need no action, 1 with a limitation'])

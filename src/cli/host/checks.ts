@@ -24,10 +24,10 @@ export async function daemonChecks(context: Context, rows: readonly HostRow[]): 
   ]
 }
 
-/** Returns the checks that need action, and one that counts the others. The root key matters only with a second host. */
+/** Returns the checks that need action, and one that counts the others. */
 export function summarize(checks: readonly Check[], hosts: number): Check[] {
-  const needsAction = ({ name, ok, remedy }: Check): boolean =>
-    !ok || (remedy !== '' && (name !== 'root key' || hosts > 1))
+  const needsAction = ({ ok, remedy, forMeshes }: Check): boolean =>
+    !ok || (remedy !== '' && (forMeshes !== true || hosts > 1))
   const others = checks.filter((check) => !needsAction(check))
   const limits = others.filter(({ limited }) => limited === true).length
   const name = `${others.length} checks need no action${limits === 0 ? '' : `, ${limits} with a limitation`}`

@@ -90,7 +90,8 @@ async function rootKey(dir: string): Promise<Check> {
       `${path} is damaged`,
       'restore it from a backup, or remove it (docs/guides/keys.md)'
     )
-  return limited('root key', `stored in ${path}`, 'move it to offline storage (docs/guides/keys.md)')
+  const remedy = 'move it to offline storage (docs/guides/keys.md)'
+  return { ...limited('root key', `stored in ${path}`, remedy), forMeshes: true }
 }
 
 async function secrets(dir: string): Promise<Check> {
