@@ -6350,6 +6350,9 @@ components:
         limited:
           description: The host works, but without this feature, or the feature was not tried.
           const: true
+        forMeshes:
+          description: Its remedy matters only once the mesh has a second host.
+          const: true
         detail:
           type: string
         remedy:
@@ -8290,6 +8293,7 @@ components:
         - elapsedMs
         - busyMs
         - waitMs
+        - stolenMs
       properties:
         frames:
           description: Frames that left a link with a delay or a rate, and the sum of the times by which they were late.
@@ -8304,7 +8308,7 @@ components:
           description: Frames that were dropped for one of the overloadDrops.
           type: number
         elapsedMs:
-          description: The time that `busyMs` and `waitMs` cover.
+          description: The time that the following fields cover.
           type: number
         busyMs:
           description: Time in which the busiest forwarding thread had work.
@@ -8312,6 +8316,9 @@ components:
         waitMs:
           description: Time in which the most delayed thread of the machines waited for a processor, beyond wakeUpMs a
             turn.
+          type: number
+        stolenMs:
+          description: Time in which a hypervisor withheld the most delayed processor of the host (steal time).
           type: number
     Trace:
       type: object

@@ -75,6 +75,7 @@ const families = {
     'counter',
     'Time in which the most delayed thread of the machines waited for a processor'
   ],
+  violin_stolen_seconds_total: ['counter', 'Time in which a hypervisor withheld the most delayed processor'],
   libp2p_connections: ['gauge', 'Open connections to other daemons, by direction'],
   libp2p_streams: ['gauge', 'Open streams to other daemons, by protocol'],
   libp2p_receive_bytes_total: ['counter', 'Bytes received from other daemons, by protocol'],
@@ -160,6 +161,7 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
     violin_link_late_seconds_total: timing(({ lateMs }) => lateMs / 1_000),
     violin_overload_dropped_frames_total: timing(({ drops }) => drops),
     violin_machine_wait_seconds_total: timing(({ waitMs }) => waitMs / 1_000),
+    violin_stolen_seconds_total: timing(({ stolenMs }) => stolenMs / 1_000),
     ...meshSamples(host),
     process_cpu_seconds_total: [[{}, host.cpuSeconds]],
     process_resident_memory_bytes: [[{}, host.memoryBytes]]

@@ -2,8 +2,9 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
-import { setTimeSlice } from '#syscalls/time-slice.ts'
+import { setThreadName, setTimeSlice } from '#syscalls/time-slice.ts'
 import type { Command, ForwarderStart } from './forwarder/base/contract.ts'
+import { demoteCompilerThreads, forwarderName } from './machines/thread-times.ts'
 import { openMachinePort } from './vhost/open-port.ts'
 import { ForwarderLoop } from './forwarder/loop.ts'
 
@@ -17,6 +18,8 @@ const port = parentPort
 if (port === null) throw new Error('the forwarding worker runs in a worker thread')
 
 setTimeSlice(timeSliceMicroseconds)
+setThreadName(forwarderName)
+demoteCompilerThreads()
 new ForwarderLoop(workerData as ForwarderStart, {
   nextCommand: () => (receiveMessageOnPort(port)?.message ?? null) as Command | null,
   // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window

@@ -173,7 +173,8 @@ const timing = z.object({
   drops: count,
   elapsedMs: count,
   busyMs: count,
-  waitMs: count
+  waitMs: count,
+  stolenMs: count
 })
 
 /** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */

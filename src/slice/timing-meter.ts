@@ -10,7 +10,7 @@ import {
 } from '#core/status/timing.ts'
 import type { Lateness } from '#frame/links/direction.ts'
 import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
-import { readThreadTimes, type ThreadTimes } from './machines/thread-times.ts'
+import { readStolenMs, readThreadTimes, type ThreadTimes } from './machines/thread-times.ts'
 import type { SliceCounters } from './status.ts'
 
 /** Least time that `recent` covers. */
@@ -18,10 +18,14 @@ const recentMs = 10_000
 /** Pause between two readings of the threads. It limits their cost to about 2 % of a core. */
 const pauseMsPerThread = 2
 
+/** The mean of fewer waits says little. */
+const minTurns = 20
+
 type Status = Pick<ForwarderStatus, 'ports' | 'drops'>
 
 export class TimingMeter {
   readonly #readThreads: typeof readThreadTimes
+  readonly #readStolen: typeof readStolenMs
   #total = noTiming
   /** Two former totals. `recent` begins at the older one. */
   #older = noTiming
@@ -30,15 +34,24 @@ export class TimingMeter {
   #drops = 0
   #threads = new Map<number, ThreadTimes>()
   #threadsAtMs = 0
+  /** Mean wait of the forwarder for a processor. A frame waits as long before it enters its link. */
+  #unreadMs = 0
+  /** The thread that waited longest between the last two readings. */
+  #mostDelayed = { id: 0, waitMs: 0, elapsedMs: 1 }
+  #stolenMs: readonly number[] = []
 
-  constructor(readThreads: typeof readThreadTimes = readThreadTimes) {
+  constructor(
+    readThreads: typeof readThreadTimes = readThreadTimes,
+    readStolen: typeof readStolenMs = readStolenMs
+  ) {
+    this.#readStolen = readStolen
     this.#readThreads = readThreads
   }
 
   /** Returns no timing if the forwarder has not answered, or the kernel has no statistics. */
   read(status: Status | null, nowMs: number): Pick<SliceCounters, 'timing'> {
     if (status === null) return {}
-    const total = addTiming(this.#total, { ...noTiming, ...this.#ofLinks(status), ...this.#ofThreads(nowMs) })
+    const total = addTiming(this.#total, { ...noTiming, ...this.#ofThreads(nowMs), ...this.#ofLinks(status) })
     this.#total = total
     if (total.elapsedMs - this.#newer.elapsedMs >= recentMs) [this.#older, this.#newer] = [this.#newer, total]
     return this.#threads.size === 0 ? {} : { timing: { total, recent: timingBetween(this.#older, total) } }
@@ -58,7 +71,7 @@ export class TimingMeter {
     this.#drops = status.drops.reduce((sum, one) => sum + (overloadDrops.has(one.reason) ? one.frames : 0), 0)
     return {
       frames,
-      lateMs,
+      lateMs: lateMs + frames * this.#unreadMs,
       delayMs: frames === 0 ? 0 : frames * shortestMs,
       drops: Math.max(0, this.#drops - before)
     }
@@ -69,14 +82,30 @@ export class TimingMeter {
     if (elapsedMs < before.size * pauseMsPerThread) return {}
     this.#threads = this.#readThreads()
     this.#threadsAtMs = nowMs
+    const stolenBefore = this.#stolenMs
+    this.#stolenMs = this.#readStolen()
     // The first reading contains the boot of the machines.
     if (before.size === 0) return {}
-    let [busyMs, waitMs] = [0, 0]
+    const endedWaitMs = this.#waitOfEndedThread(elapsedMs)
+    this.#mostDelayed = { id: 0, waitMs: 0, elapsedMs }
+    let busyMs = 0
+    this.#unreadMs = 0
     for (const [id, thread] of this.#threads) {
       const added = growth(before.get(id), thread, ['runMs', 'waitMs', 'turns'])
-      if (thread.isWorker) busyMs = Math.max(busyMs, added.runMs + added.waitMs)
-      else waitMs = Math.max(waitMs, added.waitMs - added.turns * wakeUpMs)
+      const waitMs = thread.isWorker ? 0 : added.waitMs - added.turns * wakeUpMs
+      if (waitMs > this.#mostDelayed.waitMs) this.#mostDelayed = { id, waitMs, elapsedMs }
+      if (thread.isWorker && added.runMs + added.waitMs > busyMs) {
+        busyMs = added.runMs + added.waitMs
+        this.#unreadMs = added.waitMs / Math.max(minTurns, added.turns)
+      }
     }
-    return { elapsedMs, busyMs, waitMs }
+    const stolenMs = Math.max(0, ...this.#stolenMs.map((ms, cpu) => ms - (stolenBefore[cpu] ?? ms)))
+    return { elapsedMs, busyMs, waitMs: Math.max(endedWaitMs, this.#mostDelayed.waitMs), stolenMs }
+  }
+
+  /** Counters end with their thread. On average it has lived for half of the time since, and waited as before. */
+  #waitOfEndedThread(sinceMs: number): number {
+    const { id, waitMs, elapsedMs } = this.#mostDelayed
+    return this.#threads.has(id) ? 0 : waitMs * Math.min(1, sinceMs / 2 / elapsedMs)
   }
 }

@@ -1,4 +1,4 @@
-/** The time slice of a thread (sched_setattr(2)): how long it runs before the kernel lets others run. */
+/** A thread's name, and its time slice (sched_setattr(2)): how long it runs before the kernel lets others run. */
 import { allocate, free, libc } from './libc.ts'
 
 /** Numbers of sched_getattr and sched_setattr, for which older C libraries have no functions. */
@@ -33,4 +33,12 @@ export function setTimeSlice(microseconds: number): void {
     systemCall(set, 0, address, 0, 0)
   }
   free(attributes)
+}
+
+const PR_SET_NAME = 15
+const nameCall = libc.func('int prctl(int option, const char *name)')
+
+/** Names the calling thread in the scheduler's statistics. */
+export function setThreadName(name: string): void {
+  nameCall(PR_SET_NAME, name)
 }

@@ -6,6 +6,7 @@ import type { SeriesOutcome } from '#experiment/series.ts'
 import type { SummaryRow } from '#experiment/summary.ts'
 import { meshOf, succeeded } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { keepCoresAwake } from './awake-cores.ts'
 import { printReport, type Row, row } from './report.ts'
 import { json, numberOption, numbersOption, path, readOptions, words } from './usage.ts'
 
@@ -17,8 +18,8 @@ const options = readOptions({
     json,
     only: words('parts', ['quiet', 'loads', 'rates']),
     runs: numberOption('quiet runs', 20, 2),
-    loads: numbersOption('busy programs, in percent of the cores', [50, 100, 200, 400]),
-    rates: numbersOption('Mbit/s', [250, 350, 500, 750, 1_000, 2_000]),
+    loads: numbersOption('busy programs, in percent of the cores', [0, 50, 100, 200, 400], 0),
+    rates: numbersOption('Mbit/s', [200, 250, 300, 400, 750, 2_000]),
     output: path('keeps the results of the experiments', 'DIR')
   }
 })
@@ -80,6 +81,7 @@ async function run(name: string, matrix: object, names: readonly Step[]): Promis
 }
 
 if (options.only.includes('quiet')) {
+  await using _awake = await keepCoresAwake()
   const { warnings, summary } = await run(
     'quiet',
     { n: Array.from({ length: options.runs }, (_, n) => n) },
@@ -99,7 +101,7 @@ for (const load of options.only.includes('loads') ? options.loads : []) {
   for (let count = 0; count < (availableParallelism() * load) / 100; count++)
     // The loop also ends with a benchmark that is killed.
     programs.use(host.spawn(['sh', '-c', `while kill -0 ${process.pid}; do :; done`]))
-  const { summary } = await run(`load-${load}`, { n: [1, 2] }, allSteps)
+  const { summary } = await run(`load-${load}`, { n: load === 0 ? [1, 2, 3, 4, 5, 6] : [1, 2] }, allSteps)
   rows.push(
     row(
       `load of ${load} %: error`,
@@ -108,9 +110,13 @@ for (const load of options.only.includes('loads') ? options.loads : []) {
     )
   )
 }
-if (options.only.includes('rates'))
-  for (const { variables, mean, faithful } of (await run('rates', { rate: options.rates }, ['tcp'])).summary)
+if (options.only.includes('rates')) {
+  await using _awake = await keepCoresAwake()
+  for (const { variables, mean, faithful } of (
+    await run('rates', { rate: options.rates, n: [1, 2] }, ['tcp'])
+  ).summary)
     rows.push(row(`TCP at ${variables['rate']} Mbit/s${faithful === true ? '' : ', marked'}`, 'Mb/s', [mean]))
+}
 
 const wrong = points.filter((point) => errorOf(point) > 0.1)
 const marked = points.filter(({ faithful }) => faithful === false)

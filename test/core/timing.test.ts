@@ -10,6 +10,7 @@ test('each way to fall behind has its cause and remedy', () => {
   assert.match(problem({ lateMs: 200 }), /2.0 ms late on average; stop other/)
   assert.match(problem({ waitMs: 300 }), /processor 30 % of the time; stop other/)
   assert.match(problem({ busyMs: 990 }), /busy 99 % of the time; lower the rates/)
+  assert.match(problem({ stolenMs: 100 }), /withheld a processor 10 % of the time; give that host dedicated/)
   assert.match(problem({ drops: 50 }), /50 frames were dropped.*; lower the rates/)
 })
 
@@ -67,7 +68,7 @@ test('a long step does not hide an overload of two samples', () => {
 test('plots mark a whole step that is late only in the sum of its samples', () => {
   assert.deepEqual(
     timesBehind(
-      minute(() => 38),
+      minute(() => 18).map((sample) => ({ ...sample, frames: 10 })),
       long
     ),
     [...long.values()]

@@ -25,11 +25,19 @@ function port(mac: string, frames: number, delayMs: number): PortReport {
 
 test('totals keep growing when ports and threads end, and leave out the boot', () => {
   const threads = new Map([[1, { ...idle, waitMs: 900 }]])
-  const meter = new TimingMeter(() => new Map(threads))
+  const stolen = [
+    [500, 900],
+    [530, 910],
+    [530, 930]
+  ]
+  const meter = new TimingMeter(
+    () => new Map(threads),
+    () => stolen.shift() ?? []
+  )
   meter.read({ ports: [port('a', 90, 100), port('b', 10, 5)], drops: [] }, 0)
   threads
     .set(2, { ...idle, waitMs: 203, turns: 10 })
-    .set(3, { ...idle, isWorker: true, runMs: 70, waitMs: 30 })
+    .set(3, { ...idle, isWorker: true, runMs: 70, waitMs: 30, turns: 30 })
   meter.read({ ports: [port('a', 1, 100)], drops: [] }, 1_000)
   threads.delete(2)
   const drops = [
@@ -38,17 +46,22 @@ test('totals keep growing when ports and threads end, and leave out the boot', (
   ] as const
   assert.deepEqual(meter.read({ ports: [], drops }, 2_000).timing?.total, {
     frames: 101,
-    lateMs: 202,
+    lateMs: 203,
     delayMs: 600,
     drops: 4,
     elapsedMs: 2_000,
     busyMs: 100,
-    waitMs: 200
+    // The thread that has ended counts for half of the last second.
+    waitMs: 300,
+    stolenMs: 50
   })
 })
 
 test('the warning of a host ends after it has caught up', () => {
-  const meter = new TimingMeter(() => new Map([[1, idle]]))
+  const meter = new TimingMeter(
+    () => new Map([[1, idle]]),
+    () => []
+  )
   const warnings = [0, 10_000, 20_000].map((atMs) => {
     const counters = {
       nics: [],

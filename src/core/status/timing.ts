@@ -9,12 +9,14 @@ export interface Timing {
   readonly delayMs: number
   /** Frames that were dropped for one of the {@link overloadDrops}. */
   readonly drops: number
-  /** The time that `busyMs` and `waitMs` cover. */
+  /** The time that the following fields cover. */
   readonly elapsedMs: number
   /** Time in which the busiest forwarding thread had work. */
   readonly busyMs: number
   /** Time in which the most delayed thread of the machines waited for a processor, beyond {@link wakeUpMs} a turn. */
   readonly waitMs: number
+  /** Time in which a hypervisor withheld the most delayed processor of the host (steal time). */
+  readonly stolenMs: number
 }
 
 export const noTiming: Timing = {
@@ -24,7 +26,8 @@ export const noTiming: Timing = {
   drops: 0,
   elapsedMs: 0,
   busyMs: 0,
-  waitMs: 0
+  waitMs: 0,
+  stolenMs: 0
 }
 const fields = Object.keys(noTiming) as readonly (keyof Timing)[]
 
@@ -38,12 +41,13 @@ export const overloadDrops: ReadonlySet<string> = new Set([
 /** Even an idle host can take this long to run a thread. */
 export const wakeUpMs = 0.3
 
-/** The limits aim at errors of 10 %. A frame also waits before the forwarder reads it, which no counter shows. */
-const maxLateShare = 0.04
+/** The limits aim at errors of 10 %. The rest is for delays that no counter shows. */
+const maxLateShare = 0.06
 const maxWaitShare = 0.07
+const maxStolenShare = 0.03
 const maxBusyShare = 0.9
 /** The start of a program causes this much on an idle host. */
-const ignored = { lateMs: 10, busyMs: 200, waitMs: 50, drops: 10 } as const
+const ignored = { lateMs: 20, busyMs: 200, waitMs: 50, stolenMs: 10, drops: 10 } as const
 
 export function addTiming(one: Timing, other: Timing): Timing {
   const sum = { ...one }
@@ -69,22 +73,25 @@ export function growth<Name extends string>(
 
 /** Returns how a host fell behind, and the remedy after a semicolon; null: it kept up. */
 export function timingProblem(host: string, timing: Timing): string | null {
-  const { frames, lateMs, delayMs, drops, elapsedMs, busyMs, waitMs } = timing
+  const { frames, lateMs, delayMs, drops, elapsedMs, busyMs, waitMs, stolenMs } = timing
   const share = (ms: number): string => `${Math.min(100, Math.round((100 * ms) / elapsedMs))} % of the time`
-  const isLate = lateMs > ignored.lateMs + Math.max(frames * wakeUpMs, delayMs * maxLateShare)
+  const isLate = lateMs > Math.max(ignored.lateMs, frames * wakeUpMs, delayMs * maxLateShare)
   const isWaiting = waitMs > ignored.waitMs + elapsedMs * maxWaitShare
+  const isStolen = stolenMs > ignored.stolenMs + elapsedMs * maxStolenShare
   const isBusy = frames > 0 && busyMs > Math.max(ignored.busyMs, elapsedMs * maxBusyShare)
   const causes = [
     isLate && `frames left their links ${(lateMs / frames).toFixed(1)} ms late on average`,
     isBusy && `the forwarder was busy ${share(busyMs)}`,
     drops > ignored.drops && `${drops} frames were dropped for lack of time or buffers`,
-    isWaiting && `a machine waited for a processor ${share(waitMs)}`
+    isWaiting && `a machine waited for a processor ${share(waitMs)}`,
+    isStolen && `its hypervisor withheld a processor ${share(stolenMs)}`
   ].filter((cause) => cause !== false)
   if (causes.length === 0) return null
-  const remedy = isBusy
-    ? 'lower the rates of the links, stop other programs, or use more `threads:` or hosts'
-    : isLate || isWaiting
-      ? 'stop other programs on that host, or spread the machines over more hosts'
-      : 'lower the rates, delays or queues of the links'
-  return `${host} fell behind: ${causes.join(', ')}; ${remedy}`
+  const problem = `${host} fell behind: ${causes.join(', ')}`
+  if (isStolen) return `${problem}; give that host dedicated cores, or boot it with idle=poll`
+  if (isBusy)
+    return `${problem}; lower the rates of the links, stop other programs, or use more \`threads:\` or hosts`
+  if (isLate || isWaiting)
+    return `${problem}; stop other programs on that host, or spread the machines over more hosts`
+  return `${problem}; lower the rates, delays or queues of the links`
 }

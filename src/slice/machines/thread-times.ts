@@ -1,16 +1,19 @@
-/** Reads the scheduler's statistics. Unlike pressure files, they need no control group and no root. */
+/** Statistics and priorities of the slice's threads. Unlike pressure files, they need no control group and no root. */
 import { readdirSync } from 'node:fs'
+import { constants, getPriority, setPriority } from 'node:os'
 import { readOrEmpty } from '#process/files/read.ts'
 
+export const forwarderName = 'forwarder'
+
 export interface ThreadTimes {
-  /** Whether it is a worker of the slice, and not a part of a machine. */
+  /** Whether it is a forwarding thread, and not a part of a machine. */
   readonly isWorker: boolean
   readonly runMs: number
   readonly waitMs: number
   readonly turns: number
 }
 
-/** Returns the totals of the other threads in the slice's PID namespace, by id; none without CONFIG_SCHED_INFO. */
+/** Returns the totals of the threads of the forwarder and the machines, by id; none without CONFIG_SCHED_INFO. */
 export function readThreadTimes(): Map<number, ThreadTimes> {
   const threads = new Map<number, ThreadTimes>()
   for (const pid of idsIn('/proc'))
@@ -18,10 +21,30 @@ export function readThreadTimes(): Map<number, ThreadTimes> {
       const [runNs = 0, waitNs = 0, turns = 0] = readOrEmpty(`/proc/${pid}/task/${id}/schedstat`)
         .split(' ')
         .map(Number)
-      if (turns > 0 && id !== process.pid)
+      if (turns > 0 && (pid !== process.pid || nameOf(id) === forwarderName))
         threads.set(id, { isWorker: pid === process.pid, runMs: runNs / 1e6, waitMs: waitNs / 1e6, turns })
     }
   return threads
+}
+
+/** Returns the steal time of each processor, ms. The kernel counts it in hundredths of a second (proc_stat(5)). */
+export function readStolenMs(): number[] {
+  return Array.from(
+    readOrEmpty('/proc/stat').matchAll(/^cpu\d+(?: \d+){7} (\d+)/gm),
+    ([, ticks]) => 10 * Number(ticks)
+  )
+}
+
+/** Lowers the priority of V8's compiler, which would displace the forwarder for milliseconds whenever traffic begins. */
+export function demoteCompilerThreads(): void {
+  for (const id of idsIn('/proc/self/task'))
+    if (nameOf(id).endsWith('V8Worker'))
+      setPriority(id, Math.max(getPriority(id), constants.priority.PRIORITY_BELOW_NORMAL))
+}
+
+/** Node names its own threads since release 24. */
+function nameOf(thread: number): string {
+  return readOrEmpty(`/proc/self/task/${thread}/comm`).trim()
 }
 
 function idsIn(folder: string): number[] {
