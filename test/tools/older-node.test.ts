@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { UndoStack } from '../../tools/older-node.ts'
+import { SyncUndoStack, UndoStack } from '../../tools/older-node.ts'
 
 /** Returns what is disposed, in order. */
 async function play(stack: AsyncDisposableStack): Promise<readonly string[]> {
@@ -26,4 +26,19 @@ test('disposes in the order of AsyncDisposableStack', async () => {
   const expected = await play(new AsyncDisposableStack())
   assert.deepEqual(expected, ['fourth', 'third', 'second', 'first'])
   assert.deepEqual(await play(new UndoStack()), expected)
+})
+
+test('disposes in the order of DisposableStack, also after an error', () => {
+  const stacks: DisposableStack[] = [new DisposableStack(), new SyncUndoStack()]
+  for (const stack of stacks) {
+    const seen: string[] = []
+    stack.adopt('first', (value) => void seen.push(value))
+    stack.use({ [Symbol.dispose]: () => void seen.push('second') })
+    stack.defer(() => assert.fail('third failed'))
+    const moved = stack.move()
+    stack.dispose()
+    assert.equal(seen.length, 0)
+    assert.throws(() => moved.dispose(), /third failed/)
+    assert.deepEqual(seen, ['second', 'first'])
+  }
 })
