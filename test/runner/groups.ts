@@ -144,7 +144,7 @@ export const groups: Readonly<Record<string, Group>> = {
         'bin/violin-sim swarm --hosts 12 --seeds 20 --seed $((0x$(git rev-parse HEAD | cut -c 1-7)))',
       absences: 'bin/violin-sim absences --hosts 60 --seeds 100 --seed 1',
       'model:21': 'unshare --mount bin/run test/model/main.ts 21 --steps 11',
-      'model:10': 'VIOLIN_FLOW_CACHE=off unshare --mount bin/run test/model/main.ts 10 --steps 11',
+      'model:10': 'env VIOLIN_FLOW_CACHE=off unshare --mount bin/run test/model/main.ts 10 --steps 11',
       overlaps: 'bin/run test/model/overlaps.ts 1 3'
     }
   },
