@@ -157,14 +157,17 @@ test('the next host starts a refused entity that does not fail over, as the plan
   const free = unpinned('net')
   const entities = free.entities.map((one) => ({ ...one, restart: 'on-failure' as const }))
   await collect(owner.topologies.apply({ ...free, entities }, true, 20_000))
-  assert.ok([...other.slices.specs.values()].some((spec) => spec.entities.length > 0))
+  const countOn = ({ slices }: TestHost): number => [...slices.specs.values()][0]?.entities.length ?? 0
+  // The ids of equal hosts decide which one gets the entity.
+  const [first, next] = countOn(owner) === 1 ? [owner, other] : [other, owner]
+  assert.deepEqual([countOn(first), countOn(next)], [1, 0])
   for (const { name } of entities)
     await new EntityChanges(owner).power({ violin: 'net', entity: name, on: false, timeoutMs: 20_000 })
-  await writeFile(join(other.dir, 'settings.json'), '{"vms": 0}')
-  await reloadSettings(other)
+  await writeFile(join(first.dir, 'settings.json'), '{"vms": 0}')
+  await reloadSettings(first)
   assert.equal((await owner.topologies.plan({ ...free, entities })).refused, undefined)
   await collect(owner.topologies.apply({ ...free, entities }, true, 20_000))
-  assert.equal([...owner.slices.specs.values()][0]?.entities.length, entities.length)
+  assert.equal(countOn(next), 1)
 })
 
 test('an entity that is pinned to another host stops on its former one', async () => {
