@@ -4,9 +4,11 @@ import { Readable } from 'node:stream'
 import { pathToFileURL } from 'node:url'
 import { spec, type TestEvent } from 'node:test/reporters'
 
+const maxMessageLength = 400
+
 export type ResultLine =
-  | { readonly kind: 'passed' | 'failed' | 'ended' }
-  | { readonly kind: 'skipped'; readonly reason: string }
+  | { readonly kind: 'passed' | 'ended' }
+  | { readonly kind: 'failed' | 'skipped'; readonly reason: string }
 
 // Node requires the default export. With two reporters, it would exit after the end of the first one.
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<Buffer> {
@@ -32,7 +34,10 @@ async function* withResults(events: AsyncIterable<TestEvent>): AsyncGenerator<Te
 
 function resultOf({ type, data }: TestEvent): ResultLine | null {
   if (type === 'test:summary') return { kind: 'ended' }
-  if (type === 'test:fail') return { kind: 'failed' }
+  if (type === 'test:fail') {
+    const message = data.details.error.message.replaceAll(/\s+/g, ' ').slice(0, maxMessageLength)
+    return { kind: 'failed', reason: `${data.name}: ${message}` }
+  }
   if (type !== 'test:pass') return null
   if (data.skip !== undefined && data.skip !== false)
     return { kind: 'skipped', reason: data.skip === true ? 'gave no reason' : data.skip }

@@ -22,7 +22,7 @@ test('counts passed, failed and skipped tests, and keeps the output', async () =
   const result = await resultOf(`test('a', () => {})
     test('b', () => { throw new Error('broken thing') })
     test('c', { skip: 'no reason' }, () => {})`)
-  assert.deepEqual(result, { passed: 1, failed: 1, skipped: ['no reason'] })
+  assert.deepEqual(result, { passed: 1, failed: 1, failure: 'b: broken thing', skipped: ['no reason'] })
   assert.match(readFileSync(log, 'utf8'), /broken thing/)
 })
 

@@ -10,6 +10,8 @@ import type { ResultLine } from './reporter.ts'
 export interface Result {
   readonly passed: number
   readonly failed: number
+  /** The name and the error of the first test that failed. */
+  readonly failure?: string
   /** The reason of each skipped test. */
   readonly skipped: readonly string[]
 }
@@ -74,7 +76,9 @@ export async function runJob(job: Job, options: RunOptions): Promise<Result> {
   const count = (kind: ResultLine['kind']): number => lines.filter((line) => line.kind === kind).length
   // A file that exits early has left out tests, whatever its status.
   const isComplete = status === 0 && count('ended') > 0
+  const [failure] = lines.flatMap((line) => (line.kind === 'failed' ? [line.reason] : []))
   return {
+    ...(failure === undefined ? {} : { failure }),
     passed: count('passed'),
     failed: Math.max(count('failed'), Number(!isComplete)),
     skipped: lines.flatMap((line) => (line.kind === 'skipped' ? [line.reason] : []))

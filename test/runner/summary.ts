@@ -19,6 +19,9 @@ export function summarize(results: ReadonlyMap<string, Result>, isStrict: boolea
   const failedNames = [...results].flatMap(([name, one]) => (one.failed > 0 ? [name] : []))
   const isRefused = isStrict && missing.length > 0
   const lines = [
+    ...[...results].flatMap(([name, { failure }]) =>
+      failure === undefined ? [] : [`✖ ${name}: ${failure}`]
+    ),
     ...(failed > 0 ? [`✖ failed: ${failedNames.join(' ')}`] : []),
     `${passed} passed, ${failed} failed, ${skips.length} skipped`,
     ...(missing.length > 0 ? [`${isRefused ? '✖ CI permits no skip' : 'skipped'}: ${describe(missing)}`] : [])
