@@ -23,6 +23,7 @@ const guestFiles = [
  */
 export async function tinyArchive(busybox: string, modules: string): Promise<Uint8Array> {
   const commands = await busyboxCommands(busybox)
+  const endOffloads = await readFile(new URL('end-offloads-x64.so', import.meta.url))
   const versions = (await readdir(modules)).filter((name) => existsSync(join(modules, name, 'modules.dep')))
   return newcArchive([
     ...Array.from(tinyFolders, ([path, mode]): ArchiveEntry => ({ kind: 'folder', path, mode })),
@@ -31,6 +32,7 @@ export async function tinyArchive(busybox: string, modules: string): Promise<Uin
     { kind: 'character', path: 'dev/null', mode: 0o666, major: 1, minor: 3 },
     { kind: 'file', path: 'bin/busybox', mode: 0o755, data: await readFile(busybox) },
     { kind: 'file', path: 'lib/violin/copy-tree', mode: 0o755, data: await readFile(copyTreePath) },
+    { kind: 'file', path: 'lib/violin/end-offloads', mode: 0o755, data: endOffloads },
     ...commands.map((name) => link(`bin/${name}`, 'busybox')),
     link('init', 'bin/busybox'),
     link('etc/mtab', '/proc/mounts'),

@@ -1,5 +1,6 @@
 /** Connects the vNICs of machines to the ports of the forwarder. */
 import type { Mac } from '#core/base/ids.ts'
+import { hasOffloads } from '#core/run/offload.ts'
 import { lanMtu } from '#core/spec/words.ts'
 import type { SliceEntity } from './contract.ts'
 import type { EntityEntry, MachineRun } from './entity-state.ts'
@@ -43,22 +44,28 @@ export class EntityPorts {
     specNow: () => SliceEntity
   ): Pick<MachineSetup, 'attach' | 'detach' | 'tap' | 'veth' | 'interfacesDown'> {
     const options = this.#options
-    const nicSettings = (nic: string): { lan: string; mac: Mac; mtu: number } => {
+    const nicSettings = (nic: string): { lan: string; mac: Mac; mtu: number; offload: boolean } => {
       const nicSpec = specNow().nics.find(({ name }) => name === nic)
       if (nicSpec === undefined) throw new Error(`${entry.name} has no vNIC ${nic}`)
-      return { lan: nicSpec.lan, mac: options.macOf(entry.name, nic), mtu: nicSpec.mtu ?? lanMtu }
+      return {
+        lan: nicSpec.lan,
+        mac: options.macOf(entry.name, nic),
+        mtu: nicSpec.mtu ?? lanMtu,
+        offload: hasOffloads(specNow(), nicSpec)
+      }
     }
     return {
       attach: (nic, source) => {
-        const { lan, mac } = nicSettings(nic)
-        const port = options.addPort(lan, mac, source, this.#impairmentOf(entry, nic))
+        const { lan, mac, offload } = nicSettings(nic)
+        const card = source.kind === 'vhost-user' ? { ...source, offload } : source
+        const port = options.addPort(lan, mac, card, this.#impairmentOf(entry, nic))
         ports.set(nic, port)
         if (source.kind === 'veth') this.#veths.set(port, source)
       },
       detach: (nic) => this.#detach(ports, nic),
       tap: (namespaceFd, nic) => {
-        const { mac, mtu } = nicSettings(nic)
-        return options.tap({ entity: entry.name, nic, mac, mtu, namespaceFd })
+        const { mac, mtu, offload } = nicSettings(nic)
+        return options.tap({ entity: entry.name, nic, mac, mtu, offload, namespaceFd })
       },
       veth: async (namespaceFd, nic) =>
         (await options.veths?.create({ entity: entry.name, nic, namespaceFd, ...nicSettings(nic) })) ?? null,

@@ -244,7 +244,7 @@ export const sliceEvent = z.discriminatedUnion('kind', [
     nic: word,
     mac: word,
     mtu: count,
-    /** Whether the slice accepts frames with offload; absent: a slice of an older release, which does not. */
+    /** Whether its frames have offloads; absent: a slice of an older release, which accepts none. */
     offload: z.boolean().exactOptional()
   })
 ])

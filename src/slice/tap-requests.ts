@@ -1,5 +1,5 @@
 /**
- * Requests TAPs in the namespaces of entities from the daemon, because a slice has no /dev/net/tun. The slice sends the
+ * Requests TAPs in the namespaces of entities from the daemon. The slice sends the
  * namespace as an open descriptor and receives the TAP as one (unix(7), SCM_RIGHTS). For the TAP of a door, the daemon
  * chooses the namespace.
  */
@@ -30,6 +30,8 @@ export interface TapRequest {
   readonly nic: string
   readonly mac: Mac
   readonly mtu: number
+  /** Default: true. */
+  readonly offload?: boolean
   /** Null: the daemon chooses the namespace. */
   readonly namespaceFd: number | null
 }
@@ -124,7 +126,7 @@ export class TapRequests {
   #send(pending: PendingTap): void {
     const { violin, daemon, emit } = this.#options
     if (daemon === null) return
-    const { entity, nic, mac, mtu, namespaceFd } = pending
+    const { entity, nic, mac, mtu, offload = true, namespaceFd } = pending
     try {
       const path = join(daemon, sliceFiles.descriptors)
       if (namespaceFd !== null) sendDescriptor(this.#socket, path, `netns ${violin} ${entity}`, namespaceFd)
@@ -133,7 +135,7 @@ export class TapRequests {
       if (error instanceof Error && 'syscall' in error) return
       throw error
     }
-    emit({ kind: 'tap-wanted', entity, nic, mac, mtu, offload: true })
+    emit({ kind: 'tap-wanted', entity, nic, mac, mtu, offload })
   }
 }
 

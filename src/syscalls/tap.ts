@@ -26,6 +26,8 @@ const SIOCSIFFLAGS = 0x8914
 const SIOCSIFMTU = 0x8922
 const SIOCSIFHWADDR = 0x8924
 const SIOCSIFTXQLEN = 0x8943
+const SIOCETHTOOL = 0x8946
+const ETHTOOL_STXCSUM = 0x17
 const IFF_UP = 1
 const POLLOUT = 4
 const ARPHRD_ETHER = 1
@@ -164,6 +166,16 @@ export function configureInterface(name: string, settings: InterfaceSettings): v
   } finally {
     close(fd)
   }
+}
+
+/** Makes an interface in the namespace of a socket send only single frames with their checksums. Throws SyscallError. */
+export function endOffloads(socket: number, name: string): void {
+  // The union of the request begins with a pointer to a struct ethtool_value, and has room for that.
+  const valueAt = 24
+  nameRequest(name)
+  request.view.setBigUint64(16, BigInt(request.address + valueAt), true)
+  request.view.setUint32(valueAt, ETHTOOL_STXCSUM, true)
+  check(ioctlCall(socket, SIOCETHTOOL, request.address) as number, `SIOCETHTOOL ${name}`)
 }
 
 function setWord(fd: number, operation: number, name: string, value: number): void {

@@ -1,5 +1,5 @@
 /**
- * Creates TAPs for entities that are network namespaces, because a slice has no /dev/net/tun. The slice sends the network
+ * Creates TAPs for entities that are network namespaces. The slice sends the network
  * namespace, and the daemon creates the TAP inside if the namespace belongs to that slice.
  */
 import { rmSync } from 'node:fs'

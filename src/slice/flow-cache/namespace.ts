@@ -25,7 +25,7 @@ import {
   subscribeToLinks
 } from '#syscalls/jails/rtnetlink.ts'
 import { close, errno, SyscallError } from '#syscalls/libc.ts'
-import { persistTap } from '#syscalls/tap.ts'
+import { endOffloads, persistTap } from '#syscalls/tap.ts'
 import { txQueueLength } from '../contract.ts'
 import type { VethSource } from '../forwarder/base/contract.ts'
 
@@ -43,6 +43,8 @@ export interface InnerEnd {
   readonly name: string
   readonly mac: string
   readonly mtu: number
+  /** Default: true. */
+  readonly offload?: boolean
 }
 
 export class CacheNamespace implements AsyncDisposable {
@@ -86,6 +88,10 @@ export class CacheNamespace implements AsyncDisposable {
     setLinkUp(route, tap.name)
     addVeth(route, outer, { ...inner, txQueueLength })
     const index = indexOf(socket, inner.name)
+    if (inner.offload === false) {
+      endOffloads(route, outer.name)
+      endOffloads(socket, inner.name)
+    }
     addPortChain(netfilter, tap.name, [tap.name, outer.name])
     persistTap(fd)
     descriptors.move()

@@ -41,13 +41,28 @@ export class Veths {
   }
 
   /** Creates a vNIC as a veth; null: it has to be a TAP. Throws ViolinError, SyscallError. */
-  async create({ lan, entity, nic, mac, mtu, namespaceFd }: VethRequest): Promise<VethSource | null> {
+  async create({
+    lan,
+    entity,
+    nic,
+    mac,
+    mtu,
+    offload = true,
+    namespaceFd
+  }: VethRequest): Promise<VethSource | null> {
     const thread = this.#threadOf.get(lan)
     const namespace = thread === undefined ? null : this.#open(thread)
     if (namespace === null) return null
     const name = `tap${this.#nextTap++}`
-    const fd = await this.#options.tap({ entity, nic: name, mac, mtu, namespaceFd: namespace.network })
-    const source = namespace.connect(name, fd, { network: namespaceFd, name: nic, mac, mtu })
+    const fd = await this.#options.tap({
+      entity,
+      nic: name,
+      mac,
+      mtu,
+      offload,
+      namespaceFd: namespace.network
+    })
+    const source = namespace.connect(name, fd, { network: namespaceFd, name: nic, mac, mtu, offload })
     this.#namespaceOf.set(source, namespace)
     return source
   }

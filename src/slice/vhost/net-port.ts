@@ -78,6 +78,8 @@ export interface VhostPortOptions {
   readonly mtu: number
   /** Default: `uml`. */
   readonly frontEnd?: FrontEnd
+  /** False: the machine gets no frame with offloads, whatever its driver accepts. */
+  readonly offload?: boolean
 }
 
 export interface VhostPort extends Port {
@@ -103,6 +105,7 @@ class NetPort implements VhostPort, VhostDevice {
 
   readonly #backend: Backend
   readonly #events: PortEvents
+  readonly #offload: boolean
   /** Longest frame without segments, with its header. */
   readonly #maxBytes: number
   /** Frames for the machine that wait for its buffers. */
@@ -126,6 +129,7 @@ class NetPort implements VhostPort, VhostDevice {
     this.#memory = memory
     this.#queue = new FrameQueue(memory.bytes, queuedFrames)
     this.#events = events
+    this.#offload = options.offload ?? true
     this.#backend = new Backend(options.listenFd, this, watcher, copies)
   }
 
@@ -223,7 +227,7 @@ class NetPort implements VhostPort, VhostDevice {
     }
     if (this.#receive === null || this.#transmit === null) return
     this.#merges = this.#backend.accepted(features.mergeBuffers)
-    this.takesOffload = this.#merges && this.#backend.accepted(features.takesOffload)
+    this.takesOffload = this.#offload && this.#merges && this.#backend.accepted(features.takesOffload)
     this.#events.up()
   }
 

@@ -64,6 +64,7 @@ export type PortSource =
       readonly listenFd: number
       readonly mtu: number
       readonly frontEnd?: 'qemu'
+      readonly offload?: boolean
     }
   /** A listening AF_UNIX stream socket: the `-netdev stream` of one QEMU connects. */
   | { readonly kind: 'stream'; readonly listenFd: number; readonly mtu: number }

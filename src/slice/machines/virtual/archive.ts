@@ -7,6 +7,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { quote } from '#core/base/shell.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { prepareKernel } from '#core/run/kernel-needs.ts'
+import { hasOffloads } from '#core/run/offload.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { tinyFolders, tinyLinks } from '#images/layout.ts'
@@ -137,7 +138,7 @@ function mountScript(folders: readonly HostFolder[]): string {
   return lines.join('')
 }
 
-/** Returns a script that renames each vNIC by its MAC address: the kernel numbers them in order of detection. */
+/** Returns a script that finds each vNIC by its MAC address, and sets its name and options. The kernel numbers them as it detects them. */
 export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'macs'>): string {
   const lines = [
     'name() {',
@@ -160,6 +161,9 @@ export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'ma
   // An emulated card cannot announce its MTU.
   for (const { name, mtu } of entity.nicModel === undefined ? [] : entity.nics)
     if (mtu !== undefined) lines.push(`ip link set ${quote(name)} mtu ${mtu}`)
+  // Otherwise its kernel would merge the frames that it receives. Disk images lack the program.
+  for (const nic of entity.nics)
+    if (!hasOffloads(entity, nic)) lines.push(`/lib/violin/end-offloads ${quote(nic.name)} 2>/dev/null || :`)
   return `${lines.join('\n')}\n`
 }
 
