@@ -50,15 +50,22 @@ const features = {
   /** The machine accepts frames with such offload (bits 1, 7, 8 and 9). */
   takesOffload: (1n << 1n) | (7n << 7n),
   mergeBuffers: 1n << 15n,
-  status: 1n << 16n
+  status: 1n << 16n,
+  /** LACP aggregates no card without them. */
+  speedAndDuplex: 1n << 63n
 } as const
 /** The part of `sendsOffload` that every driver with offload accepts. */
 const sendsChecksums = 1n << 0n
-/** struct virtio_net_config: MAC 6, status 2, queue pairs 2, MTU 2. */
-const configBytes = 12
+/** struct virtio_net_config: MAC 6, status 2, queue pairs 2, MTU 2, speed 4, duplex 1. */
+const configBytes = 17
 const statusAt = 6
 const mtuAt = 10
+const speedAt = 12
+const duplexAt = 16
 const linkUp = 1
+const fullDuplex = 1
+/** As that of a veth. It limits no rate. */
+const speedMbits = 10_000
 /** num_buffers in struct virtio_net_hdr_v1. */
 const bufferCountAt = 10
 
@@ -391,5 +398,7 @@ function configuration({ mac, mtu }: VhostPortOptions): Uint8Array {
   view.setUint32(2, parts.low)
   view.setUint16(statusAt, linkUp, true)
   view.setUint16(mtuAt, mtu, true)
+  view.setUint32(speedAt, speedMbits, true)
+  view.setUint8(duplexAt, fullDuplex)
   return config
 }
