@@ -262,5 +262,14 @@ export const maxLineBytes: number = 32 * 1024 * 1024
 /** Below this folder of its jail, a slice sees its own folder again, read-only. */
 export const readOnlyView = '/read-only'
 
+/** The arguments of bubblewrap that pass /dev/net/tun to a slice, and on to its `netns` machines. */
+export const tunMount: readonly string[] = [
+  '--dir',
+  '/dev/net',
+  '--dev-bind-try',
+  '/dev/net/tun',
+  '/dev/net/tun'
+]
+
 /** The remedy for a `run:` script that does not end. */
 export const scriptRemedy = 'start a server in the background, with `&` after its command'

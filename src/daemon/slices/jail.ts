@@ -12,7 +12,7 @@ import { kvmDevice, kvmGroup } from '#process/qemu.ts'
 import { moduleFolders } from '#process/native-modules.ts'
 import { type GrantedIds, idMapOf } from '#process/ids/subordinate-ids.ts'
 import { type IdMap, openUsersScript, usersDescriptor } from '#process/ids/user-namespace.ts'
-import { readOnlyView, type SliceStart } from '#slice/contract.ts'
+import { readOnlyView, type SliceStart, tunMount } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
 import {
   dropCapabilities,
@@ -116,7 +116,7 @@ function jailArguments(options: SliceJailOptions): string[] {
       usualBusyboxPath
     ],
     hostPrograms.flatMap(programMount),
-    ['--dev', '/dev', '--perms', '1777', '--tmpfs', '/tmp'],
+    ['--dev', '/dev', ...tunMount, '--perms', '1777', '--tmpfs', '/tmp'],
     ['--bind', folder, inside.folder, '--ro-bind', daemon, inside.daemon],
     qemuViewArguments(inside.daemon, hasKvm ? kvmDevice : null),
     ['--dir', readOnlyView, '--ro-bind', folder, join(readOnlyView, inside.folder)],
@@ -137,6 +137,11 @@ function programMount(name: (typeof hostPrograms)[number]): string[] {
   return path === null ? [] : ['--ro-bind', path, join('/usr/bin', name)]
 }
 
+/** Replaces /dev/net/tun, which some hosts reserve for root. It creates interfaces only in the namespace of its caller. */
+const openTun = `{ ${usualBusyboxPath} mount -t tmpfs -o mode=755,size=4k net /dev/net && {
+  ${usualBusyboxPath} mknod -m 666 /dev/net/tun c 10 200 || ${usualBusyboxPath} umount /dev/net
+}; } 2>/dev/null`
+
 /**
  * Drops from root to a user without capabilities. Root mounts /proc because bubblewrap covers parts of the /proc that
  * it mounts itself, and the kernel then permits no /proc in nested jails (mount_too_revealing). It also creates the
@@ -154,7 +159,7 @@ export function dropToUser(user: number, run: readonly string[], group: number |
   ]
   const map = idMapOf(user)
   const openUsers = map === null ? '' : openUsersScript(usualBusyboxPath, map, user)
-  const script = `${usualBusyboxPath} mount -t proc proc /proc || exit\n${openUsers}\nexec "$@"`
+  const script = `${usualBusyboxPath} mount -t proc proc /proc || exit\n${openTun}\n${openUsers}\nexec "$@"`
   return [usualBusyboxPath, 'sh', '-c', script, 'sh', ...become, '--', ...run]
 }
 

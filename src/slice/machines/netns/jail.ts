@@ -18,7 +18,7 @@ import { type Child, spawnWithoutFork } from '#process/spawn-without-fork.ts'
 import { stallTimer } from '#process/stall.ts'
 import { nestedIdMap } from '#process/ids/subordinate-ids.ts'
 import { inheritedUsers, inNewUsers, inUsers } from '#process/ids/user-namespace.ts'
-import { readOnlyView } from '#slice/contract.ts'
+import { readOnlyView, tunMount } from '#slice/contract.ts'
 import { openPipe } from '#syscalls/files/pipe.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
@@ -183,6 +183,7 @@ function jailArguments(options: JailOptions): string[] {
     ['--cap-add', 'ALL'],
     ['--as-pid-1', '--die-with-parent', '--new-session', '--hostname', options.hostname, '--info-fd', '3'],
     ['--size', String(bytes), '--tmpfs', '/', '--proc', '/proc', '--dev', '/dev', '--dir', '/run'],
+    tunMount,
     ['--perms', '1777', '--dir', '/tmp', '--dir', '/sys', '--chdir', '/'],
     options.memory === null ? [] : memoryMounts(options.memory),
     options.kept === undefined ? [] : ['--bind', options.kept, keptMount],
