@@ -14,7 +14,7 @@ import {
 } from '#images/container/program.ts'
 import { unsupportedBy } from '#images/container/unsupported.ts'
 import type { ImageStore } from '#images/store.ts'
-import { filesMemoryShare } from '#slice/machines/netns/jail.ts'
+import { filesMemoryShare } from '#slice/machines/netns/root.ts'
 
 /** Returns one line for each problem, with the names of its entities. */
 export async function imageWarnings(store: ImageStore, entities: readonly SpecEntity[]): Promise<string[]> {

@@ -1,0 +1,201 @@
+/** Describes the root file system of a `netns` machine, a tmpfs. It has busybox, or an image's /usr and a copy of its other files. */
+import { existsSync, readdirSync, readlinkSync } from 'node:fs'
+import { mkdir, rename, rm, symlink } from 'node:fs/promises'
+import { join } from 'node:path'
+import { busyboxCommands } from '#images/busybox.ts'
+import type { ImageProgram } from '#images/container/program.ts'
+import { toolsFolder } from '#images/layout.ts'
+import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
+import { readOnlyView, tunMount } from '../../contract.ts'
+import type { HostFolder } from '../stored-files.ts'
+import { accountsScript, ownCopies, unownedVariable } from './accounts.ts'
+import { keptMount, keptRootScript } from './kept-root.ts'
+import { memoryMounts, type SavedMemory } from './memory.ts'
+import { sharedHostsMount } from './shared-hosts.ts'
+
+/** Share of the entity's memory that its files may use, because they are in a tmpfs. */
+export const filesMemoryShare = 0.5
+
+/** Mount point of the image while its files are copied. */
+const imageMount = '/.image'
+/** Top-level folders of an image that are not copied. */
+const notCopied: ReadonlySet<string> = new Set(['usr', 'proc', 'sys', 'dev', 'tmp'])
+
+export interface JailOptions {
+  readonly hostname: string
+  readonly memoryMiB: number
+  /** Limit for programs and files together; null: none. */
+  readonly limitMiB: number | null
+  /** Folder of links for /bin ({@link makeTools}). */
+  readonly tools: string
+  /** Folder with the image's root file system; null: busybox alone. */
+  readonly image: string | null
+  /** The program of the image; null: none. */
+  readonly program: Pick<ImageProgram, 'folder' | 'volumes'> | null
+  /** Folders that get files of the topology; absent: none. */
+  readonly fileFolders?: readonly string[]
+  /** Saved programs that continue in the jail; null: none. */
+  readonly memory: SavedMemory | null
+  /** Folder on the host's disk for the changed files; absent: they are in the tmpfs. */
+  readonly kept?: string | undefined
+  /** Folder with the shared /etc/hosts; absent: none. */
+  readonly sharedHosts?: string | undefined
+  readonly folders?: readonly HostFolder[]
+  /** It has users other than root. */
+  readonly users?: true | undefined
+}
+
+/**
+ * Creates a folder that has a link to busybox for each busybox command. All entities of a slice share this folder as
+ * /bin. Returns its path.
+ */
+export async function makeTools(folder: string): Promise<string> {
+  const target = join(folder, '.bin')
+  const commands = await busyboxCommands()
+  const staging = `${target}.new`
+  await rm(staging, { recursive: true, force: true })
+  await mkdir(staging, { recursive: true, mode: 0o755 })
+  for (const name of [...commands, 'busybox']) await symlink(usualBusyboxPath, join(staging, name))
+  await rm(target, { recursive: true, force: true })
+  await rename(staging, target)
+  return target
+}
+
+export function jailArguments(options: JailOptions): string[] {
+  const bytes = Math.max(1, Math.floor(options.memoryMiB * filesMemoryShare)) * 2 ** 20
+  return [
+    options.users
+      ? ['--unshare-ipc', '--unshare-pid', '--unshare-net', '--unshare-uts', '--unshare-cgroup-try']
+      : ['--unshare-all', '--unshare-user', '--uid', '0', '--gid', '0'],
+    ['--cap-add', 'ALL'],
+    ['--as-pid-1', '--die-with-parent', '--new-session', '--hostname', options.hostname, '--info-fd', '3'],
+    ['--size', String(bytes), '--tmpfs', '/', '--proc', '/proc', '--dev', '/dev', '--dir', '/run'],
+    tunMount,
+    ['--perms', '1777', '--dir', '/tmp', '--dir', '/sys', '--chdir', '/'],
+    options.memory === null ? [] : memoryMounts(options.memory),
+    options.kept === undefined ? [] : ['--bind', options.kept, keptMount],
+    options.sharedHosts === undefined ? [] : mountShared(options.sharedHosts, sharedHostsMount),
+    ...(options.folders ?? []).map((one) => [
+      one.isWritable ? '--bind' : '--ro-bind',
+      one.source,
+      one.target
+    ]),
+    options.image === null ? tinyRoot(options) : imageRoot(options.image, options)
+  ].flat()
+}
+
+/**
+ * Returns the script of the first process when the root is ready. The shell reaps all processes while it waits for
+ * `sleep`. Neither process has descriptors from outside of the jail, which could not be saved with its memory. The
+ * signals of busybox's `halt`, `poweroff` and `reboot` end the machine.
+ */
+function firstProcessScript(tools: string, { kept }: JailOptions): string {
+  const wait = `while :; do ${tools}/sleep 2000000 & wait $!; done`
+  const prepare = kept === undefined ? '' : `(${keptRootScript(tools)}) && cd / || exit; `
+  return `${prepare}echo "up $${unownedVariable}"; exec < /dev/null > /dev/null 2>&1; trap exit USR1 USR2 TERM; ${wait}`
+}
+
+/**
+ * Returns the arguments that mount a folder of the slice which several machines share. A guest can make its own mounts
+ * writable again, but not one that was read-only in the slice already.
+ */
+function mountShared(folder: string, target: string): string[] {
+  return ['--ro-bind', existsSync(readOnlyView) ? join(readOnlyView, folder) : folder, target]
+}
+
+/** Returns bubblewrap's arguments for a root with only busybox, and for the first process. */
+function tinyRoot(options: JailOptions): string[] {
+  return [
+    // Create the parent folders here: bubblewrap would create them without access for other users.
+    ['--dir', '/usr', '--dir', '/usr/bin', '--ro-bind', busyboxPath, usualBusyboxPath],
+    [...mountShared(options.tools, '/bin'), '--symlink', 'bin', '/sbin'],
+    [
+      '--dir',
+      '/etc',
+      '--dir',
+      '/root',
+      '--dir',
+      '/var',
+      '--dir',
+      '/var/log',
+      '--symlink',
+      '/run',
+      '/var/run'
+    ],
+    [
+      '--',
+      '/bin/sh',
+      '-c',
+      `${accountsScript('tiny', options.users === true)}; ${firstProcessScript('/bin', options)}`
+    ]
+  ].flat()
+}
+
+/**
+ * Returns bubblewrap's arguments for the root of an image, and for the first process. The files of /usr are mounted
+ * read-only. All other files are copied, so that the entity can change them. (An overlay would need an id for the
+ * owner of the image's files, which is root of the host.)
+ */
+function imageRoot(image: string, options: JailOptions): string[] {
+  const { program } = options
+  const top = readdirSync(image, { withFileTypes: true })
+  const links = top.filter((entry) => entry.isSymbolicLink())
+  const copied = top.filter((entry) => !entry.isSymbolicLink() && !notCopied.has(entry.name))
+  const tools = `/${toolsFolder}`
+  const toCopies = `for path; do shift; set -- "$@" "\${path#${imageMount}}"; done`
+  const script = [
+    // The copy keeps hard links and times. It cannot keep the owner, who has no id in the namespace.
+    `umask 022 && { ${tools}/cp -a "$@" / 2>&1 || echo 'cp failed'; } | { ! ${tools}/grep -v 'preserve ownership' >&2; }`,
+    ...(options.users ? [toCopies, ownCopies('"$@"')] : []),
+    `${tools}/umount ${imageMount}`,
+    `${tools}/rmdir ${imageMount}`,
+    accountsScript(program === null ? 'debian' : 'container', options.users === true),
+    `{ ${firstProcessScript(tools, options)}; }`
+  ]
+  return [
+    ['--dir', '/usr', '--dir', '/usr/local'],
+    ...mountUsr(image, options),
+    ...links.map(({ name }) => ['--symlink', readlinkSync(join(image, name)), `/${name}`]),
+    ['--dir', imageMount, '--ro-bind', image, imageMount],
+    ['--', `${tools}/sh`, '-c', script.join(' && '), 'sh'],
+    copied.map(({ name }) => `${imageMount}/${name}`)
+  ].flat()
+}
+
+type UsrOptions = Pick<JailOptions, 'program' | 'fileFolders'>
+
+function mountUsr(image: string, { program, fileFolders = [] }: UsrOptions): string[][] {
+  return mountContent(image, 'usr', [
+    ...fileFolders,
+    ...(program === null ? [] : [program.folder, ...program.volumes])
+  ])
+}
+
+/** Returns the image's links below /usr that are in the root of a jail, and not in its mounts: each path with its target. */
+export function linksInRoot(image: string | null, options: UsrOptions): Map<string, string> {
+  const links = image === null ? [] : mountUsr(image, options).filter(([kind]) => kind === '--symlink')
+  return new Map(links.map(([, target = '', path = '']) => [path, target]))
+}
+
+/** Folders of an image in which an entity can add files, but cannot change the image's files. */
+const extensible = /^usr\/local(\/[^/]+)?$/
+/** Maximum number of files in another folder in which files can be added, because each of them is mounted. */
+const maxMountedFiles = 200
+
+/**
+ * Returns bubblewrap's arguments that mount the content of an image's folder. Files can also be added in the `writable`
+ * folders.
+ */
+function mountContent(image: string, folder: string, writable: readonly string[]): string[][] {
+  const isWritable = (path: string): boolean =>
+    writable.some((one) => `${one}/`.startsWith(`/${path}/`)) &&
+    readdirSync(join(image, path)).length <= maxMountedFiles
+  return readdirSync(join(image, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = `${folder}/${entry.name}`
+    // Create links instead of mounting them: a mount would follow the link outside of the image.
+    if (entry.isSymbolicLink()) return [['--symlink', readlinkSync(join(image, path)), `/${path}`]]
+    if (entry.isDirectory() && (extensible.test(path) || isWritable(path)))
+      return [['--dir', `/${path}`], ...mountContent(image, path, writable)]
+    return [['--ro-bind', join(image, path), `/${path}`]]
+  })
+}
