@@ -8,7 +8,7 @@ import os, { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { ViolinError } from '#core/base/errors.ts'
+import { ignoring, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
 import { findGuestSystem } from '#images/system.ts'
@@ -482,7 +482,7 @@ test('a running entity that dies is restarted', withTaps, async (context) => {
   for (const pid of await processesOf(slice.user as number)) {
     // The first process of a machine is a shell. All others end with it.
     const name = await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => '')
-    if (name === 'sh\n') process.kill(Number(pid), 'SIGKILL')
+    if (name === 'sh\n') ignoring(['ESRCH'], () => process.kill(Number(pid), 'SIGKILL'))
   }
   const since = (): EntityStatus[] =>
     host.events

@@ -113,7 +113,7 @@ test('no id belongs to a user of the host or to another VIOLIN', async () => {
 test('owners survive a reboot, a rollback and a move to a host with other ids', async () => {
   await home.killAll()
   // For the next tests: a start applies the settings at once.
-  writeFileSync(join(home.folder, 'settings.json'), '{"keptMiB": 16, "moveMemory": true}')
+  writeFileSync(join(home.folder, 'settings.json'), '{"keptMiB": 16}')
   await home.startDaemon()
   for (const target of ['net/kept', 'net/moved'])
     await until(
@@ -178,20 +178,25 @@ test('private files of users count towards the limit, and are deleted', async ()
   await remove(home, 'net')
 })
 
-test('a program that moves with its memory keeps its user', async (t) => {
+test('a program that moves with its memory keeps its user and its output', async (t) => {
   const problem = await criuProblem()
   if (problem !== null) return t.skip(lacking('criu', problem).skip)
+  await home.violin('settings', 'set', 'moveMemory', 'true')
   await apply(home, topology('  x: { lan: a, on: p1 }'))
   await apply(home, topology('  x: { lan: a }'))
   await sh(
     'net/x',
-    `${addUsers}; setsid su ann -c 'echo $$ >/tmp/pid; while :; do sleep 999; done' </dev/null >/dev/null 2>&1 &
+    `${addUsers}; setsid su ann -c 'echo $$ >/tmp/pid; while :; do echo tick; sleep 1; done' </dev/null >/proc/1/fd/1 2>&1 &
     until [ -s /tmp/pid ]; do sleep 0.1; done; sleep 1`
   )
   const ids = "grep -E '^(Pid|Uid|Gid|CapEff)' /proc/$(cat /tmp/pid)/status"
   const before = await sh('net/x', ids)
   assert.match(before, /Uid:\s+1000/)
   await migrate('x')
+  await sh(
+    'net/x',
+    'log=/var/log/program.log; : >$log; for _ in $(seq 30); do [ ! -s $log ] || exit 0; sleep 1; done; false'
+  )
   assert.equal(await sh('net/x', ids), before)
   await remove(home, 'net')
 })

@@ -283,7 +283,7 @@ test(
     const { machine, settled } = await start(context)
     await settled
     const script =
-      'until [ /proc/1/fd/2 -ef /dev/null ]; do :; done; ls /proc/1/fd; grep SigIgn /proc/1/status'
+      'until [ /proc/1/fd/2 -ef /proc/1/fd/1 ] && [ -c /proc/1/fd/0 ] && [ ! -e /proc/1/fd/10 ]; do :; done; ls /proc/1/fd; grep SigIgn /proc/1/status'
     const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
     await caller.end()
     // The shell itself ignores SIGQUIT.

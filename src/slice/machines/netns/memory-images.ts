@@ -55,7 +55,7 @@ export function adaptImages(images: Images): number {
   const first = Math.max(1, ...numbers) + 1
   if (!(first < maxProcess)) throw new RangeError('a process has an invalid number')
   const renumber: Change = (value) => (varint(value, 0).value === 1 ? encodeVarint(first) : value)
-  // In the session of the first process, there is only the `sleep` for which it waits.
+  // In the session of the first process, there is only the child for which it waits.
   const kept = processes.filter((one) => numberOf(one, session) !== 1 || numberOf(one, pid) === 1)
   const changes = new Map([pid, parent, group, session, thread].map((number) => [number, renumber]))
   const replace = (name: string, change: (message: Uint8Array) => Uint8Array): void =>

@@ -120,6 +120,8 @@ echo ${firstProcess} > /proc/sys/kernel/ns_last_pid`
   const restore = `cd ${mount} &&
   lib/${basename(realpathSync(loader))} --library-path lib ./criu restore --images-dir images \\
   --work-dir /run/violin --unprivileged --restore-detached --tcp-established --cpu-cap=ins && {
+  # Programs can have the output of the former first process open, and would die without a reader.
+  cd / && { setsid cat <&3 3<&- >/proc/1/fd/1 2>/dev/null & } 3</proc/${firstProcess}/fd/1
   # A copy of snapshot: may have frozen them just when they were saved.
   kill -9 -${firstProcess} && { kill -CONT -1; exit 0; }; exit
 }

@@ -8,8 +8,9 @@ import { toolsFolder } from '#images/layout.ts'
 import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
 import { readOnlyView, tunMount } from '../../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
-import { accountsScript, ownCopies, unownedVariable } from './accounts.ts'
-import { keptMount, keptRootScript } from './kept-root.ts'
+import { accountsScript, ownCopies } from './accounts.ts'
+import { firstProcessScript } from './first-process.ts'
+import { keptMount } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
 import { sharedHostsMount } from './shared-hosts.ts'
 
@@ -85,17 +86,6 @@ export function jailArguments(options: JailOptions): string[] {
 }
 
 /**
- * Returns the script of the first process when the root is ready. The shell reaps all processes while it waits for
- * `sleep`. Neither process has descriptors from outside of the jail, which could not be saved with its memory. The
- * signals of busybox's `halt`, `poweroff` and `reboot` end the machine.
- */
-function firstProcessScript(tools: string, { kept }: JailOptions): string {
-  const wait = `while :; do ${tools}/sleep 2000000 & wait $!; done`
-  const prepare = kept === undefined ? '' : `(${keptRootScript(tools)}) && cd / || exit; `
-  return `${prepare}echo "up $${unownedVariable}"; exec < /dev/null > /dev/null 2>&1; trap exit USR1 USR2 TERM; ${wait}`
-}
-
-/**
  * Returns the arguments that mount a folder of the slice which several machines share. A guest can make its own mounts
  * writable again, but not one that was read-only in the slice already.
  */
@@ -126,7 +116,7 @@ function tinyRoot(options: JailOptions): string[] {
       '--',
       '/bin/sh',
       '-c',
-      `${accountsScript('tiny', options.users === true)}; ${firstProcessScript('/bin', options)}`
+      `${accountsScript('tiny', options.users === true)}; ${firstProcessScript('/bin', options.kept !== undefined)}`
     ]
   ].flat()
 }
@@ -150,7 +140,7 @@ function imageRoot(image: string, options: JailOptions): string[] {
     `${tools}/umount ${imageMount}`,
     `${tools}/rmdir ${imageMount}`,
     accountsScript(program === null ? 'debian' : 'container', options.users === true),
-    `{ ${firstProcessScript(tools, options)}; }`
+    `{ ${firstProcessScript(tools, options.kept !== undefined)}; }`
   ]
   return [
     ['--dir', '/usr', '--dir', '/usr/local'],
