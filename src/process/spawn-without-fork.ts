@@ -27,13 +27,14 @@ const waitCall = libc.func('int waitpid(int pid, void *status, int options)')
 const attributes = defaultSignals()
 const environment = [...Object.entries(systemEnvironment).map((pair) => pair.join('=')), null]
 /** The function that reports the end of each running child. */
-const running = new Map<number, () => void>()
+const running = new Map<number, (status: number) => void>()
 /** A signal handler does not keep a process alive. */
 let keepAlive: NodeJS.Timeout | undefined
 
 export interface Child {
   readonly pid: number
-  readonly ended: Promise<void>
+  /** Resolves with its exit status, which is 0 after a signal. */
+  readonly ended: Promise<number>
   /** Whether its id is still its own. */
   isRunning(): boolean
 }
@@ -59,7 +60,7 @@ export function spawnWithoutFork(
   destroyActions(actions)
   if (error !== 0) throw new Error(`spawn ${path} ${getSystemErrorName(-error)}`)
   const pid = id[0] as number
-  const { promise: ended, resolve } = Promise.withResolvers<void>()
+  const { promise: ended, resolve } = Promise.withResolvers<number>()
   running.set(pid, resolve)
   if (running.size === 1) {
     keepAlive = setInterval(reap, 2 ** 31 - 1)
@@ -72,10 +73,11 @@ export function spawnWithoutFork(
 
 /** Waits only for the children of this file, because Node waits for its own. */
 function reap(): void {
+  const state = Int32Array.of(0)
   for (const [pid, end] of running) {
-    if (waitCall(pid, null, WNOHANG) === 0) continue
+    if (waitCall(pid, state, WNOHANG) === 0) continue
     running.delete(pid)
-    end()
+    end((state[0] as number) >> 8)
   }
   if (running.size > 0) return
   clearInterval(keepAlive)

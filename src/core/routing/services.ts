@@ -6,12 +6,12 @@
 import { ascii } from '../base/derive.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { EntityFile, Spec, SpecEntity } from '../spec/spec.ts'
+import { clickStart } from './click.ts'
 import { dnsmasqFiles, dnsmasqServices, type MacOf } from './dnsmasq.ts'
 import { frrConf, frrDaemons } from './frr.ts'
 import { multicast6Script } from './multicast6.ts'
 import { natCommands, natRules, natServices } from './nat.ts'
 import {
-  clickPath,
   dnsmasqPath,
   firewallPath,
   frrPath,
@@ -30,8 +30,6 @@ const vtyshConf = 'service integrated-vtysh-config\nusername root nopassword\n'
 
 /** Size of the machine's log, for `logread`. */
 const logKiB = 256
-/** Pause before a restart, so that a program that always fails uses little of the processor. */
-const clickRestartSeconds = 1
 
 /**
  * Stops the entity if its firewall does not load: otherwise the router would forward without a firewall. Prints only
@@ -153,19 +151,9 @@ function startScript(entity: SpecEntity, files: readonly EntityFile[]): string {
     ...(hasFile(multicast6Path) ? [`sh -e ${multicast6Path}`] : []),
     ...(conf === undefined ? [] : loggedFrrStart(entity, conf)),
     ...(hasFile(dnsmasqPath) ? [dnsmasqStart] : []),
-    ...(entity.click === undefined ? [] : clickStart(entity.click))
+    ...(entity.click === undefined ? [] : clickStart(entity.click, logKiB))
   ]
   return lines.length === 0 ? '' : ['set -e', ...lines, ''].join('\n')
-}
-
-/** Starts a forwarding program, and restarts it whenever it ends. Its output goes to the machine's log. */
-export function clickStart(program: string): string[] {
-  const again = `${program} ${clickPath}; echo "it ended with status $?, and begins again"; sleep ${clickRestartSeconds}`
-  return [
-    `[ -x ${program} ] || { echo "there is no program ${program}"; exit 1; }`,
-    `syslogd -C${logKiB}`,
-    `(set +e; while :; do ${again}; done 2>&1 | logger -t click) </dev/null >/dev/null 2>&1 &`
-  ]
 }
 
 /** Returns the commands that start FRR in a machine with `services: none`. `daemons`: words of the shell. */

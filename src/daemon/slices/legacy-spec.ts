@@ -4,6 +4,7 @@
  * and start script as from a daemon of release 0.1.0.
  */
 import {
+  clickPath,
   dnsmasqPath,
   firewallPath,
   frrPath,
@@ -15,7 +16,7 @@ import {
 import { wordsNeeding } from '#core/records/format/versions.ts'
 import { frrDaemons } from '#core/routing/frr.ts'
 import { natCommands } from '#core/routing/nat.ts'
-import { clickStart, latin1Text } from '#core/routing/services.ts'
+import { latin1Text } from '#core/routing/services.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 
 /** Returns the spec as a daemon of release 0.1.0 sends it. */
@@ -73,7 +74,7 @@ function legacyStart(entity: SliceEntity): string {
     ...(hasFile(multicast6Path) ? [`sh -e ${multicast6Path}`] : []),
     ...(conf === undefined ? [] : legacyFrrStart(frrDaemons(latin1Text(conf.data)))),
     ...(hasFile(dnsmasqPath) ? [`dnsmasq -C ${dnsmasqPath}`] : []),
-    ...(entity.click === undefined ? [] : clickStart(entity.click))
+    ...(entity.click === undefined ? [] : legacyClickStart(entity.click))
   ]
   return lines.length === 0 ? '' : ['set -e', ...lines, ''].join('\n')
 }
@@ -83,5 +84,14 @@ function legacyFrrStart(daemons: readonly string[]): string[] {
     'mkdir -p /run/frr',
     `for daemon in ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d -u root -g root; done`,
     'vtysh -b'
+  ]
+}
+
+function legacyClickStart(program: string): string[] {
+  const again = `${program} ${clickPath}; echo "it ended with status $?, and begins again"; sleep 1`
+  return [
+    `[ -x ${program} ] || { echo "there is no program ${program}"; exit 1; }`,
+    'syslogd -C256',
+    `(set +e; while :; do ${again}; done 2>&1 | logger -t click) </dev/null >/dev/null 2>&1 &`
   ]
 }

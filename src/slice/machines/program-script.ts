@@ -14,6 +14,7 @@ const pollMs = 100
 
 const tools = `/${toolsFolder}`
 const pidPath = '/run/violin/program.pid'
+const statusPath = '/run/violin/program.status'
 const healthPath = '/run/violin/health'
 
 /**
@@ -30,6 +31,11 @@ export function programScript(program: ImageProgram, hasUsers: boolean): string 
     '  export TINI_SUBREAPER=',
     `  exec ${program.argv.map(quote).join(' ')}`,
     '  ;;',
+    'watch)',
+    `  ${tools}/setsid ${tools}/start-stop-daemon -S -m -p ${pidPath} $2 -x "$0" -- launch`,
+    `  echo $? >${statusPath}`,
+    '  exit',
+    '  ;;',
     'stop)',
     `  read -r id <${pidPath} && kill -s ${program.stopSignal} "$id" || exit 0`,
     '  tries=0',
@@ -45,11 +51,14 @@ export function programScript(program: ImageProgram, hasUsers: boolean): string 
     // As in Docker, every user can listen on every port.
     'echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start',
     ...(hasUsers && program.user !== '' ? userLines(program.user) : []),
-    `${tools}/start-stop-daemon -S -b -m -p ${pidPath} $VIOLIN_USER -x "$0" -- launch || exit`,
+    `: >${pidPath}; : >${statusPath}`,
+    `${tools}/start-stop-daemon -S -b -p ${pidPath} -x "$0" -- watch "$VIOLIN_USER" || exit`,
+    `until [ -s ${pidPath} ] || [ -s ${statusPath} ]; do ${tools}/usleep 10000; done`,
     `${tools}/usleep ${earlyEndMs * 1_000}`,
     `read -r id <${pidPath}`,
-    'if ! [ -e "/proc/$id/exe" ]; then',
-    `  [ ! -s ${logPath} ] || echo "the program of its image ended:" $(${tools}/tail -n 3 ${logPath})`,
+    `if read -r status <${statusPath}; then`,
+    `  output=$(${tools}/tail -n 3 ${logPath})`,
+    '  [ $status = 0 ] || echo "the program of its image ended with status $status${output:+: }"$output',
     '  exit 0',
     'fi',
     ...healthLines(program.health)

@@ -12,7 +12,18 @@ import { busyboxPath } from '#process/guest-system.ts'
 import { needs } from '../../abilities.ts'
 
 const options = { ...needs('the guest system'), timeout: 60_000 }
-const commands = ['sh', 'usleep', 'mkdir', 'chmod', 'awk', 'start-stop-daemon', 'tail', 'timeout', 'sleep']
+const commands = [
+  'sh',
+  'usleep',
+  'mkdir',
+  'chmod',
+  'awk',
+  'start-stop-daemon',
+  'tail',
+  'timeout',
+  'sleep',
+  'setsid'
+]
 
 /** Returns functions that start and stop the program, and return the printed warnings and the program's log. */
 function machine(
@@ -48,11 +59,19 @@ test('a program runs in its folder with its variables until it gets its stop sig
   assert.equal(stop()[1], '/usr/lib b  c\nend')
 })
 
-test('a program that fails at once is reported, and one that ends silently is not', options, (t) => {
-  const [warning] = machine(t, { Cmd: ['/no/such'] }).start()
-  assert.match(warning ?? '', /^the program of its image ended: .*\/no\/such: not found$/)
-  assert.deepEqual(machine(t, { Cmd: ['/bin/sh'] }).start(), ['', ''])
-})
+test(
+  'a program that fails at once is reported, also without output, and one that succeeds is not',
+  options,
+  (t) => {
+    const [warning] = machine(t, { Cmd: ['/no/such'] }).start()
+    assert.match(warning ?? '', /^the program of its image ended with status 127: .*\/no\/such: not found$/)
+    assert.equal(
+      machine(t, { Cmd: ['/bin/false'] }).start()[0],
+      'the program of its image ended with status 1'
+    )
+    assert.deepEqual(machine(t, { Cmd: ['/bin/sh'] }).start(), ['', ''])
+  }
+)
 
 test('a failing health check is reported, and a good one is not', options, (t) => {
   const health = (line: string): string | undefined => {

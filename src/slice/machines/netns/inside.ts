@@ -33,8 +33,8 @@ export interface Jail {
   readonly groups: readonly string[]
   /** The first file of its image that did not get its owner; empty: all did. */
   readonly unowned: string
-  /** Resolves when all its processes have ended. */
-  readonly ended: Promise<void>
+  /** Resolves when all its processes have ended, with the exit status of the first. */
+  readonly ended: Promise<number>
   /** Kills all its processes. */
   kill(): void
   /** Whether {@link kill} was called. */

@@ -36,9 +36,10 @@ export async function startJail(options: JailOptions): Promise<Jail> {
     const { pid, unowned } = await firstProcess(init)
     const network = openSync(`/proc/${pid}/ns/net`, 'r')
     const terminals = openSync(`/proc/${pid}/root/dev/pts`, constants.O_RDONLY | constants.O_DIRECTORY)
-    const closed = init.ended.then(() => {
+    const closed = init.ended.then(async (status) => {
       closeAll(network, terminals)
-      return removeMemoryGroup(options.hostname)
+      await removeMemoryGroup(options.hostname)
+      return status
     })
     const tools = options.image === null ? '/bin' : `/${toolsFolder}`
     const entered = new Set<ChildProcess>()

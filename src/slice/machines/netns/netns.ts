@@ -7,6 +7,7 @@ import { closeSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { clickFailure } from '#core/routing/click.ts'
 import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
@@ -168,7 +169,9 @@ class NetnsMachine implements Machine {
     })
     this.#jail = jail
     if (this.#stopping) return jail.kill()
-    void jail.ended.then(() => this.#fail('all its processes ended'))
+    void jail.ended.then((status) =>
+      this.#fail(status === clickFailure.status ? clickFailure.reason : 'all its processes ended')
+    )
     const endWatch = watchMemoryKills(name, (kills) => events.killed(kills, limitOf(this.#entity)))
     void jail.ended.then(endWatch)
     this.layer = new JailLayer(jail)
