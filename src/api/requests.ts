@@ -108,6 +108,7 @@ const topologyParts = {
         memoryMiB,
         limitsPrograms: z.boolean().exactOptional(),
         isMemoryStated: z.literal(true).exactOptional(),
+        hasOnlyRoot: z.literal(true).exactOptional(),
         ...wordSchemas(placementWords),
         ...wordSchemas(entityWords),
         nics: z

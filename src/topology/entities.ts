@@ -109,6 +109,7 @@ function readEntity(
           limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, isStated),
           isMemoryStated:
             (isStated && hasStandardUmlMemory({ driver, image, memoryMiB }, addedMiB)) || undefined,
+          hasOnlyRoot: (driver === 'netns' && settings.users === false && !ownImages.has(image)) || undefined,
           nics,
           env: readEnv(source, [...path, 'env'], settings.env ?? {}),
           files: ownFiles.files,

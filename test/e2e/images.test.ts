@@ -296,7 +296,7 @@ test('entities run a container image without shell and network tools as a contai
   writeFileSync(join(work, 'web.tar'), await dockerArchive({ layers, config }))
   await here.violin('image', 'import', join(work, 'web.tar'))
   const of = (name: string, driver: string): string =>
-    `  ${name}: { lan: a, on: there, image: web, driver: ${driver} }\n`
+    `  ${name}: { lan: a, on: there, image: web, driver: ${driver}, users: false }\n`
   const input = `name: web\nlans: { a: { subnet: 10.0.7.0/24 } }\nhosts:\n${of('m', vmDriver)}${of('n', 'netns')}`
   succeeded(await here.runViolin(['apply', '-'], { input }))
   for (const [from, to, user] of [

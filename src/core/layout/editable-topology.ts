@@ -118,6 +118,7 @@ function topologyEntity(
       image: image.name,
       memoryMiB,
       limitsPrograms: entity.limitsPrograms,
+      hasOnlyRoot: undefined,
       isMemoryStated: (driver === 'uml' && entity.container?.boot === 'init') || undefined,
       on: pinned && host !== undefined ? wordOf(host) : undefined,
       restart: restart === defaultRestart(pinned, entity.keptSince !== undefined) ? undefined : restart,

@@ -7,8 +7,9 @@ import type { Inherited } from './inherited.ts'
 /** Default memory of a `uml` machine with an init, MiB: for systemd, its journal and the owners of all files. */
 const initMemoryMiB = 256
 
-/** The entities whose program is an init, and those whose image has no program at all. */
-export type Programs = ReadonlyMap<string, 'init' | 'none'>
+/** The kind of program that the image of each entity starts. */
+export type Programs = ReadonlyMap<string, ProgramKind>
+export type ProgramKind = 'init' | 'ordinary' | 'none' | 'no container'
 
 /**
  * Returns a topology whose virtual machines have `boot: init` if their program is an init, and the memory for it.
@@ -28,7 +29,7 @@ export function withInits(topology: Topology, programs: Programs, inherited: rea
         `${name} has \`boot: init\`, which needs a virtual machine`,
         `give ${name} \`driver: uml\``
       )
-    if (programs.get(name) === 'none')
+    if (programs.get(name) === 'none' || programs.get(name) === 'no container')
       throw new ViolinError(
         'topology-invalid',
         `${name} has \`boot: init\`, but its image has no program to start`,

@@ -2,6 +2,7 @@
 import { withBoundAccess } from '../access/bind.ts'
 import { ascii, hex } from '../base/derive.ts'
 import type { Crypto, HostId } from '../base/ids.ts'
+import { withContainerUsers } from '../layout/container-users.ts'
 import { type Inherited, withInherited } from '../layout/inherited.ts'
 import { type Programs, withInits } from '../layout/inits.ts'
 import { withKeptDisks } from '../layout/kept-disks.ts'
@@ -54,7 +55,7 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
   const keeperOf = ({ name }: SpecEntity): Keeper => request.keepers.get(name) ?? 'member'
   const current = withInits(withInherited(topology, inherited, former), request.programs, inherited)
-  const wanted = withKeptDisks(current, former, needs)
+  const wanted = withKeptDisks(withContainerUsers(current, request.programs, hosts, former), former, needs)
   const placeOn = (some: readonly PlacementHost[]): Placement => {
     const placed = placeEntities(wanted, some, former, rank, needs, request.stranded, runnerOf)
     // No running machine may stop because of its list of hosts.

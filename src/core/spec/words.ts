@@ -259,7 +259,8 @@ export const entityWords: Words<EntityWords> = {
   },
   users: {
     type: { kind: 'flag' },
-    brief: 'Gives a `netns` machine users other than root, which virtual machines always have',
+    brief:
+      'Gives a `netns` machine users other than root, which virtual machines always have (default: with a container image)',
     hasDefault: true,
     restarts: true,
     format: hostCapabilities.machineUsers.version

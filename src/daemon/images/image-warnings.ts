@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Programs } from '#core/layout/inits.ts'
+import type { ProgramKind, Programs } from '#core/layout/inits.ts'
 import { contentBytesOf, type ImageHash } from '#core/spec/image.ts'
 import type { SpecEntity, TopologyEntity } from '#core/spec/spec.ts'
 import {
@@ -51,14 +51,15 @@ export async function programsOf(
   images: ReadonlyMap<string, ImageHash>
 ): Promise<Programs> {
   const stored = new Map<ImageHash, ImageProgram | null>()
-  const programs = new Map<string, 'init' | 'none'>()
+  const programs = new Map<string, ProgramKind>()
   for (const { name, image, imageHash: hash = images.get(image), container } of entities) {
     if (hash === undefined || !store.has(hash)) continue
     if (!stored.has(hash)) stored.set(hash, await storedProgram(store, hash))
     const own = stored.get(hash) ?? null
     const program = own && withSettings(own, container)
-    if (program === null || program.argv.length === 0) programs.set(name, 'none')
-    else if (program.hasInitFiles && isInit(program)) programs.set(name, 'init')
+    if (program === null) programs.set(name, 'no container')
+    else if (program.argv.length === 0) programs.set(name, 'none')
+    else programs.set(name, program.hasInitFiles && isInit(program) ? 'init' : 'ordinary')
   }
   return programs
 }

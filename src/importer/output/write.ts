@@ -30,7 +30,7 @@ import {
 } from '../network/numbering.ts'
 import { hasBridge, hostLinksOf, jetwaysOf, noteOutsideLinks, portNetwork } from '../network/real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
-import { startsServicesLater, isBashScript, needsRouterImage, noteRootOnly } from '../services/services.ts'
+import { startsServicesLater, isBashScript, needsRouterImage } from '../services/services.ts'
 import { noteMissingPrograms } from '../services/stand-in.ts'
 import { memoryOf, noteCpuLimit } from '../startup/resources.ts'
 import { startOrderOf } from '../startup/start-order.ts'
@@ -332,7 +332,6 @@ function entityOf(
   noteCpuLimit(node, options, notes)
   if (foreign.waitSeconds !== undefined) entity['wait'] = `${foreign.waitSeconds}s`
   noteMissingPrograms(node, tool, notes)
-  noteRootOnly(node, options, notes)
   const startsLater = startsServicesLater(node, tool)
   const env = { ...(startsLater ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
   if (Object.keys(env).length > 0) entity['env'] = env

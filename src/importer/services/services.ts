@@ -2,9 +2,9 @@
 import { parseScript, type SimpleCommand } from '#core/base/shell.ts'
 import { featuresOf } from '#core/run/kernel-needs.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
-import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
+import type { ForeignCommand, LabTool } from '../foreign.ts'
 import { isFrr } from './frr.ts'
-import type { Node, NodeOptions } from '../node.ts'
+import type { Node } from '../node.ts'
 import { commandsIn, programOf, servicesIn } from '../startup/commands.ts'
 
 /** Start commands of services, by the names of their units in labs. */
@@ -77,14 +77,6 @@ function needsRouterProgram({ words, redirections }: SimpleCommand): boolean {
 /** Returns whether a script has a bash shebang. */
 export function isBashScript(script: string): boolean {
   return bashShebang.test(script)
-}
-
-/** Adds a note if a node starts the Apache of its own image in a namespace, where it fails without naming a remedy. */
-export function noteRootOnly({ name, image, foreign }: Node, { driver }: NodeOptions, notes: Notes): void {
-  if (image === null || driver !== 'netns') return
-  const start = servicesIn(commandsIn(foreign.commands)).find(({ service }) => service === 'apache2')
-  const text = `Apache refuses to run as root, the only user of ${name}; use --driver uml`
-  if (start !== undefined) notes.add(start.place, 'services', text)
 }
 
 /** Returns whether a node has the configuration of a service that only a command may start, as in Kathará. */

@@ -975,12 +975,6 @@ describe('a lab whose container images this host has', () => {
     noted(notes, [])
   })
 
-  it('advises virtual machines for Apache', () => {
-    const files = { 'lab.conf': 'a[0]=A\n', 'a.startup': 'true\nsystemctl start apache2\n' }
-    noted(withImages(files, { driver: 'netns' }).notes, [/a\.startup:2: Apache .* use --driver uml/])
-    noted(withImages(files).notes, [])
-  })
-
   it('of containerlab keeps them with their programs, and the files that these read', () => {
     const text = `name: own
 topology:
