@@ -51,3 +51,6 @@ export const runLogPath = '/var/log/run.log'
 export const programLogPath = '/var/log/program.log'
 /** Log of FRR's daemons, unless their configuration names a file. */
 export const frrLogPath = '/run/frr/frr.log'
+
+/** The script that starts FRR in a machine whose `run:` calls it. In other machines, FRR starts before `run:`. */
+export const frrStartPath = '/run/violin/frr-start'

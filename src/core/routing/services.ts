@@ -14,12 +14,13 @@ import { natCommands, natRules, natServices } from './nat.ts'
 import {
   dnsmasqPath,
   firewallPath,
+  frrLogPath,
   frrPath,
+  frrStartPath,
   multicast6Path,
   natPath,
   resolvPath,
-  rulesPath,
-  frrLogPath
+  rulesPath
 } from './config-paths.ts'
 import { resolverConf } from './resolver.ts'
 import { rulesScript } from './rules.ts'
@@ -65,6 +66,13 @@ const configurationDaemon = '$(! [ -x /usr/lib/frr/mgmtd ] || echo mgmtd)'
 const startLog = '/run/frr/start.log'
 /** Folders in which FRR's daemons write. Configurations of Quagga log in the last two. */
 const frrFolders = ['/run/frr', '/var/lib/frr', '/var/log/frr', '/var/log/quagga', '/var/log/zebra']
+
+/** FRR 8 installs no static label whose next hop is in a network that the same configuration has just added. */
+const reloadLabels = [
+  `for verb in 'no ' ''; do sleep 1; sed -n "s/^mpls lsp /$verb&/p" ${frrPath} >/run/frr/labels.conf`,
+  '  vtysh -f /run/frr/labels.conf >/dev/null 2>&1 || :',
+  'done'
+]
 
 /** Lines refused by FRR that are reported individually. */
 const maxRefusedLines = 10
@@ -149,11 +157,15 @@ function startScript(entity: SpecEntity, files: readonly EntityFile[]): string {
     ...natCommands(entity),
     ...(hasFile(rulesPath) ? [`sh -e ${rulesPath}`] : []),
     ...(hasFile(multicast6Path) ? [`sh -e ${multicast6Path}`] : []),
-    ...(conf === undefined ? [] : loggedFrrStart(entity, conf)),
+    ...(conf === undefined ? [] : nowOrFromRun(entity, loggedFrrStart(entity, conf))),
     ...(hasFile(dnsmasqPath) ? [dnsmasqStart] : []),
     ...(entity.click === undefined ? [] : clickStart(entity.click, logKiB))
   ]
   return lines.length === 0 ? '' : ['set -e', ...lines, ''].join('\n')
+}
+
+function nowOrFromRun({ run }: SpecEntity, start: readonly string[]): readonly string[] {
+  return run.includes(frrStartPath) ? [`cat >${frrStartPath} <<'END'`, ...start, 'END'] : start
 }
 
 /** Returns the commands that start FRR in a machine with `services: none`. `daemons`: words of the shell. */
@@ -168,8 +180,10 @@ export function laterFrrStart(conf: Uint8Array, daemons: readonly string[]): str
 /** Starts FRR with a log, unless its configuration has one. */
 function loggedFrrStart({ files, users }: SpecEntity, conf: EntityFile): string[] {
   const text = latin1Text(conf.data)
-  const start = (options: string): string[] =>
-    frrStart(frrDaemons(text), files.includes(conf), users === true, options)
+  const start = (options: string): string[] => [
+    ...frrStart(frrDaemons(text), files.includes(conf), users === true, options),
+    ...(/^mpls lsp /m.test(text) ? reloadLabels : [])
+  ]
   if (/^ *log file /m.test(text)) return start('')
   // The file is in memory, and FRR logs each hello of a misconfigured neighbour.
   const trim = `[ $(wc -c <${frrLogPath}) -lt ${logKiB * 1024} ] || echo "$(tail -n 500 ${frrLogPath})" >${frrLogPath}`

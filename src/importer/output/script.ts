@@ -2,6 +2,8 @@
 import { quote, withoutComments } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
 import type { ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
+import { linePatterns } from '../former/line-patterns.ts'
+import { withFrrStart } from '../services/frr-order.ts'
 import { healthScript, healthTool, hereDocument, toolsFolder } from '../startup/lab-functions.ts'
 import { shutdownPath } from '#core/files/lab-paths.ts'
 import { macLines } from '../network/mac.ts'
@@ -40,6 +42,10 @@ export function labScript(
       ? []
       : [[isTool(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
   })
+  const lines = [
+    ...settings.map((line) => (/^(?:ip|sysctl) /.test(line) ? `run ${line}` : line)),
+    ...(programs.length === 0 ? [] : ['_n=0', ...programs.map((line) => `run ${line}`)])
+  ]
   const scripts = scriptCalls(node)
   return [
     `. ${labFunctionsPath}`,
@@ -52,8 +58,7 @@ export function labScript(
       : []),
     ...(needsIfconfig ? ['ifconfig_tool'] : []),
     ...macLines(node, !disablesIpv6 && usesIpv6(node)).map((line) => `run ${line}`),
-    ...settings.map((line) => (/^(?:ip|sysctl) /.test(line) ? `run ${line}` : line)),
-    ...(programs.length === 0 ? [] : ['_n=0', ...programs.map((line) => `run ${line}`)]),
+    ...(tool === 'containerlab' && node.reader !== linePatterns ? withFrrStart(node, lines) : lines),
     ...(scripts.length === 0 ? [] : [...scripts, 'scripts']),
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'

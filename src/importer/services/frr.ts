@@ -158,7 +158,7 @@ export function noteAddedDaemons(node: ForeignNode, conf: ForeignFile, notes: No
 
 /**
  * Returns the words of a command, with `replace` for the `add` of an address that FRR sets too. In containerlab, `exec` runs
- * while FRR still starts, and succeeds. Here FRR is first.
+ * while FRR still starts, and succeeds. Here FRR can be first.
  */
 export function withoutAddressRace(words: readonly string[], conf: ForeignFile | null): readonly string[] {
   const [, address, device] = /^ip (?:-[46] )?a\w* add (\S+) dev (\S+)$/.exec(words.join(' ')) ?? []
