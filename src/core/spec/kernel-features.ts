@@ -73,6 +73,13 @@ export const kernelFeatures: Readonly<Record<string, KernelFeature>> = {
     command: device('wireguard', String.raw`\bwg-quick\s+up\s`),
     needsBuiltKernel: true
   },
+  openvswitch: {
+    label: 'Open vSwitch',
+    module: 'openvswitch',
+    // The datapath `netdev` runs in user space.
+    command: /^(?=.*\bovs-vsctl\s)(?!.*=netdev).*\sadd-br\s/,
+    probe: 'genl ctrl get name ovs_datapath'
+  },
   mpls: {
     label: 'MPLS',
     module: 'mpls_router',

@@ -83,7 +83,9 @@ export function neededRouterImage(node: Node): boolean {
     if (parsed.kind === 'service' && startCommandOf(parsed.service) !== undefined) return true
     const usesQueue = /^[^#]*\btc\s+(?:qdisc|class|filter)\s/.test(text)
     return (
-      lineNeedsRouterImage(text) || usesQueue || featuresOf(text.replace(comment, ''), 'command').length > 0
+      lineNeedsRouterImage(text) ||
+      usesQueue ||
+      featuresOf(text.replace(comment, ''), 'command').some((name) => name !== 'openvswitch')
     )
   })
 }
