@@ -27,6 +27,13 @@ const drawings = ['text', 'oval', 'rectangle']
 
 /** Throws `topology-invalid`. */
 export function readCoreImn(text: string, file: string, notes: Notes): ForeignLab {
+  // IMUNES uses the same extension for JSON.
+  if (/^\s*\{\s*"/.test(text))
+    throw new ViolinError(
+      'topology-invalid',
+      `${file} is a file of IMUNES, which VIOLIN does not import`,
+      'describe its network in a topology file (docs/reference/topology.md)'
+    )
   const nodes: CoreNode[] = []
   const linkBlocks: Word[] = []
   /** The interfaces that have no link yet, by the ids of their node and its peer. */
