@@ -23,6 +23,11 @@ export function isRouting(image: string): boolean {
   return /frr|quagga|bird|router|bgp|ospf/i.test(image)
 }
 
+/** Returns whether an image has the tools that the README of a lab tells its user to type. */
+export function isToolbox(image: string): boolean {
+  return /\bkathara\/|multitool|netshoot/i.test(image)
+}
+
 /** Returns the words of a container's entrypoint or command. */
 export function programWords(text: string, place: Place, notes: Notes): string[] {
   if (isUnfinished(text))

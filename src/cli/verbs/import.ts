@@ -67,6 +67,8 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
     const folder = `${basename(file).replace(/(\.violin)?\.ya?ml$/, '')}.files`
     const getImages = pull === 'never' ? findImages(this.service) : pullImages(this)
     const written = writeTopology(lab, notes, {
+      // `apply` would refuse the file without that image.
+      givesTools: (await findImages(this.service)(['router'])).size === 0,
       missingImages: await getImages(imagesOf(lab)),
       filesFolder: folder,
       ...(driver === undefined ? {} : { driver })

@@ -143,7 +143,7 @@ export async function readTopology(
     isInSync: followLab !== undefined && opened.folder !== undefined,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
-  const { execPlaces, ...converted } = convertLab(opened, options)
+  const { execPlaces, ...converted } = convertLab(opened, { ...options, givesTools: true })
   onLab?.(execPlaces)
   const { lab, folder = '.', notes } = opened
   if (issuesCertificates) issueCertificates(lab, folder, notes)
@@ -158,13 +158,15 @@ export async function readTopology(
     const entities = withNeededMemory(former.entities, await images.images({}))
     return { ...topology, former: { lans: former.lans, entities } }
   }
+  const withTiny = (): Promise<Topology> =>
+    complete(convertLab({ ...opened, notes: new Notes() }, options), lab)
   const earlier = (): Promise<Topology> => {
     const again = { ...opened, lab: lab.readWith?.(linePatterns) ?? lab, notes: new Notes() }
     return complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
   }
   return chooseReading({
     current: () => complete(converted, lab),
-    earlier,
+    earlier: [withTiny, earlier],
     countRestarts,
     note: reportFileNote
   })

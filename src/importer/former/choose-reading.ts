@@ -1,35 +1,32 @@
-/** Keeps a lab working as under release 0.3.0, which read its scripts by patterns. */
+/** Keeps a lab working as it did under release 0.3.0, or before its host had the image `router`. */
 import { ViolinError } from '#core/base/errors.ts'
 import type { Topology } from '#core/spec/spec.ts'
 
 interface Readings {
   readonly current: () => Promise<Topology>
-  readonly earlier: () => Promise<Topology>
+  /** The better ones come first. */
+  readonly earlier: readonly (() => Promise<Topology>)[]
+  /** Throws ViolinError if the hosts cannot run the topology. */
   readonly countRestarts?: ((next: Topology) => Promise<number>) | undefined
   readonly note: (text: string) => void
 }
 
-/**
- * Returns the current reading of a lab, unless the earlier one restarts fewer machines or is the only one that this host
- * can run. Throws ViolinError.
- */
+/** Returns the first reading of a lab that this host can run with the fewest restarts of machines. Throws ViolinError. */
 export async function chooseReading({ current, earlier, countRestarts, note }: Readings): Promise<Topology> {
-  const wanted = await current().catch(asRefusal)
-  if (wanted instanceof ViolinError) {
-    const fallback = await earlier().catch(asRefusal)
-    if (fallback instanceof ViolinError) throw wanted
-    note(`some commands of the lab may fail: ${wanted.message}; ${wanted.remedy}`)
-    return fallback
+  let best: { readonly topology: Topology; readonly restarts: number } | undefined
+  let refusal: ViolinError | undefined
+  for (const read of [current, ...earlier]) {
+    try {
+      const topology = await read()
+      const restarts = (await countRestarts?.(topology)) ?? 0
+      if (best === undefined || restarts < best.restarts) best = { topology, restarts }
+      if (restarts === 0) break
+    } catch (error: unknown) {
+      if (!(error instanceof ViolinError)) throw error
+      if (read === current) refusal = error
+    }
   }
-  const restarts = (await countRestarts?.(wanted)) ?? 0
-  if (countRestarts === undefined || restarts === 0) return wanted
-  const chosen = await earlier()
-    .then(async (other) => ((await countRestarts(other)) < restarts ? other : wanted))
-    .catch(asRefusal)
-  return chosen instanceof ViolinError ? wanted : chosen
-}
-
-function asRefusal(error: unknown): ViolinError {
-  if (error instanceof ViolinError) return error
-  throw error
+  if (best === undefined) throw refusal as ViolinError
+  if (refusal !== undefined) note(`some commands of the lab may fail: ${refusal.message}; ${refusal.remedy}`)
+  return best.topology
 }

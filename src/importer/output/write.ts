@@ -8,6 +8,7 @@ import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { formatYaml } from '#topology/output/format.ts'
 import { maxEntities } from '#topology/schema.ts'
+import { isToolbox } from '../container.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
 import { diskWords } from '../disk.ts'
 import { type ForeignLab, type LabTool, Notes, type Place } from '../foreign.ts'
@@ -51,6 +52,8 @@ export interface WriteOptions extends NodeOptions {
   readonly filesFolder: string
   /** Shared folders are kept in sync with the lab's folder; absent: they are not. */
   readonly isInSync?: boolean
+  /** The image `router` replaces images with tools; absent: only where the commands of a node need it. */
+  readonly givesTools?: boolean
 }
 
 /** The state of one conversion. */
@@ -362,7 +365,9 @@ function replacementImage(
   // A virtual machine has its own kernel, whose module for IPv6 only the image `router` contains.
   const needsIpv6 = options.driver !== 'netns' && usesIpv6(node)
   const exceedsBusybox = node.reader === linePatterns ? neededRouterImage : needsRouterImage
+  const hasTools = options.givesTools === true && isToolbox(node.foreign.image?.reference ?? '')
   const needsPrograms =
+    hasTools ||
     Object.hasOwn(ownFiles, dnsmasqPath) ||
     hasBashScript ||
     (tool === null ? script.some(lineNeedsRouterImage) : needsIpv6 || exceedsBusybox(node))
