@@ -52,7 +52,7 @@ export async function openHost(
   const eventLog = openEventLog(dir, daemonLog)
   const log = limitRepeats(daemonLog, () => performance.now())
   const settings = await Settings.load(dir, hostMemoryMiB)
-  const host = await loadHost(dir, identity, () => settings.limits.netns)
+  const host = await loadHost(dir, identity, () => settings.limits)
   if (settings.notice !== null) eventLog.add('settings', null, settings.notice)
   if (repair !== null) eventLog.add('store-mended', null, `${repair}; other members send the missing records`)
   const exposed = await findReadableSecrets(dir)

@@ -48,3 +48,18 @@ export const tinyLinks: ReadonlyMap<string, string> = new Map([
   ['usr/sbin', 'bin'],
   ['var/run', 'run']
 ])
+
+/** Returns the folder with the commands of busybox, which every machine has. The image `tiny` has no hash. */
+export function toolsOf({
+  image,
+  usr
+}: {
+  readonly image: { readonly hash: string | null }
+  readonly usr?: 'host' | undefined
+}): string {
+  if (image.hash !== null) return `/${toolsFolder}`
+  return usr === 'host' ? hostUsrTools : '/bin'
+}
+
+/** That folder in a machine whose /bin and /usr are those of its host. */
+export const hostUsrTools = '/.tools'

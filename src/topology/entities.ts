@@ -60,6 +60,16 @@ export function readEntities(
   )
 }
 
+/** The fields that no entry of a machine sets. */
+const withoutWords = {
+  jetway: undefined,
+  optional: undefined,
+  by: undefined,
+  device: undefined,
+  keptRoutes: undefined,
+  imageHash: undefined
+}
+
 function readEntity(
   source: Source,
   file: TopologyFile,
@@ -87,6 +97,7 @@ function readEntity(
   }
   const image = imageOf(source, file, path, entity, words, nics, driver)
   checkImage(source, [...path, 'image'], image)
+  if (words.usr === 'host') checkHostUsr(source, path, driver, image)
   const container = readContainer(source, path, settings, image)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
@@ -109,7 +120,7 @@ function readEntity(
           limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, isStated),
           isMemoryStated:
             (isStated && hasStandardUmlMemory({ driver, image, memoryMiB }, addedMiB)) || undefined,
-          hasOnlyRoot: (driver === 'netns' && settings.users === false && !ownImages.has(image)) || undefined,
+          hasOnlyRoot: declinesUsers(settings, driver, image) || undefined,
           nics,
           env: readEnv(source, [...path, 'env'], settings.env ?? {}),
           files: ownFiles.files,
@@ -117,12 +128,7 @@ function readEntity(
           run: ownFiles.run,
           written: ownFiles.written,
           container,
-          jetway: undefined,
-          optional: undefined,
-          by: undefined,
-          device: undefined,
-          keptRoutes: undefined,
-          imageHash: undefined
+          ...withoutWords
         },
         words
       ),
@@ -130,6 +136,19 @@ function readEntity(
       nicPaths
     }
   })
+}
+
+function checkHostUsr(source: Source, path: Path, driver: DriverName, image: string): void {
+  const remedy = `give ${path[1]} \`usr: image\``
+  if (driver !== 'netns')
+    throw source.errorAt(
+      path,
+      '`usr: host` works only with `driver: netns`',
+      `add that driver, or ${remedy}`,
+      'key'
+    )
+  if (image !== tinyImage.name)
+    throw source.errorAt(path, `\`usr: host\` would hide the image ${image}`, remedy, 'key')
 }
 
 function checkNeedsNoSeed(
@@ -143,6 +162,10 @@ function checkNeedsNoSeed(
       'without a seed, no files and no script reach the machine',
       'omit `seed:`, or `files:` and `run:`'
     )
+}
+
+function declinesUsers({ users, usr }: FileSettings, driver: DriverName, image: string): boolean {
+  return users === false && driver === 'netns' && (usr === 'host' || !ownImages.has(image))
 }
 
 /** Virtual machines always have users, so `users:` changes nothing in them. */

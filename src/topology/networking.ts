@@ -156,7 +156,8 @@ export function imageOf(
   // IPv6 is a module of the kernel of virtual machines, and `tiny` contains no modules.
   const ipv6 =
     driverTraits[driver].loadsIpv6FromImage && nics.some(({ lan }) => file.lans[lan]?.ipv6 !== undefined)
-  return word !== null || settings.click !== undefined || ipv6 ? 'router' : tinyImage.name
+  const needsLibraries = settings.click !== undefined && settings.usr !== 'host'
+  return word !== null || needsLibraries || ipv6 ? 'router' : tinyImage.name
 }
 
 /** Returns a setting of an entity that needs programs of the image `router`; null: none. */

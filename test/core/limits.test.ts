@@ -85,6 +85,7 @@ const anyLimits: fc.Arbitrary<Limits> = fc.record({
   allow: fc.option(fc.array(anyOwner, { maxLength: 3 })),
   refuse: fc.array(anyOwner, { maxLength: 2 }),
   netns: fc.constant(true),
+  shareUsr: fc.constant(false),
   jetways: fc.constant([])
 })
 

@@ -63,6 +63,7 @@ class HostRun {
         allow: null,
         refuse: [],
         netns: true,
+        shareUsr: false,
         jetways: []
       }),
       { mayRun: () => true, hasArrived: () => false }

@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
-import { createQemuView, hideQemuView, qemuViewArguments, showQemuView } from '#daemon/slices/qemu-view.ts'
+import { createQemuView, qemuViewArguments } from '#daemon/slices/qemu-view.ts'
+import { hideView, showView } from '#daemon/slices/views.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { fileNeeds, forMachines } from '../abilities.ts'
 
@@ -32,8 +33,8 @@ test('a jail of the same user can open the device only after it was shown', asyn
     return (await lines.next()).value
   }
   await seen()
-  hideQemuView(daemon)
+  hideView(daemon, 'qemu')
   assert.equal(await seen(), '0')
-  showQemuView(daemon)
+  showView(daemon, 'qemu')
   assert.equal(await seen(), '3 /usr/bin/qemu-img /usr/share/qemu')
 })

@@ -1,4 +1,4 @@
-/** Gives `netns` machines with a container image the users that Docker would give them. */
+/** Gives `netns` machines users if they run programs that expect them: those of a container image, or of the host. */
 import { findByName } from '../base/find-by-name.ts'
 import { listFirst } from '../base/list-first.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
@@ -22,10 +22,11 @@ export function withContainerUsers(
   const lacking = hosts.filter(
     (host) => host.available && host.drivers.includes('netns') && host.hasSubordinateIds !== true
   )
-  const getsUsers = ({ name, image, on }: TopologyEntity): boolean => {
+  const getsUsers = ({ name, image, usr, on }: TopologyEntity): boolean => {
     const running = findByName(former?.entities ?? [], name)
     if (running?.users === true) return true
-    if (running?.driver === 'netns' && running.image.name === imageNameOf(image)) return false
+    if (running?.driver === 'netns' && running.image.name === imageNameOf(image) && running.usr === usr)
+      return false
     return lacking.every((host) => on !== undefined && host.name !== on && host.id !== on)
   }
   const entities = topology.entities.map((entity) =>
@@ -50,7 +51,9 @@ export function rootOnlyWarnings(
   return names.length === 0 ? [] : [`${listFirst(names, maxNames)}: ${text}`]
 }
 
-function isUndecided({ name, driver, users, hasOnlyRoot }: TopologyEntity, programs: Programs): boolean {
+function isUndecided({ name, driver, usr, users, hasOnlyRoot }: TopologyEntity, programs: Programs): boolean {
   const isContainer = (programs.get(name) ?? 'no container') !== 'no container'
-  return driver === 'netns' && isContainer && users === undefined && hasOnlyRoot === undefined
+  return (
+    driver === 'netns' && (isContainer || usr === 'host') && users === undefined && hasOnlyRoot === undefined
+  )
 }

@@ -27,6 +27,8 @@ export interface Limits {
   readonly refuse: readonly (PublicKey | HostId)[]
   /** Whether machines can share the kernel of this host. */
   readonly netns: boolean
+  /** Whether machines can read the /usr of this host. */
+  readonly shareUsr: boolean
   /** Owners who can open jetways here. */
   readonly jetways: readonly JetwayPermission[]
 }
@@ -65,11 +67,10 @@ export function defaultLimits(machine: { readonly memoryMiB: number; readonly cp
     allow: null,
     refuse: [],
     netns: true,
+    shareUsr: false,
     jetways: []
   }
 }
-
-const netnsRefusal = 'the operator of this host allows no `netns` machines'
 
 interface Owner {
   /** Its owner keys. */
@@ -100,7 +101,7 @@ const namespaceMiB = 2
 const routerNamespaceMiB = 32
 
 /** A resolved or unresolved entity. */
-export type EntitySize = Pick<SpecEntity, 'driver' | 'memoryMiB' | 'users'> & {
+export type EntitySize = Pick<SpecEntity, 'driver' | 'memoryMiB' | 'users' | 'usr'> & {
   readonly image: string | ImageRef
 }
 
@@ -221,14 +222,21 @@ export function refusals(
     const reasons = refused.get(claim.violin) ?? new Map<string, string>()
     for (const entity of claim.entities) {
       const jetwayReason = entity.jetway === undefined ? null : jetwayRefusal(claim, entity.jetway, limits)
-      const driverReason = entity.driver === 'netns' && !limits.netns ? netnsRefusal : null
       const reason =
-        ownerReason ?? driverReason ?? jetwayReason ?? reserveCapacity(used, claim, entity, limits)
+        ownerReason ??
+        machineRefusal(entity, limits) ??
+        jetwayReason ??
+        reserveCapacity(used, claim, entity, limits)
       if (reason !== null) reasons.set(entity.name, reason)
     }
     if (reasons.size > 0) refused.set(claim.violin, reasons)
   }
   return refused
+}
+
+function machineRefusal({ driver, usr }: EntitySize, limits: Limits): string | null {
+  if (driver === 'netns' && !limits.netns) return 'the operator of this host allows no `netns` machines'
+  return usr === 'host' && !limits.shareUsr ? 'the operator of this host does not share its /usr' : null
 }
 
 interface UsedCapacity {

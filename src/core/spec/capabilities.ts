@@ -42,6 +42,8 @@ export const hostCapabilities = {
   aliases: { release: '0.3.0', name: 'record', version: 18 },
   /** Older hosts would start a machine with `wait:` at once. */
   delayedStarts: { release: '0.3.0', name: 'record', version: 19 },
+  /** Older hosts would run a machine with `usr: host` with busybox alone. */
+  hostUsr: { release: '0.4.0', name: 'record', version: 20 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Its daemon accepts connections inside trunks. */
@@ -89,6 +91,8 @@ export const hostCapabilities = {
   quiet: { release: '0.3.0', name: 'quiet', version: 1 },
   /** It has ids for machines with `users:`. Only such a host announces this. */
   subordinateIds: { release: '0.3.0', name: 'subordinate-ids', version: 1 },
+  /** Its operator permits machines with `usr: host`. Only such a host announces this. */
+  sharedUsr: { release: '0.4.0', name: 'shared-usr', version: 1 },
   /** Its QEMU uses KVM. Only such a host announces this. */
   kvm: { release: '0.3.0', name: 'kvm', version: 1 }
 } as const
@@ -121,6 +125,7 @@ export const sliceCapabilities = {
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' },
   livingCandidates: { release: '0.4.0', flag: 'followsEligibleHosts' },
   trunkStreams: { release: '0.4.0', flag: 'carriesStreams' },
+  hostUsr: { release: '0.4.0', flag: 'mountsHostUsr' },
   pingFrames: { release: '0.4.0', flag: 'answersPings' },
   treeCopies: { release: '0.4.0', flag: 'copiesTrees' }
 } as const

@@ -115,7 +115,7 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly limitsPrograms?: boolean
   /** The memory of a `uml` entity stays with an init, even if it equals the default (layout/inits.ts). */
   readonly isMemoryStated?: true
-  /** The file says `users: false` for an image that may be a container (layout/container-users.ts). */
+  /** The file says `users: false` for a machine that may have them by default (layout/container-users.ts). */
   readonly hasOnlyRoot?: true
   readonly nics: readonly TopologyNic[]
   readonly env: Readonly<Record<string, string>>

@@ -172,6 +172,8 @@ export interface EntityWords {
   readonly waitSeconds?: number
   /** Only `netns` machines have it. Absent: root is their only user. */
   readonly users?: true
+  /** Absent: that of its image. */
+  readonly usr?: 'host'
   /** Absent: BIOS. */
   readonly firmware?: 'uefi'
   /** Absent: virtio. */
@@ -260,10 +262,19 @@ export const entityWords: Words<EntityWords> = {
   users: {
     type: { kind: 'flag' },
     brief:
-      'Gives a `netns` machine users other than root, which virtual machines always have (default: with a container image)',
+      'Gives a `netns` machine users other than root, which virtual machines always have (default: with a container image or `usr: host`)',
     hasDefault: true,
     restarts: true,
     format: hostCapabilities.machineUsers.version
+  },
+  usr: {
+    type: choice(['host']),
+    usual: 'image',
+    brief:
+      "host: a `netns` machine without an image has the programs of its host, read-only. It needs the host's setting `shareUsr`",
+    hasDefault: true,
+    restarts: true,
+    format: hostCapabilities.hostUsr.version
   },
   firmware: {
     type: choice(['uefi']),

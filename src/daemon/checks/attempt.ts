@@ -8,7 +8,7 @@ import { judgeReachable, judgeUnreachable, probeTimeoutMs } from '#core/checks/r
 import type { Verdict } from '#core/checks/report.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Check } from '#core/spec/check.ts'
-import { toolsOf } from '../slices/guest-tools.ts'
+import { toolsOf } from '#images/layout.ts'
 import { findSender, observeProbe, openSession, portsByMac, type TraceParts } from '../trace/trace.ts'
 
 /** Time that a command gets even if the deadline is nearer. */
@@ -37,7 +37,7 @@ export async function attemptCheck(
   }
   const statuses = await parts.violins.statusesOf(violin)
   const { entity, host } = findSender(violin, check.from, statuses, 'run a command')
-  const { argv, judge } = queryOf(check, toolsOf(entity.image), { ports: portsByMac(violin, statuses) })
+  const { argv, judge } = queryOf(check, toolsOf(entity), { ports: portsByMac(violin, statuses) })
   const stream = await openSession(parts, violin, host, { entity: entity.name, argv })
   const timeoutMs = Math.ceil(Math.max(minCommandMs, endsAt - performance.now()))
   return judge(await readOutput(addAbortSignal(signal, stream), timeoutMs))

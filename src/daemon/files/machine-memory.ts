@@ -12,9 +12,9 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { RunsBody } from '#core/records/format/bodies.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { toolsOf } from '#images/layout.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import type { HostParts } from '../peers/host-parts.ts'
-import { toolsOf } from '../slices/guest-tools.ts'
 import { ConcurrencyLimit } from '#mesh/limits/concurrency-limit.ts'
 import { spawn } from '#process/spawn.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
@@ -121,7 +121,7 @@ export class MachineMemory {
     const slice = slices.get(violin)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    const tools = toolsOf(entity.image)
+    const tools = toolsOf(entity)
     const runInside = async (script: string, file: string): Promise<void> => {
       const stream = await slice.session({ violin, entity: name, argv: [`${tools}/sh`, '-c', script] })
       await receive(stream, join(folder, file))

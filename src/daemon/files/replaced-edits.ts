@@ -81,7 +81,7 @@ export class ReplacedEdits {
     const { trash, hasDiskImage } = this.#parts
     if (await hasDiskImage(machine)) return
     const run = async function* (script: string): AsyncGenerator<Uint8Array> {
-      const argv = scriptCommand(machine.image, `${firstFolder}; ${script}`, [])
+      const argv = scriptCommand(machine, `${firstFolder}; ${script}`, [])
       const session = await slice.session({ violin: violin.id, entity: machine.name, argv })
       yield* sessionOutput(addAbortSignal(AbortSignal.timeout(timeoutMs), session), maxEditsMiB * 2 ** 20)
     }

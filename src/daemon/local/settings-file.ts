@@ -36,6 +36,7 @@ export interface SettingsFile {
   readonly allow?: readonly OwnerRef[] | null
   readonly refuse?: readonly OwnerRef[]
   readonly netns?: boolean
+  readonly shareUsr?: boolean
   readonly relay?: boolean
   readonly mapPorts?: boolean
   readonly mdns?: boolean
@@ -124,6 +125,10 @@ const fields = {
   netns: z.boolean().exactOptional().meta({
     description:
       'Whether this host runs `netns` machines, which share its kernel; default: true if the daemon runs as root. False also stops those that run now'
+  }),
+  shareUsr: z.boolean().exactOptional().meta({
+    description:
+      'Whether machines with `usr: host` run here, and read the /usr of this host; default: false. It applies to every owner of `allow`. False also stops those that run now'
   }),
   relay: z.boolean().exactOptional().meta({
     description:

@@ -343,6 +343,7 @@ export class Settings {
       allow: allow ?? null,
       refuse: refuse ?? [],
       netns: file.netns ?? allowsNetnsByDefault,
+      shareUsr: file.shareUsr ?? false,
       jetways: (jetways ?? []).map((one) => ({
         owner: one.owner,
         bridges: one.bridges ?? [],

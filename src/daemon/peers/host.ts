@@ -2,6 +2,7 @@
 import { cpus, loadavg, totalmem } from 'node:os'
 import type { Chain } from '#core/admission/chain.ts'
 import { ownerProofBytes } from '#core/admission/link.ts'
+import type { Limits } from '#core/layout/limits.ts'
 import { type HostBody, type LocalOwnerKey, maxClockAheadMs } from '#core/records/format/bodies.ts'
 import { announceArchitecture } from '#core/layout/placement/image-needs.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
@@ -56,6 +57,7 @@ export interface Host {
   hasBackup(): boolean
   /** Returns the drivers that this host lacks now. */
   missingDrivers(): MissingDrivers
+  sharesUsr(): boolean
   /** Whether criu can save and continue the programs of machines. */
   readonly savesMemory: boolean
   /** Returns how its QEMU runs machines now. */
@@ -64,7 +66,11 @@ export interface Host {
 }
 
 /** Derives the owner chain from the stored membership. An expired membership is accepted. */
-export async function loadHost(dir: string, identity: Identity, allowsNetns: () => boolean): Promise<Host> {
+export async function loadHost(
+  dir: string,
+  identity: Identity,
+  limits: () => Pick<Limits, 'netns' | 'shareUsr'>
+): Promise<Host> {
   const { chain } = identity
   let missing = findMissingDrivers()
   let further = identity.furtherOwners
@@ -84,7 +90,8 @@ export async function loadHost(dir: string, identity: Identity, allowsNetns: () 
     },
     lastBackup: () => loadLastBackup(dir),
     hasBackup: () => hasLastBackup(dir),
-    missingDrivers: () => withSettings((missing = stillMissing(missing)), allowsNetns()),
+    missingDrivers: () => withSettings((missing = stillMissing(missing)), limits().netns),
+    sharesUsr: () => limits().shareUsr,
     acceleration: findAcceleration,
     savesMemory: (await criuProblem()) === null,
     memoryMiB: hostMemoryMiB,
@@ -146,6 +153,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
         ...(host.savesMemory ? [] : (['movedMemory'] as const)),
         ...(host.acceleration() === 'kvm' ? [] : (['kvm'] as const)),
         ...(!missing.has('netns') && hasSubordinateIds() ? [] : (['subordinateIds'] as const)),
+        ...(host.sharesUsr() ? [] : (['sharedUsr'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
         ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const)),

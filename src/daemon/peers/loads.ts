@@ -221,18 +221,22 @@ export class Loads {
   }
 
   /** This host's record can lag behind a driver that has just become available. */
-  #driversOf(body: HostBody): Pick<PlacementHost, 'drivers' | 'missingDrivers' | 'hasSubordinateIds'> {
+  #driversOf(
+    body: HostBody
+  ): Pick<PlacementHost, 'drivers' | 'missingDrivers' | 'hasSubordinateIds' | 'sharesUsr'> {
     if (body.host !== this.#host.identity.id)
       return {
         drivers: driversOf(body),
         missingDrivers: missingDriversOf(body),
-        hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds')
+        hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds'),
+        sharesUsr: this.#records.hasCapability(body.host, 'sharedUsr')
       }
     const missingDrivers = this.#host.missingDrivers()
     return {
       drivers: drivers.filter((driver) => !missingDrivers.has(driver)),
       missingDrivers,
-      hasSubordinateIds: hasSubordinateIds()
+      hasSubordinateIds: hasSubordinateIds(),
+      sharesUsr: this.#host.sharesUsr()
     }
   }
 

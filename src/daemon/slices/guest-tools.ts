@@ -1,17 +1,13 @@
-/** Finds the commands of busybox, which every machine has whatever its image. */
-import { toolsFolder } from '#images/layout.ts'
-
-/** Returns their folder inside a machine. The image `tiny` has no hash. */
-export function toolsOf({ hash }: { readonly hash: string | null }): string {
-  return hash === null ? '/bin' : `/${toolsFolder}`
-}
+/** Runs scripts with the commands of busybox, which every machine has whatever its image. */
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { toolsOf } from '#images/layout.ts'
 
 /** Returns the command that runs a script with only these commands. */
 export function scriptCommand(
-  image: { readonly hash: string | null },
+  entity: Pick<SpecEntity, 'image' | 'usr'>,
   script: string,
   args: readonly string[]
 ): string[] {
-  const tools = toolsOf(image)
+  const tools = toolsOf(entity)
   return [`${tools}/sh`, '-c', `PATH=${tools}\n${script}`, 'sh', ...args]
 }

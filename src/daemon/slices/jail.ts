@@ -23,6 +23,7 @@ import {
 } from '#process/node-runtime.ts'
 import { qemuViewArguments } from './qemu-view.ts'
 import { systemCallFilter } from '#process/confinement/seccomp.ts'
+import { usrViewArguments } from './views.ts'
 
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
 const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
@@ -119,6 +120,7 @@ function jailArguments(options: SliceJailOptions): string[] {
     ['--dev', '/dev', ...tunMount, '--perms', '1777', '--tmpfs', '/tmp'],
     ['--bind', folder, inside.folder, '--ro-bind', daemon, inside.daemon],
     qemuViewArguments(inside.daemon, hasKvm ? kvmDevice : null),
+    usrViewArguments(inside.daemon),
     ['--dir', readOnlyView, '--ro-bind', folder, join(readOnlyView, inside.folder)],
     kept === null ? [] : ['--bind', kept, inside.kept],
     ['--dir', groupsFolder],

@@ -31,7 +31,8 @@ const wordCapabilities = [
   'qemuMachines',
   'initMachines',
   'machineUsers',
-  'delayedStarts'
+  'delayedStarts',
+  'hostUsr'
 ] as const
 
 /** Describes a setting of the desired state that the release of a slice cannot run; empty: there is none. */

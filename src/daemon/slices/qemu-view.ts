@@ -1,12 +1,6 @@
-/**
- * Gives a slice the host's QEMU, its firmware and the device of KVM when it gets its first `qemu` machine.
- *
- * A daemon without root cannot add mounts to a running jail. So each jail gets them at its start, inside one folder. The
- * daemon renames that folder to a place that the jail lacks, and later renames it back. The mounts are whole folders of
- * the host, so that they also have the packages that are installed or upgraded later.
- */
-import { chmodSync, existsSync, mkdirSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+/** The view (views.ts) with the host's QEMU, its firmware and the device of KVM, for a slice with a `qemu` machine. */
+import { chmodSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { findProgram } from '#process/programs.ts'
 import { firmwareFolders, kvmDevice, qemuProgram } from '#process/qemu.ts'
 
@@ -37,15 +31,4 @@ export function qemuViewArguments(daemon: string, device: string | null): string
     firmwareFolders.flatMap((path) => ['--symlink', at('share', basename(path)), path]),
     device === null ? [] : ['--dev-bind', device, at('kvm'), '--symlink', at('kvm'), kvmDevice]
   ].flat()
-}
-
-/** Takes the mounts from a jail that has started. */
-export function hideQemuView(daemon: string): void {
-  renameSync(join(daemon, viewName), join(dirname(daemon), viewName))
-}
-
-/** Returns the mounts to the jail. Does nothing if it has them, or if an older release has started it. */
-export function showQemuView(daemon: string): void {
-  const hidden = join(dirname(daemon), viewName)
-  if (existsSync(hidden)) renameSync(hidden, join(daemon, viewName))
 }

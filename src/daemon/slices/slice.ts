@@ -23,10 +23,10 @@ import {
   type SliceOptions,
   spawnJail
 } from './start.ts'
-import { showQemuView } from './qemu-view.ts'
 import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
+import { hideView, showView } from './views.ts'
 
 /** Time limit for a regular stop, which takes as long as its slowest machine. */
 const stopTimeoutMs = 30_000
@@ -186,9 +186,11 @@ export class Slice {
 
   /** Sends the desired state in the format of the slice's release. Throws as {@link call} does. */
   async configure(spec: SliceSpec): Promise<void> {
+    const { home } = pathsOf(this.#options)
+    const setView = spec.entities.some(({ usr }) => usr === 'host') ? showView : hideView
+    setView(join(home, 'daemon'), 'usr')
     if (spec.entities.some(({ driver }) => driver === 'qemu')) {
-      const { home } = pathsOf(this.#options)
-      showQemuView(join(home, 'daemon'))
+      showView(join(home, 'daemon'), 'qemu')
       linkQemuKernel(join(this.#options.images, 'tiny'), join(home, 'tiny'))
     }
     await this.#request('configure', this.supports('services') === true ? spec : legacySpec(spec))

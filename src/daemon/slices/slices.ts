@@ -8,7 +8,7 @@
  *       program/              links to the files of its program (program-copy.ts)
  *       tiny/               links to the files that its machines are made of (images/tiny.ts)
  *       daemon/fd.sock        receives namespaces from the slice
- *       daemon/qemu/          mounts for QEMU; in qemu/ while the slice needs none (qemu-view.ts)
+ *       daemon/{qemu,usr}/    mounts of the host; beside daemon/ while the slice needs none (views.ts)
  *       run/                  for the slice: control.sock, fd.sock, entities/
  */
 import { readdir } from 'node:fs/promises'

@@ -25,10 +25,11 @@ import { inside, jailCommand, type SliceProgram } from './jail.ts'
 import { idsForFiles, keptFilesFolder } from './kept-folder.ts'
 import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts'
 import { linkProgram } from './program-copy.ts'
-import { createQemuView, hideQemuView } from './qemu-view.ts'
+import { createQemuView } from './qemu-view.ts'
 import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'
 import type { TapDescriptors } from './taps.ts'
+import { createUsrView, hideView, views } from './views.ts'
 
 /** A slice usually accepts requests within a second. */
 const startTimeoutMs = 30_000
@@ -111,6 +112,7 @@ export async function makeFolders(options: SliceOptions, user: number | null): P
   await mkdir(join(home, 'daemon', movedFolder))
   for (const folder of ['daemon', join('daemon', movedFolder)]) await chmod(join(home, folder), 0o755)
   createQemuView(join(home, 'daemon'))
+  createUsrView(join(home, 'daemon'))
   await mkdir(run, { mode: 0o700 })
   if (user !== null) await chown(run, user, user)
 }
@@ -179,7 +181,7 @@ export async function spawnJail(
     filter.end(systemCallFilter(process.arch) ?? '')
     const jail = { violin, user, ...(await waitUntilServing(child, logPath)) }
     try {
-      hideQemuView(daemon)
+      for (const view of views) hideView(daemon, view)
       await replaceFile(record, JSON.stringify(jail), 0o600)
     } catch (error: unknown) {
       // Without its record, as on a full disk, nothing would find this process again.

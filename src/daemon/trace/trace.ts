@@ -25,7 +25,7 @@ import {
 import type { Trace } from '#core/trace/result.ts'
 import { isFinal, ownSightings } from '#core/trace/sighting.ts'
 import { buildTrace, type Observation } from '#core/trace/trace.ts'
-import { toolsOf } from '../slices/guest-tools.ts'
+import { toolsOf } from '#images/layout.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
@@ -212,7 +212,7 @@ async function ping(
   probe: Probe,
   settled: AbortSignal
 ): Promise<Pick<Observation, 'isAnswered' | 'complaint'>> {
-  const argv = probeCommand(probe, toolsOf(entity.image))
+  const argv = probeCommand(probe, toolsOf(entity))
   const stream = await openSession(parts, violin, host, { entity: entity.name, argv })
   const late = answerTimeout(probe.timeoutMs + pingStartMs)
   stream.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array(0)))

@@ -88,11 +88,11 @@ function headerOffset(start: Buffer): number | null {
 }
 
 /** Names the root on which a machine's layer lies. */
-function baseOf({ driver, image, users }: SpecEntity): string {
+function baseOf({ driver, image, users, usr }: SpecEntity): string {
   const kind = driverTraits[driver].sharesHostKernel
     ? `netns${users === true ? ' with users' : ''}`
     : 'virtual'
-  return `${kind} ${image.hash ?? image.name}`
+  return `${kind} ${image.hash ?? usr ?? image.name}`
 }
 
 function digestsOf({ files }: SpecEntity): FileDigests {

@@ -14,6 +14,7 @@ import {
 } from '#core/routing/config-paths.ts'
 import type { SpecEntity, SpecNic, SpecRoute } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
+import { hostUsrTools } from '#images/layout.ts'
 
 /** File with the last change of FRR's configuration. */
 const changePath = '/run/frr/change.conf'
@@ -25,7 +26,9 @@ export const guestPath = '/bin:/sbin:/usr/bin:/usr/sbin'
 
 /** Returns the environment of all programs in a machine, with that of its image. */
 export function environmentOf(entity: SpecEntity, program: ImageProgram | null): Record<string, string> {
-  return { PATH: guestPath, HOME: '/root', USER: 'root', TERM: 'xterm', ...program?.env, ...entity.env }
+  const PATH =
+    entity.usr === 'host' ? `/usr/local/sbin:/usr/local/bin:${guestPath}:${hostUsrTools}` : guestPath
+  return { PATH, HOME: '/root', USER: 'root', TERM: 'xterm', ...program?.env, ...entity.env }
 }
 
 /** One step in the configuration of a machine's network. */

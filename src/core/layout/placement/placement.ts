@@ -49,6 +49,8 @@ export interface PlacementHost extends Located {
   readonly acceleration?: Acceleration | null
   /** It can run machines with `users:`; absent: it cannot. */
   readonly hasSubordinateIds?: boolean
+  /** It runs machines with `usr: host`; absent: it does not. */
+  readonly sharesUsr?: boolean
   /** Memory that entities of this owner can still use. */
   readonly freeMemoryMiB: number
   /** Entities that run there already. */
@@ -268,8 +270,9 @@ function driverRemedy(entity: EntitySize, rooms: readonly Room[]): string | null
   const { driver } = entity
   const hosts = rooms.map(({ host }) => host).filter(({ available }) => available)
   const capable = hosts.filter(({ drivers }) => drivers.includes(driver))
-  if (capable.some((host) => !lacksIds(host, entity))) return null
-  if (capable[0] !== undefined) return `use another host, or run \`violin doctor\` on ${capable[0].name}`
+  if (capable.some((host) => lackOf(host, entity) === null)) return null
+  if (capable[0] !== undefined)
+    return `use another host, or run \`${lackOf(capable[0], entity)?.command}\` on ${capable[0].name}`
   const host = hosts.find(({ missingDrivers }) => missingDrivers?.has(driver) === true) ?? hosts[0]
   if (host === undefined) return null
   const gap = host.missingDrivers?.get(driver)
@@ -340,13 +343,18 @@ function runsOn(entity: Needing<EntitySize>, host: PlacementHost | undefined): b
     host.available &&
     host.isExcluded !== true &&
     host.drivers.includes(entity.driver) &&
-    !lacksIds(host, entity) &&
+    lackOf(host, entity) === null &&
     (imageObjection(entity.needs, host.images) ?? qemuObjection(entity, host.images)) === null
   )
 }
 
-function lacksIds(host: PlacementHost, { users }: EntitySize): boolean {
-  return users === true && host.hasSubordinateIds !== true
+/** Returns why a host with the driver cannot run an entity, and the command for its operator; null: it can. */
+function lackOf(host: PlacementHost, { users, usr }: EntitySize): { text: string; command: string } | null {
+  if (users === true && host.hasSubordinateIds !== true)
+    return { text: 'has no ids for `users:`', command: 'violin doctor' }
+  if (usr === 'host' && host.sharesUsr !== true)
+    return { text: 'does not share its /usr', command: 'violin settings set shareUsr true' }
+  return null
 }
 
 function emulates(host: PlacementHost | undefined, { driver }: EntitySize): boolean {
@@ -427,7 +435,8 @@ function unsuitableReason(
   if (objection !== null) return objection
   if (!room.host.drivers.includes(entity.driver))
     return describeLack(entity.driver, room.host.missingDrivers?.get(entity.driver))
-  if (lacksIds(room.host, entity)) return 'has no ids for `users:`'
+  const lack = lackOf(room.host, entity)
+  if (lack !== null) return lack.text
   if (room.freeMiB <= 0) return 'is full: its memory or the limits in its settings are used up'
   if (room.freeMiB < memoryOf(entity))
     return `has ${Math.max(0, Math.floor(room.freeMiB))} MiB free, but ${memoryOf(entity)} are needed`

@@ -133,7 +133,7 @@ async function setAside(
   // gzip ends with the size of its input.
   const bytes = data.readUInt32LE(data.length - 4)
   if (bytes <= emptyArchiveBytes) return null
-  const argv = scriptCommand(entity.image, setAsideScript, [folder, String(bytes)])
+  const argv = scriptCommand(entity, setAsideScript, [folder, String(bytes)])
   const session = addAbortSignal(
     signal,
     await slice.session({ violin: slice.violin, entity: entity.name, argv })

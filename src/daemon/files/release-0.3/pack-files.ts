@@ -30,7 +30,7 @@ export async function packFiles(
   const running = findByName(entitiesOf(slice.violin), name)
   const skipped = skippedPaths(entity, running !== undefined && digestOfFiles(running) === startsWith)
   const start = (script: string): Promise<Duplex> =>
-    slice.session({ ...request, argv: scriptCommand(entity.image, script, skipped), changedFiles: true })
+    slice.session({ ...request, argv: scriptCommand(entity, script, skipped), changedFiles: true })
   // Release 0.2.0 does not say whether it asks for a move or a copy.
   if (startsWith !== undefined || entity.snapshotSeconds === undefined) packedMoves.add(slice, name, to)
   const until = Date.now()

@@ -84,6 +84,9 @@ const tinyAccounts = [
   String.raw`printf 'root:x:0:\ntty:x:5:\nnogroup:x:65534:\n' >/etc/group`
 ]
 
+/** The host's own accounts stay private. Its tcpdump refuses to start without this one. */
+const hostAccounts = [...tinyAccounts, 'echo tcpdump:x:900:900::/nonexistent:/bin/false >>/etc/passwd']
+
 /** What every user expects of a Linux system. No program can gain capabilities, so `ping` needs this range of groups. */
 const commonPlaces = [
   'chmod 1777 /dev/shm /var/tmp',
@@ -92,12 +95,14 @@ const commonPlaces = [
 ]
 
 /** Returns one command that always succeeds. */
-export function accountsScript(image: 'tiny' | 'debian' | 'container', hasUsers: boolean): string {
-  const withUsers = { tiny: tinyAccounts, debian: serviceAccounts, container: [containerWithUsers] }
-  const commands = hasUsers
-    ? ['umask 022', ...commonPlaces, ...withUsers[image]]
-    : image === 'container'
-      ? containerOfRoot
-      : []
+export function accountsScript(image: 'tiny' | 'host' | 'debian' | 'container', hasUsers: boolean): string {
+  const withUsers = {
+    tiny: tinyAccounts,
+    host: hostAccounts,
+    debian: serviceAccounts,
+    container: [containerWithUsers]
+  }
+  const withRoot = { tiny: [], host: hostAccounts, debian: [], container: containerOfRoot }
+  const commands = hasUsers ? ['umask 022', ...commonPlaces, ...withUsers[image]] : withRoot[image]
   return commands.length === 0 ? ':' : `{ ${commands.join('\n')}\n:; } 2>/dev/null`
 }

@@ -3,7 +3,6 @@ import type { ChildProcess } from 'node:child_process'
 import { closeSync, constants, openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { toolsFolder } from '#images/layout.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
 import { type Child, spawnWithoutFork } from '#process/spawn-without-fork.ts'
@@ -13,7 +12,7 @@ import { inheritedUsers, inNewUsers, inUsers } from '#process/ids/user-namespace
 import { openPipe } from '#syscalls/files/pipe.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import type { Jail } from './inside.ts'
-import { jailArguments, type JailOptions } from './root.ts'
+import { jailArguments, type JailOptions, toolsIn } from './root.ts'
 
 /** Time for a jail to start. */
 const startTimeoutMs = 20_000
@@ -41,7 +40,7 @@ export async function startJail(options: JailOptions): Promise<Jail> {
       await removeMemoryGroup(options.hostname)
       return status
     })
-    const tools = options.image === null ? '/bin' : `/${toolsFolder}`
+    const tools = toolsIn(options)
     const entered = new Set<ChildProcess>()
     let isKilled = false
     const kill = (): void => {

@@ -147,7 +147,7 @@ class NetnsMachine implements Machine {
     this.#names = new MachineNames(entity, dirname(folder), names)
     this.#program = imageProgram(this.#setup)
     this.#env = environmentOf(entity, this.#program)
-    const tools = await sharedTools(dirname(folder))
+    const tools = await sharedTools(dirname(folder), entity.usr)
     if (this.#stopping) return
     const image = imageFolder(this.#setup)
     const { name, memoryMiB } = entity
@@ -165,7 +165,8 @@ class NetnsMachine implements Machine {
       kept: this.#setup.kept,
       sharedHosts: this.#names.sharedFolder,
       folders: hostFolders(this.#setup),
-      users: entity.users
+      users: entity.users,
+      usr: entity.usr
     })
     this.#jail = jail
     if (this.#stopping) return jail.kill()
@@ -351,15 +352,16 @@ function limitOf(entity: SpecEntity): number | null {
   return limitsPrograms(entity) ? entity.memoryMiB : null
 }
 
-/** Folders with links to busybox, by their parent folder. All entities of a slice share one. */
+/** Folders with links to busybox, which the entities of a slice share. */
 const tools = new Map<string, Promise<string>>()
 
-function sharedTools(folder: string): Promise<string> {
-  const existing = tools.get(folder)
+function sharedTools(folder: string, usr: SpecEntity['usr']): Promise<string> {
+  const key = `${folder} ${usr}`
+  const existing = tools.get(key)
   if (existing !== undefined) return existing
-  const created = makeTools(folder)
-  tools.set(folder, created)
+  const created = makeTools(folder, usr)
+  tools.set(key, created)
   // After an error, the next entity tries again.
-  created.catch(() => tools.delete(folder))
+  created.catch(() => tools.delete(key))
   return created
 }

@@ -4,12 +4,13 @@ import { mkdir, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { busyboxCommands } from '#images/busybox.ts'
 import type { ImageProgram } from '#images/container/program.ts'
-import { toolsFolder } from '#images/layout.ts'
+import { hostUsrTools, toolsFolder, toolsOf } from '#images/layout.ts'
 import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
 import { readOnlyView, tunMount } from '../../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { accountsScript, ownCopies } from './accounts.ts'
 import { firstProcessScript } from './first-process.ts'
+import { hostUsrMounts } from './host-usr.ts'
 import { keptMount } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
 import { sharedHostsMount } from './shared-hosts.ts'
@@ -44,19 +45,21 @@ export interface JailOptions {
   readonly folders?: readonly HostFolder[]
   /** It has users other than root. */
   readonly users?: true | undefined
+  /** Counts only without an image. */
+  readonly usr?: 'host' | undefined
 }
 
 /**
- * Creates a folder that has a link to busybox for each busybox command. All entities of a slice share this folder as
- * /bin. Returns its path.
+ * Creates a folder that has a link to busybox for each busybox command. All entities of a slice with the same `usr:`
+ * share it. Returns its path.
  */
-export async function makeTools(folder: string): Promise<string> {
-  const target = join(folder, '.bin')
+export async function makeTools(folder: string, usr?: 'host'): Promise<string> {
+  const target = join(folder, usr === 'host' ? hostUsrTools : '.bin')
   const commands = await busyboxCommands()
   const staging = `${target}.new`
   await rm(staging, { recursive: true, force: true })
   await mkdir(staging, { recursive: true, mode: 0o755 })
-  for (const name of [...commands, 'busybox']) await symlink(usualBusyboxPath, join(staging, name))
+  for (const name of [...commands, 'busybox']) await symlink(busyboxAt(usr), join(staging, name))
   await rm(target, { recursive: true, force: true })
   await rename(staging, target)
   return target
@@ -93,31 +96,27 @@ function mountShared(folder: string, target: string): string[] {
   return ['--ro-bind', existsSync(readOnlyView) ? join(readOnlyView, folder) : folder, target]
 }
 
-/** Returns bubblewrap's arguments for a root with only busybox, and for the first process. */
+function busyboxAt(usr: JailOptions['usr']): string {
+  return usr === 'host' ? '/.busybox' : usualBusyboxPath
+}
+
+/** Returns the folder with busybox's commands inside a jail. */
+export function toolsIn({ image, usr }: JailOptions): string {
+  return toolsOf({ image: { hash: image }, usr })
+}
+
+/** Returns bubblewrap's arguments for a root without an image, and for the first process. */
 function tinyRoot(options: JailOptions): string[] {
+  const { usr, users = false, kept } = options
+  const tools = toolsIn(options)
+  const accounts = accountsScript(usr ?? 'tiny', users)
   return [
     // Create the parent folders here: bubblewrap would create them without access for other users.
-    ['--dir', '/usr', '--dir', '/usr/bin', '--ro-bind', busyboxPath, usualBusyboxPath],
-    [...mountShared(options.tools, '/bin'), '--symlink', 'bin', '/sbin'],
-    [
-      '--dir',
-      '/etc',
-      '--dir',
-      '/root',
-      '--dir',
-      '/var',
-      '--dir',
-      '/var/log',
-      '--symlink',
-      '/run',
-      '/var/run'
-    ],
-    [
-      '--',
-      '/bin/sh',
-      '-c',
-      `${accountsScript('tiny', options.users === true)}; ${firstProcessScript('/bin', options.kept !== undefined)}`
-    ]
+    ['/usr', '/etc', '/root', '/var', '/var/log'].flatMap((path) => ['--dir', path]),
+    ['--symlink', '/run', '/var/run'],
+    usr === 'host' ? hostUsrMounts() : ['--dir', '/usr/bin', '--symlink', 'bin', '/sbin'],
+    ['--ro-bind', busyboxPath, busyboxAt(usr), ...mountShared(options.tools, tools)],
+    ['--', `${tools}/sh`, '-c', `${accounts}; ${firstProcessScript(tools, kept !== undefined)}`]
   ].flat()
 }
 
