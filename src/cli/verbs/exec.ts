@@ -2,12 +2,16 @@ import type { Readable } from 'node:stream'
 import { isatty } from 'node:tty'
 import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { describeMissing, lackScript, notFoundStatus } from '#core/run/missing-program.ts'
+import { reportLine } from '#terminal/print.ts'
 import { type Context, reportError } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { execIn } from '#library/exec.ts'
+import { execIn, type Machine } from '#library/exec.ts'
 import { unreachableStatus } from '#client/streams/session.ts'
 import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
 import { entityArgument } from '../base/flags.ts'
+
+const explainTimeoutMs = 5_000
 
 interface Flags {
   readonly interactive?: boolean
@@ -49,12 +53,22 @@ export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
       process.exitCode = onTerminal
         ? await runOnTerminal(this.service, { violin, entity, argv })
         : (await execIn({ service: this.service, violin, entity }, argv, options)).status
+      if (process.exitCode === notFoundStatus && argv[0] !== undefined)
+        await explainNotFound({ service: this.service, violin, entity }, argv[0])
     } catch (error: unknown) {
       reportError(error, this.debug)
       process.exitCode = errorData(error).code === 'usage' ? 2 : unreachableStatus
     }
   }
 })
+
+async function explainNotFound(machine: Machine, program: string): Promise<void> {
+  const options = { check: false, timeoutMs: explainTimeoutMs }
+  // The status of the command stays, even if its machine has ended since.
+  const lack = await execIn(machine, ['/bin/sh', '-c', lackScript, 'sh', program], options).catch(() => null)
+  const text = describeMissing(lack?.stdout ?? '', program, machine.entity)
+  if (text !== null) reportLine(text)
+}
 
 /**
  * Returns the input of the command. Reads a terminal only with `-i`, because the command would otherwise consume lines

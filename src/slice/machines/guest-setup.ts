@@ -12,6 +12,7 @@ import {
   resolvPath,
   rulesPath
 } from '#core/routing/config-paths.ts'
+import { notFoundStatus, tinyRemedy } from '#core/run/missing-program.ts'
 import type { SpecEntity, SpecNic, SpecRoute } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { hostUsrTools } from '#images/layout.ts'
@@ -29,6 +30,12 @@ export function environmentOf(entity: SpecEntity, program: ImageProgram | null):
   const PATH =
     entity.usr === 'host' ? `/usr/local/sbin:/usr/local/bin:${guestPath}:${hostUsrTools}` : guestPath
   return { PATH, HOME: '/root', USER: 'root', TERM: 'xterm', ...program?.env, ...entity.env }
+}
+
+/** Returns the `run:` script, which names the remedy if it ends for lack of a program. Its lines keep their numbers. */
+export function runScriptOf({ run, image, usr }: SpecEntity): string {
+  if (run === '' || image.hash !== null || usr === 'host') return run
+  return `trap ${quote(`[ $? != ${notFoundStatus} ] || echo ${quote(tinyRemedy)}`)} EXIT; ${run}`
 }
 
 /** One step in the configuration of a machine's network. */

@@ -37,7 +37,7 @@ import { serveSession } from './session.ts'
 import { MachineNames } from './names.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
-import { changeScript, environmentOf, networkScript } from '../guest-setup.ts'
+import { changeScript, environmentOf, networkScript, runScriptOf } from '../guest-setup.ts'
 import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
@@ -245,7 +245,7 @@ class NetnsMachine implements Machine {
     const hasUsers = entity.users === true
     const script = program === null || program.argv.length === 0 ? '' : programScript(program, hasUsers)
     const programWarnings = await this.#runScript(jail, 'program', script)
-    const output = await this.#runScript(jail, 'run', entity.run)
+    const output = await this.#runScript(jail, 'run', runScriptOf(entity))
     const runWarnings = Array.from(output.matchAll(/^violin: (.*)/gm), ([, text]) => text)
     return warningsFrom([problem, ownersWarning(jail), warnings, programWarnings, ...runWarnings].join('\n'))
   }

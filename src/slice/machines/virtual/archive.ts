@@ -15,7 +15,7 @@ import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
-import { environmentOf, networkScript } from '../guest-setup.ts'
+import { environmentOf, networkScript, runScriptOf } from '../guest-setup.ts'
 import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
@@ -73,7 +73,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     scripts.push(text('violin/prepare', prepare), text('violin/unpack', unpack))
     scripts.push({ kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved })
   }
-  if (entity.run !== '') scripts.push(text('violin/run', entity.run))
+  if (entity.run !== '') scripts.push(text('violin/run', runScriptOf(entity)))
   const texts = [
     ...(hasOwnHostsFile(entity) ? [] : [text('etc/hosts', hostsFile(entity.name, input.names))]),
     ...(copy?.hasSameBase === true
