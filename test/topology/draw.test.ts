@@ -40,9 +40,10 @@ test('a drawn node adds its lines with a free name and subnet, and changes no ot
     add(commented, 'switch'),
     commented.replace('# wide\n', '# wide\n    lan2: { subnet: 10.0.2.0/24 }\n')
   )
-  assert.equal(add(commented, 'host'), commented.replace('# later\n', '# later\n    h3: {}\n'))
+  assert.equal(add(commented, 'host'), commented.replace('# later\n', '# later\n    h3: { image: router }\n'))
+  assert.equal(parse(add(`${commented}defaults: { image: tiny }\n`, 'host')).entities.at(-1)?.image, 'tiny')
   const routed = add(commented, 'router')
-  assert.equal(routed.replace('routers:\n  r1: {}\n', ''), commented)
+  assert.equal(routed.replace('routers:\n  r1: { image: router }\n', ''), commented)
   assert.equal(parse(routed).entities.at(-1)?.kind, 'router')
 })
 

@@ -172,7 +172,7 @@ describe('the map', { timeout: 120_000 }, () => {
     await page.mouse.click(80, 700)
     await page.click('button:text-is("Save")')
     await page.waitForSelector('text=Saved /')
-    assert.equal(await readFile(file, 'utf8'), `${text}  h1: {}\n`)
+    assert.equal(await readFile(file, 'utf8'), `${text}  h1: { image: router }\n`)
     await page.mouse.click(700, 700)
     await page.waitForSelector(node('h2'))
     await writeFile(file, text)

@@ -23,8 +23,16 @@ const shortKeys: ReadonlySet<unknown> = new Set(['lan', 'ip', 'ipv6', 'link'])
 export function withNode(text: string, topology: Topology, kind: keyof typeof kinds): Drawn {
   const { section, prefix } = kinds[kind]
   const name = firstFree(namesIn(topology), prefix, 1)
-  const value = kind === 'switch' ? `{ subnet: ${freeSubnet(topology)} }` : '{}'
+  const value = kind === 'switch' ? `{ subnet: ${freeSubnet(topology)} }` : newMachine(text)
   return { text: withEntry(text, section, name, value), name }
+}
+
+/** Returns the entry of a machine, which has the usual tools unless the defaults of the text choose its programs. */
+function newMachine(text: string): string {
+  const document = documentOf(text)
+  // An included file can have defaults, too.
+  const paths = [['defaults', 'image'], ['defaults', 'usr'], ['include']]
+  return paths.some((path) => document.hasIn(path)) ? '{}' : '{ image: router }'
 }
 
 /** Connects a machine to a vLAN, or two machines by a new vLAN. Throws ViolinError `usage`. */

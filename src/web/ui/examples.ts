@@ -1,4 +1,4 @@
-/** The topologies from which the dashboard starts a VIOLIN. Each runs on one host, with the built-in image. */
+/** The topologies from which the dashboard starts a VIOLIN. Each runs on one host. */
 
 export const examples: readonly { readonly title: string; readonly name: string; readonly body: string }[] = [
   { title: 'Empty', name: 'lab', body: 'lans: {}\n' },
@@ -36,9 +36,8 @@ routers:
   {
     title: 'Ring of four routers',
     name: 'ring',
-    body: `# The routes are static. For routes around a cut link, run
-# \`violin image build router\` and remove the next "#".
-# defaults: { routing: ospf }
+    body: `# The routes are static. For routes around a cut link,
+# add \`routing: ospf\` to the defaults.
 lans:
   left: { subnet: 10.1.0.0/24 }
   right: { subnet: 10.2.0.0/24 }

@@ -14,7 +14,9 @@ import type {
   TextProblem
 } from '#api/pages/dashboard.ts'
 import type { Host } from '#client/base/host.ts'
+import { getBuiltImage } from '#client/input/lab-images.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { tinyImage } from '#core/spec/image.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { isAddress } from '#core/ip/address.ts'
 import type { Topology } from '#core/spec/spec.ts'
@@ -99,7 +101,7 @@ async function start({ service, file }: Editor): Promise<Start> {
       // An example must not replace a VIOLIN.
       let free = wanted
       for (let number = 2; violins.some((one) => one.name === free); number++) free = `${wanted}${number}`
-      const text = `name: ${free}\n${body}`
+      const text = `name: ${free}\ndefaults: { image: router }\n${body}`
       const outline = outlineOf(parseTopology(text, { file: title, ...readerOf(new Map(), '') }))
       return { title, outline, source: isEmpty ? { ...source, text } : { text } }
     })
@@ -119,9 +121,13 @@ async function readText({ service, file }: Editor, { violin }: EditRequest): Pro
 async function planText(editor: Editor, edit: EditRequest): Promise<PlannedText> {
   let drawn = {}
   try {
-    const topology = await parseText(editor, edit)
+    const { topology, unbuilt } = await parseText(editor, edit)
     drawn = { outline: outlineOf(topology) }
-    return { plan: await editor.service.plan({ topology }), ...drawn }
+    // A build takes a minute, so it waits for Apply.
+    const entities = topology.entities.map((one) =>
+      unbuilt.has(one.image) ? { ...one, image: tinyImage.name } : one
+    )
+    return { plan: await editor.service.plan({ topology: { ...topology, entities } }), ...drawn }
   } catch (error: unknown) {
     if (error instanceof ViolinError) return { problem: problemOf(error), ...drawn }
     throw error
@@ -130,7 +136,11 @@ async function planText(editor: Editor, edit: EditRequest): Promise<PlannedText>
 
 async function* applyText(editor: Editor, edit: EditRequest): AsyncGenerator<Progress, void, void> {
   if (edit.stamp !== undefined) editor.file?.readUnchanged(edit.stamp, 'applied')
-  const topology = await parseText(editor, edit)
+  const { topology, unbuilt } = await parseText(editor, edit)
+  for (const image of unbuilt) {
+    yield { kind: 'step', text: `getting the image ${image}; this takes a minute, once` }
+    await getBuiltImage(editor, image)
+  }
   yield* change(editor, (lifecycle) => lifecycle.apply({ topology, wait: true, timeoutMs: applyTimeoutMs }))
 }
 
@@ -163,8 +173,15 @@ async function save({ file }: Editor, { text, stamp }: EditRequest): Promise<Sou
   return { text, file: { path: file.path, stamp: await file.save(text, stamp) } }
 }
 
-async function parseText(editor: Editor, edit: EditRequest): Promise<Topology> {
-  return parseWithImages(edit.text, { file: 'line', ...(await accessOf(editor, edit)) }, editor.service)
+/** Returns the topology, and those of its images that this host has yet to build. */
+async function parseText(
+  editor: Editor,
+  edit: EditRequest
+): Promise<{ readonly topology: Topology; readonly unbuilt: ReadonlySet<string> }> {
+  const unbuilt = new Set<string>()
+  const buildImage = (image: string): Promise<void> => Promise.resolve(void unbuilt.add(image))
+  const options = { file: 'line', ...(await accessOf(editor, edit)) }
+  return { topology: await parseWithImages(edit.text, options, editor.service, { buildImage }), unbuilt }
 }
 
 async function accessOf({ service, file }: Editor, { violin, stamp }: EditRequest): Promise<FileAccess> {
