@@ -13,25 +13,29 @@ const root = resolve(import.meta.dirname, '../..')
 /** Sources of the image, whose change requires a new build. */
 const recipe = globSync('src/images/{debian/*,tree,busybox,layout}.ts', { cwd: root }).toSorted()
 
-/** Returns the folder of a host with the image, and its hash. Concurrent callers share one build. */
-export async function routerImage(): Promise<{ readonly folder: string; readonly hash: ImageHash }> {
-  const key = createHash('sha256')
+/** Returns the folder of a host with the image, and its hash. It also has `packages`. Concurrent callers share one build. */
+export async function routerImage(
+  packages: readonly string[] = []
+): Promise<{ readonly folder: string; readonly hash: ImageHash }> {
+  const key = createHash('sha256').update(packages.join())
   for (const path of recipe) key.update(readFileSync(join(root, path)))
   const folder = join(root, 'node_modules/.cache/violin', key.digest('hex').slice(0, 16))
   mkdirSync(folder, { recursive: true })
+  const name = packages.length === 0 ? 'router' : 'more'
   const build = [join(root, 'bin/violin'), '--dir', folder, 'image', 'build', 'router']
-  const script = '[ -e "$0/images/names/router" ] || exec "$@"'
+  if (packages.length > 0) build.push('--as', name, ...packages.flatMap((one) => ['--with', one]))
+  const script = `[ -e "$0/images/names/${name}" ] || exec "$@"`
   execFileSync('flock', [join(folder, 'lock'), 'sh', '-c', script, folder, ...build], {
     stdio: ['ignore', 'ignore', 'inherit']
   })
-  const hash = await new ImageStore(join(folder, 'images')).find('router')
+  const hash = await new ImageStore(join(folder, 'images')).find(name)
   if (hash === null) throw new Error(`the image router in ${folder} is not whole`)
   return { folder, hash }
 }
 
 /** Adds the image to a host's folder, as if it had been built there. */
-export async function giveRouterImage(dir: string): Promise<ImageHash> {
-  const { folder, hash } = await routerImage()
+export async function giveRouterImage(dir: string, packages: readonly string[] = []): Promise<ImageHash> {
+  const { folder, hash } = await routerImage(packages)
   const images = join(dir, 'images')
   mkdirSync(join(images, 'names'), { recursive: true, mode: 0o755 })
   // Images are read-only, so their files can be hard links on the same file system.
