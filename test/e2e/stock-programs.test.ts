@@ -33,35 +33,32 @@ async function assertTcpPasses(addressOfB: string): Promise<void> {
 }
 
 /** a and b have ordinary vNICs with offloads, and reach each other only through m. */
-const throughMiddle = (driver: string): string => `
+const throughMiddle = (driver: string, run: string): string => `
 lans: { left: { subnet: 10.1.0.0/24 }, right: { subnet: 10.2.0.0/24 } }
 hosts:
   a: { lan: left, ip: 10.1.0.2, run: ip route add 10.2.0.2 dev eth0 }
   b: { lan: right, ip: 10.2.0.2, run: ip route add 10.1.0.2 dev eth0 }
-  m: { driver: ${driver}, memory: 256M, nics: [{ lan: left, ip: none }, { lan: right, ip: none }] }`
+  m: { driver: ${driver}, memory: 256M, run: ${JSON.stringify(run)}, nics: [{ lan: left, ip: none }, { lan: right, ip: none }] }`
 
 for (const driver of testedDrivers) {
   test(`TCP passes a program that repeats raw frames: ${driver}`, async (t) => {
-    await start(t, throughMiddle(driver))
-    await sh('m', `setsid socat -b 70000 INTERFACE:eth0 INTERFACE:eth1 ${detached}`)
+    await start(t, throughMiddle(driver, 'socat -b 70000 INTERFACE:eth0 INTERFACE:eth1 &'))
     await assertTcpPasses('10.2.0.2')
     assert.match(await sh('m', 'ethtool -k eth0'), /tx-checksumming: off.*tx-tcp-segmentation: off/s)
+    if (driver !== 'netns') assert.match(await sh('m', 'ethtool -k eth0'), /generic-receive-offload: off/)
     assert.match(await sh('a', 'ethtool -k eth0'), /tx-tcp-segmentation: on/)
     assert.match(await sh('m', 'ethtool eth0'), /Speed: \d+Mb\/s\s+Duplex: Full/)
   })
 
   test(`TCP passes Open vSwitch by the flows of its controller: ${driver}`, async (t) => {
-    await start(t, throughMiddle(driver))
-    await sh(
-      'm',
-      `mkdir -p /run/openvswitch /etc/openvswitch; ovsdb-tool create
+    const script = `mkdir -p /run/openvswitch /etc/openvswitch; ovsdb-tool create
       ovsdb-server --remote=punix:/run/openvswitch/db.sock --detach
       /usr/lib/openvswitch-switch/ovs-vswitchd --detach
       ovs-testcontroller --detach ptcp:6653
       ovs-vsctl add-br s -- set bridge s fail_mode=secure datapath_type=${driver === 'netns' ? 'netdev' : 'system'} \\
         -- add-port s eth0 -- add-port s eth1 -- set-controller s tcp:127.0.0.1:6653
       ovs-ofctl show s`
-    )
+    await start(t, throughMiddle(driver, script))
     await assertTcpPasses('10.2.0.2')
     assert.match(await sh('m', 'ovs-ofctl dump-flows s'), /tcp.*tp_src=7000.* actions=output/)
   })

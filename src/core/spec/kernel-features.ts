@@ -78,7 +78,9 @@ export const kernelFeatures: Readonly<Record<string, KernelFeature>> = {
     module: 'openvswitch',
     // The datapath `netdev` runs in user space.
     command: /^(?=.*\bovs-vsctl\s)(?!.*=netdev).*\sadd-br\s/,
-    probe: 'genl ctrl get name ovs_datapath'
+    probe: 'genl ctrl get name ovs_datapath',
+    // In the first 10 s of a kernel, release 3.1 counts no processor, and then never handles a packet.
+    prepare: 'until [ "$(cut -d . -f 1 /proc/uptime)" -ge 10 ]; do sleep 1; done'
   },
   mpls: {
     label: 'MPLS',
