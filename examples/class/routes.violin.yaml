@@ -2,6 +2,7 @@
 name: routes
 driver: netns
 defaults:
+  image: router
   files:
     /etc/routes.sh: |
       # Write this machine's routes here. The file runs at every start.

@@ -15,9 +15,8 @@ test('the commands of the OSPF tutorial succeed, and the traffic avoids the link
   const env = { PATH: `${join(root, 'bin')}:${process.env['PATH'] ?? ''}`, VIOLIN_DIR: reader.folder }
   const type = async (command: string): Promise<string> =>
     succeeded(await reader.run(['sh', '-c', command], { cwd: root, env, timeoutMs: 120_000 })).stdout
-  const [build, ...commands] = Array.from(page.matchAll(/^\$ (.*)$/gm), ([, line = '']) => line)
-  // Hosts of a lab have no Internet, so the first command runs outside of it.
-  assert.equal(build, 'violin image build router')
+  const commands = Array.from(page.matchAll(/^\$ (.*)$/gm), ([, line = '']) => line)
+  // Hosts of a lab have no Internet, so `up` cannot build the image.
   await giveRouterImage(reader.folder)
   const afterCut = commands.indexOf('violin link down ospf/r:eth1') + 1
   assert.ok(afterCut > 0)

@@ -8,7 +8,7 @@
  * - other words: not commands.
  */
 import assert from 'node:assert/strict'
-import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, describe, it } from 'node:test'
@@ -17,6 +17,7 @@ import type { LabHost } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { buildApp } from '../../src/cli/app.ts'
 import { type Context, parseGlobalOptions } from '../../src/cli/base/context.ts'
+import { giveRouterImage } from '../images/router-image.ts'
 import { nearMs, until } from './world.ts'
 
 interface Block {
@@ -94,6 +95,11 @@ describe('a page of the manual', { concurrency: true }, () => {
     const tours = played.filter(foundsMesh)
     assert.ok(tours.length > 0)
     for (const page of tours) {
+      // Hosts of a lab have no Internet, so `up` cannot build the image.
+      if (page.blocks.some(({ text }) => text.includes('image: router'))) {
+        mkdirSync(reader.folder, { recursive: true, mode: 0o700 })
+        await giveRouterImage(reader.folder)
+      }
       await play(page, reader)
       // A daemon reports that it has left before it exits.
       const isOver = (left: readonly unknown[]): boolean => left.length === 0
@@ -107,6 +113,7 @@ describe('a page of the manual', { concurrency: true }, () => {
     const princeton = lab.host('princeton')
     it('after creating a mesh', async () => {
       await princeton.violin('init', '--name', princeton.name)
+      await giveRouterImage(princeton.folder)
       await princeton.startDaemon()
       await joinMesh(lab.host('purdue'), await lab.invite(1))
       const areTwo = (rows: unknown): boolean => JSON.stringify(rows).match(/"alive"/g)?.length === 2
