@@ -73,6 +73,12 @@ export const kernelFeatures: Readonly<Record<string, KernelFeature>> = {
     command: device('wireguard', String.raw`\bwg-quick\s+up\s`),
     needsBuiltKernel: true
   },
+  ipsec: {
+    label: 'IPsec',
+    module: 'esp4',
+    command: /\bipsec\s+(?:start|restart|up)\b|\bswanctl\s+(?:--load-|-q\b)|\bproto\s+esp\s+spi\s/,
+    probe: `ip xfrm state add src 192.0.2.1 dst 192.0.2.2 proto esp spi 256 enc aes 0x${'0'.repeat(32)}`
+  },
   openvswitch: {
     label: 'Open vSwitch',
     module: 'openvswitch',

@@ -5,6 +5,8 @@ import type { Node } from '../node.ts'
 import { beyondBusybox, calledScripts, isBashScript, programs, startCommandOf } from '../services/services.ts'
 import { ipv6Text, meaningOf } from '../startup/commands.ts'
 
+/** Features of the kernel that release 0.3.0 did not look for. */
+const laterFeatures = ['ipsec', 'openvswitch']
 const comment = /(?:^|\s)#.*/
 
 export const linePatterns: ScriptReader = {
@@ -85,7 +87,7 @@ export function neededRouterImage(node: Node): boolean {
     return (
       lineNeedsRouterImage(text) ||
       usesQueue ||
-      featuresOf(text.replace(comment, ''), 'command').some((name) => name !== 'openvswitch')
+      featuresOf(text.replace(comment, ''), 'command').some((name) => !laterFeatures.includes(name))
     )
   })
 }

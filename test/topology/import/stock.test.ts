@@ -38,3 +38,8 @@ test('a bridge of Open vSwitch needs the kernel, unless it runs in user space', 
   assert.deepEqual(featuresOf('ovs-vsctl --may-exist add-br s1', 'command'), ['openvswitch'])
   assert.deepEqual(featuresOf('ovs-vsctl add-br s1 -- set bridge s1 datapath_type=netdev', 'command'), [])
 })
+
+test('strongSwan needs IPsec of the kernel', () => {
+  for (const line of ['ipsec start', 'swanctl --load-all'])
+    assert.deepEqual(featuresOf(line, 'command'), ['ipsec'])
+})
