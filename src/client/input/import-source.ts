@@ -31,7 +31,14 @@ const remedy = 'choose a Kathará folder, a *.clab.yml, a GNS3 project, a CORE s
 export function readSource(source: string, notes: Notes, root?: string): ForeignLab {
   const path = isFolder(source) ? mainFileOf(source) : source
   const folder = dirname(path)
-  if (isKathara(path)) return readKathara(readFolder(folder), folder, notes, basename(resolve(folder)))
+  if (isKathara(path))
+    return readKathara(
+      readFolder(folder),
+      folder,
+      notes,
+      basename(resolve(folder)),
+      process.env['VIOLIN_KATHARA_IMAGE'] || undefined
+    )
   if (/\.gns3p(?:roject)?$/i.test(path)) return readPortableGns3(path, notes)
   const data = path === source ? readFileAt(path, remedy, maxSourceBytes) : readFound(path)
   if (isGraph(path)) return readXml(decodeXml(data, path), path, notes)

@@ -71,7 +71,7 @@ export async function resolvePart(
     return checkConverted(service, entity, target, kind)
   }
   const parts = await listParts(service, kind)
-  const named = parts.filter((part) => isNamed(part, text))
+  const named = findNamed(parts, text)
   const found = named.some(({ mine }) => mine) ? named.filter(({ mine }) => mine) : named
   const [only] = found
   if (found.length === 1 && only?.acceptsRole === true)
@@ -108,7 +108,7 @@ export async function resolveViolinOrEntity(
     return violin.includes('/') ? resolvePart(service, text) : { violin }
   }
   if ((await service.list({})).some(({ name }) => name === text)) return { violin: text }
-  const isEntity = (await listParts(service, 'entity')).some((part) => isNamed(part, text))
+  const isEntity = findNamed(await listParts(service, 'entity'), text).length > 0
   return isEntity ? resolvePart(service, text) : { violin: text }
 }
 
@@ -176,9 +176,14 @@ async function checkConverted(
   )
 }
 
-/** containerlab names its containers clab-LAB-NODE. */
-function isNamed({ name, entity }: Part, text: string): boolean {
-  return [entity, `clab-${name}-${entity}`].includes(validNameOf(text))
+/** containerlab names its containers clab-LAB-NODE. With `prefix:` they are LAB-NODE or PREFIX-LAB-NODE. */
+function findNamed(parts: readonly Part[], text: string): Part[] {
+  const container = /^\w[\w.-]*$/.test(text) ? toValidName(text, text.length) : text
+  const usual = parts.filter(
+    ({ name, entity }) => entity === validNameOf(text) || `clab-${name}-${entity}` === container
+  )
+  const others = [container, container.replace(/^[^-]+-/, '')]
+  return usual.length > 0 ? usual : parts.filter(({ name, entity }) => others.includes(`${name}-${entity}`))
 }
 
 async function listParts(service: Service, kind: PartKind): Promise<Part[]> {

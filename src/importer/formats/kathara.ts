@@ -57,7 +57,8 @@ export function readKathara(
   folder: Folder,
   label: string,
   notes: Notes,
-  folderName: string = label.slice(label.lastIndexOf('/') + 1)
+  folderName: string = label.slice(label.lastIndexOf('/') + 1),
+  image: string = defaultImage
 ): ForeignLab {
   const devices = new Map<string, Device>()
   const at = (file: string, line: number): Place => ({ file: `${label}/${file}`, line })
@@ -75,14 +76,11 @@ export function readKathara(
     }
     const entry = /^([\w.-]{1,64})\s*\[\s*["']?(\w{1,32})["']?\s*\]\s*=\s*(.*)$/.exec(text)
     if (entry === null) {
-      notes.add(
-        where,
-        'invalid lines',
-        `is not a valid line of lab.conf: ${JSON.stringify(text.slice(0, 100))}`
-      )
+      const quoted = JSON.stringify(text.slice(0, 100))
+      notes.add(where, 'invalid lines', `is not a valid line of lab.conf: ${quoted}`)
       continue
     }
-    const device = deviceOf(devices, entry[1] as string, where)
+    const device = deviceOf(devices, entry[1] as string, where, image)
     applyArgument(device, entry[2] as string, unquote(entry[3] as string), where, notes)
   }
   if (devices.size === 0)
@@ -235,7 +233,7 @@ function readStartOrder(
   return order
 }
 
-function deviceOf(devices: Map<string, Device>, name: string, place: Place): Device {
+function deviceOf(devices: Map<string, Device>, name: string, place: Place, image: string): Device {
   const existing = devices.get(name)
   if (existing !== undefined) return existing
   if (devices.size >= maxDevices)
@@ -256,7 +254,7 @@ function deviceOf(devices: Map<string, Device>, name: string, place: Place): Dev
     isBridged: false,
     start: {},
     // One note about this image is enough.
-    image: { reference: defaultImage, place: { ...place, line: 0 }, settings: {} }
+    image: { reference: image, place: { ...place, line: 0 }, settings: {} }
   }
   devices.set(name, device)
   return device
