@@ -52,6 +52,7 @@ export function connectParts(
   const { identity } = host
   const self = identity.id
   const doors: Doors = new Doors({
+    store: open.store,
     self,
     folder: dir,
     ownPorts: portRanges(host.identity),

@@ -118,6 +118,8 @@ export interface ForeignFile extends EntityFile {
 /** A shared folder, whose `source` is its path in the lab. */
 export interface ForeignFolder extends SharedFolder {
   readonly place: Place
+  /** No other node has it; absent: others may. */
+  readonly isOwn?: true
 }
 
 /** The container image of a node, and the settings that replace those of the image. */
@@ -160,7 +162,7 @@ export interface OutsideLink {
   readonly to: string
   /** Address of the machine on the network; absent: any. */
   readonly ip?: string
-  /** Name of its end on the machine, which has no address; absent: it has another end. */
+  /** Name of its end on the machine; absent: it has another end. */
   readonly hostInterface?: string
 }
 
@@ -219,6 +221,21 @@ export interface ForeignCertificates {
   readonly nodes: readonly CertificateRequest[]
 }
 
+/** The nodes of a lab for Ansible. */
+export interface ForeignInventory {
+  /** Its folder, relative to the lab. */
+  readonly folder: string
+  readonly hosts: readonly {
+    readonly node: string
+    readonly name: string
+    readonly groups: readonly string[]
+    /** False: Ansible connects to its name. */
+    readonly hasAddress: boolean
+    readonly user: string | undefined
+    readonly password: string | undefined
+  }[]
+}
+
 export type LabTool = 'kathara' | 'containerlab' | 'topotest' | 'gns3' | 'core'
 
 export interface ForeignLab {
@@ -236,6 +253,10 @@ export interface ForeignLab {
   readonly outside?: readonly OutsideLink[]
   /** Absent: none. */
   readonly certificates?: ForeignCertificates
+  /** Absent: none. */
+  readonly inventory?: ForeignInventory
+  /** The address that the tool gives its host on {@link portNetwork}; absent: none. */
+  readonly hostAddress?: string
 }
 
 /** A folder with limited size, without links to the outside. */

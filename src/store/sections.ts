@@ -30,6 +30,7 @@ const sections = {
   'image-owners': { isInBackups: false },
   'lab-folders': { isInBackups: false },
   'lab-sources': { isInBackups: false },
+  'host-addresses': { isInBackups: false },
   /** `generation` counts the starts. `restored` exists until a restored host has reached another member. */
   daemon: { isInBackups: false }
 }

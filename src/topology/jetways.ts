@@ -128,7 +128,7 @@ function checkInterface(source: Source, path: Path, jetway: FileJetway, used: Se
       'omit it, or use `mode: bridge`',
       'key'
     )
-  for (const word of ['bridge', 'on', 'ip', 'ports'] as const)
+  for (const word of ['bridge', 'on', 'ports'] as const)
     if (jetway[word] !== undefined)
       throw source.errorAt(
         [...path, word],

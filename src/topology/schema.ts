@@ -244,7 +244,10 @@ const jetway = z.strictObject({
   }),
   ip: text
     .exactOptional()
-    .meta({ description: 'Address on the vLAN, not for mode bridge (default: the next free one)' }),
+    .meta({
+      description:
+        "Address on the vLAN (default: the next free one); in mode bridge only for the host's `interface` (default: none)"
+    }),
   enabled: booleanScalar.exactOptional().meta({
     description:
       'Open or closed (default: last state set by `violin jetway on|off`, initially closed, but open in mode ports)'

@@ -230,6 +230,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   )
   records.attach(mesh)
   const doors = new Doors({
+    store,
     self: identity.id,
     folder: dir,
     ownPorts: ['4780'],

@@ -29,6 +29,7 @@ import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
+import { writeInventory } from '../lab-folder/inventory.ts'
 import {
   isBelow,
   listLocal,
@@ -93,8 +94,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
   /** With it, a lab is read as release 0.3.0 did if fewer machines restart then. */
   readonly countRestarts?: (next: Topology) => Promise<number>
-  /** Writes the certificates of a lab to its folder; absent: nothing is written. */
-  readonly issuesCertificates?: true
+  /** Writes the certificates and the inventory of a lab to its folder; absent: nothing is written. */
+  readonly writesLabFolder?: true
   /** Gets the real path of each file from outside the folder of the topology file. */
   readonly onOutside?: OnOutside
   /** Replaces the name in the file. */
@@ -116,7 +117,7 @@ export async function readTopology(
     onLab,
     followLab,
     countRestarts,
-    issuesCertificates,
+    writesLabFolder,
     onOutside,
     name,
     ...settings
@@ -146,7 +147,7 @@ export async function readTopology(
   const { execPlaces, ...converted } = convertLab(opened, { ...options, givesTools: true })
   onLab?.(execPlaces)
   const { lab, folder = '.', notes } = opened
-  if (issuesCertificates) issueCertificates(lab, folder, notes)
+  if (writesLabFolder) issueCertificates(lab, folder, notes)
   else if (lab.certificates !== undefined && followLab === undefined)
     notes.add(lab.certificates.place, 'settings', 'only `violin up` and `violin import` issue certificates')
   reportNotes(notes)
@@ -164,12 +165,14 @@ export async function readTopology(
     const again = { ...opened, lab: lab.readWith?.(linePatterns) ?? lab, notes: new Notes() }
     return complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
   }
-  return chooseReading({
+  const chosen = await chooseReading({
     current: () => complete(converted, lab),
     earlier: [withTiny, earlier],
     countRestarts,
     note: reportFileNote
   })
+  if (writesLabFolder) writeInventory(lab, chosen, reportFileNote)
+  return chosen
 }
 
 /** A lab can be parsed twice, and a failed build must not run again. */

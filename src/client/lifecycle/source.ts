@@ -74,7 +74,7 @@ export async function prepareApply(
     ...imageSources(host, pull, json),
     ...(options.setUp !== undefined && { buildImage: (image: string) => getBuiltImage(host, image) }),
     onLab: (places) => void (execPlaces = places),
-    issuesCertificates: true
+    writesLabFolder: true
   })
   return {
     request,

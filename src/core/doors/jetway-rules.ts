@@ -154,6 +154,14 @@ export function attachedRules({ table, device, reach, subnet, ownPorts }: Attach
   ]
 }
 
+/** Returns further rules for a host that is the default route of machines. They fail at once instead of timing out. */
+export function deadEndRules(table: string, device: string, subnet: string): string[] {
+  return [
+    `add chain inet ${table} prerouting { type filter hook prerouting priority -150; policy accept; }`,
+    `add rule inet ${table} prerouting iifname "${device}" meta pkttype host ip daddr != ${subnet} reject with icmp type net-unreachable`
+  ]
+}
+
 /** Returns the rules for a port of a host's bridge: all frames pass except those from and to the host itself. */
 export function bridgeRules({
   table,

@@ -1,4 +1,5 @@
 /** Assigns addresses to vNICs: first those in the file, then former ones, then the next free ones. Pure. */
+import { hostBridge } from '../spec/host-interface.ts'
 import { findByName } from '../base/find-by-name.ts'
 import { ViolinError } from '../base/errors.ts'
 import { formatIpv4, hostRange, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
@@ -86,18 +87,20 @@ export function assignAddresses(topology: Topology, previous: Spec | null): Read
       throw invalid(`${key} is on ${nic.lan}, which does not exist`, 'add it under `lans:`')
   const addresses = new Map<string, string[]>(nics.map(({ key }) => [key, []]))
   const before = previousNics(previous)
-  // A jetway that joins a bridge has no address on the vLAN.
+  // A jetway that joins a bridge has no address on the vLAN, and an interface of a host only a stated one.
   const bridges = new Set(
     topology.entities.flatMap(({ jetway, nics: own }) => (jetway?.mode === 'bridge' ? own : []))
   )
-  const addressed = nics.filter(({ nic }) => !bridges.has(nic))
   const reserved = nics.flatMap(({ nic, entity }) =>
     selfAssigned(entity, nic.name).map((address) => ({ lan: nic.lan, address }))
   )
   for (const family of families) {
-    const fixedNics = addressed.filter(
+    const fixedNics = nics.filter(
       ({ nic, entity }) =>
-        family.wanted(nic) !== byDhcp && !(family.wanted(nic) === noAddress && isMachine(entity))
+        (!bridges.has(nic) ||
+          (entity.jetway?.bridge === hostBridge && (family.wanted(nic) ?? noAddress) !== noAddress)) &&
+        family.wanted(nic) !== byDhcp &&
+        !(family.wanted(nic) === noAddress && isMachine(entity))
     )
     for (const [key, address] of assign(family, topology.lans, fixedNics, before, reserved))
       addresses.get(key)?.push(address)

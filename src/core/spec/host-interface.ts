@@ -2,6 +2,7 @@
  * A jetway with `interface:` ends at its host instead of a bridge. Its record has a reserved name as the bridge, and the name
  * of the interface as a variable. So hosts of earlier releases read it and switch its frames, but cannot open it.
  */
+import type { SpecEntity } from './spec.ts'
 
 /** Interfaces that begin with `vj` belong to VIOLIN, so no bridge of an operator has this name. */
 export const hostBridge = 'vj.host'
@@ -18,4 +19,9 @@ export function hostInterfaceOf(entity: {
   readonly env: Readonly<Record<string, string>>
 }): string | undefined {
   return entity.jetway?.bridge === hostBridge ? (entity.env[interfaceVariable] ?? '') : undefined
+}
+
+/** Returns the address, with its prefix length, that a jetway with `interface:` gives its host; undefined: none. */
+export function hostAddressOf({ jetway, nics }: Pick<SpecEntity, 'jetway' | 'nics'>): string | undefined {
+  return jetway?.bridge === hostBridge ? nics[0]?.ips[0] : undefined
 }

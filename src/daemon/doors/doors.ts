@@ -24,7 +24,7 @@ import {
 } from '#core/networks/joined-subnets.ts'
 import { addressOf } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import { hostInterfaceOf } from '#core/spec/host-interface.ts'
+import { hostAddressOf, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import { isSamePort } from '#core/spec/published-port.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -38,6 +38,8 @@ import type { Records } from '../records/records.ts'
 import { adoptAttached, openAttached } from './attached.ts'
 import { openBridge } from './bridge.ts'
 import type { AdoptedDoor, DevicePorts, Door, DoorPlan } from './door.ts'
+import type { Store } from '#store/contract.ts'
+import { AgreedAddresses } from './agreed-addresses.ts'
 import { openHostInterface } from './host-interface.ts'
 import { Lease } from './lease.ts'
 import { openNat } from './nat.ts'
@@ -49,6 +51,7 @@ type Wanted = Extract<SliceEvent, { kind: 'tap-wanted' }>
 export interface DoorsParts {
   readonly self: HostId
   readonly records: Records
+  readonly store: Store
   readonly limits: () => Limits
   /** Returns whether this host was revoked. */
   readonly isRevoked: () => boolean
@@ -88,11 +91,14 @@ interface DoorSettings {
   readonly ports: readonly string[]
   /** The subnets that it may install; null: it does not attach this host. */
   readonly subnets: readonly string[] | null
+  /** The address that a jetway gives this host; null: none. */
+  readonly address: string | null
 }
 
 const linkNames = z.array(z.object({ ifname: z.string() }))
 
 export class Doors {
+  readonly agreed: AgreedAddresses
   readonly #parts: DoorsParts
   readonly #open = new Map<string, OpenDoor>()
   /** The interface of each attached entity, from its choice until its door is removed. */
@@ -109,6 +115,7 @@ export class Doors {
 
   constructor(parts: DoorsParts) {
     this.#parts = parts
+    this.agreed = new AgreedAddresses(parts.store)
   }
 
   /**
@@ -291,6 +298,12 @@ export class Doors {
     const key = keyOf(violin, entity.name)
     const digest = crypto.sha256(ascii(`violin door ${this.#parts.self} ${key}`))
     const settings = this.#settingsOf(violin, entity.name)
+    if (settings.address !== null && !(await this.agreed.has(violin, settings.address)))
+      throw new ViolinError(
+        'refused',
+        `this host has not agreed to the address ${settings.address}`,
+        'run `violin up FILE` on it'
+      )
     const plan: DoorPlan = {
       entity,
       lan,
@@ -374,12 +387,13 @@ export class Doors {
   #settingsOf(violin: ViolinId, entity: string): DoorSettings {
     const view = this.#parts.records.view.violins.get(violin)
     const permission = view === undefined ? null : this.#permissionOf(view)
-    const jetway = findByName(view?.spec?.entities ?? [], entity)?.jetway
+    const door = findByName(view?.spec?.entities ?? [], entity)
     const reserved = this.#reserved.get(keyOf(violin, entity))
     const lan = lanOfMember(view?.spec ?? null, this.#parts.self)
     return {
       reach: reserved?.reach ?? permission?.reach ?? [],
-      ports: jetway?.ports ?? [],
+      ports: door?.jetway?.ports ?? [],
+      address: (door && hostAddressOf(door)) ?? null,
       subnets:
         reserved?.isLeased === true ? joinedSubnets(reserved.subnets, lan) : (reserved?.subnets ?? null)
     }

@@ -19,13 +19,15 @@ import type { Quality } from '#core/layout/placement/best-places.ts'
 import type { Placement } from '#core/layout/resolve.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
-import { hostInterfaceOf } from '#core/spec/host-interface.ts'
+import { hostAddressOf, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import type { Plan } from '#api/results.ts'
 import { checkFile } from '#slice/machines/virtual/archive.ts'
 import { hostAboveLoadedBytes, maxHostLoadedBytes } from '#core/files/file-index.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { someOf } from '#core/base/suggest.ts'
+import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { assertNoOverlap } from '../doors/attached.ts'
 import type { Doors } from '../doors/doors.ts'
 import { assertInterfaceFree } from '../doors/host-interface.ts'
 import { assertForwarding } from '../doors/nat.ts'
@@ -84,7 +86,7 @@ export interface PlannerParts extends HostParts<'host' | 'records' | 'peers'> {
   readonly roundTrips: RoundTrips
   readonly kernels: KernelChecks
   readonly images: Images
-  readonly doors: Pick<Doors, 'assertPortsFree'>
+  readonly doors: Pick<Doors, 'assertPortsFree' | 'agreed' | 'deviceOf'>
   /** Returns whether a host has been silent for so long that others take over its entities. */
   readonly isLost: (host: HostId) => boolean
 }
@@ -118,7 +120,11 @@ export class Planner {
     for (const entity of optional.flatMap(({ name }) => findByName(possible.spec.entities, name) ?? [])) {
       const spec = { ...possible.spec, entities: [entity] }
       const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
-      if (refusal === null) continue
+      if (refusal === null) {
+        const clash = await this.#findSubnetClash(entity, existing)
+        if (clash !== null) problems.set(entity.name, `${clash}; free that subnet or choose another one`)
+        continue
+      }
       const command = `violin jetway allow ${this.#parts.peers.nameOf(refusal.host)}`
       const flag = hostInterfaceOf(entity) === undefined ? '' : ' --reach host'
       problems.set(entity.name, `${refusal.reason}; permit it: ${command}${flag}`)
@@ -143,6 +149,26 @@ export class Planner {
     return (name === undefined ? assertForwarding() : assertInterfaceFree(name)).then(
       () => null,
       (error: unknown) => `${errorData(error).message}; ${errorData(error).remedy}`
+    )
+  }
+
+  /** Returns what already has the subnet in which a jetway gives this host an address; null: nothing. */
+  async #findSubnetClash(jetway: SpecEntity, existing: ViolinView | null): Promise<string | null> {
+    const { doors, records } = this.#parts
+    const subnet = hostAddressOf(jetway) ?? ''
+    const wanted = parseNetwork(subnet)
+    if (wanted === null) return null
+    // The door of a VIOLIN that has just been applied has no route yet.
+    for (const { id, name, spec } of records.view.violins.values())
+      for (const other of id === existing?.id ? [] : (spec?.entities ?? [])) {
+        const used = other.jetway?.enabled === true ? parseNetwork(hostAddressOf(other) ?? '') : null
+        if (used !== null && other.hosts[0] === jetway.hosts[0] && overlaps(used, wanted))
+          return `this host has ${hostAddressOf(other)} in ${name}`
+      }
+    const device = (existing && doors.deviceOf(existing.id, jetway.name)) ?? undefined
+    return assertNoOverlap({ name: jetway.name, subnet }, false, device).then(
+      () => null,
+      (error: unknown) => errorData(error).message
     )
   }
 

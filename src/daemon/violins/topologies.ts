@@ -187,8 +187,10 @@ export class Topologies {
         const planned = await this.#resolve(opened, update)
         const { existing } = planned
         const spec = await this.#nextSpec(topology, planned)
-        if (existing !== null && isDeepEqual(existing.spec, spec))
+        if (existing !== null && isDeepEqual(existing.spec, spec)) {
+          await this.#parts.doors.agreed.set(existing.id, spec.entities)
           return { planned, violin: this.#editor.acknowledge(existing) }
+        }
         if (
           existing === null
             ? this.#planner.findExisting(topology.name) !== null
@@ -199,6 +201,7 @@ export class Topologies {
           spec,
           ended: null
         })
+        await this.#parts.doors.agreed.set(violin.id, spec.entities)
         const others = new Set(
           existing === null || update ? [] : this.#defined.others(existing).map(({ name }) => name)
         )
@@ -261,6 +264,7 @@ export class Topologies {
       const end = await this.#editor.publish(violin, { spec: null, ended })
       await this.#defined.update(end, () => false)
       await this.labs.forget(end.id)
+      await this.#parts.doors.agreed.set(end.id, [])
       await this.#checks.update(end.id, undefined)
       return { violin, deletionHolders, end }
     })

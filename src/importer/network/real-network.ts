@@ -2,6 +2,7 @@
  * Connections between a lab and the machine that runs it: published ports become a jetway, and so do Docker's bridge and links
  * to the host if the host permits that. An import opens no other connection, but names the command that does.
  */
+import { hostRange, parseIpv4, type Subnet } from '#core/ip/ipv4.ts'
 import { isHostInterface } from '#core/spec/host-interface.ts'
 import {
   isSamePort,
@@ -9,6 +10,7 @@ import {
   parsePublishedPort,
   type PublishedPort
 } from '#core/spec/published-port.ts'
+import { maxEntities } from '#topology/schema.ts'
 import type { ForeignCommand, Notes, Place, OutsideLink } from '../foreign.ts'
 import type { NameAllocator } from '../name-allocator.ts'
 import type { Node } from '../node.ts'
@@ -84,14 +86,38 @@ export function jetwaysOf(
     }
   if (isBridged)
     jetways[naming.entityName('bridged', 'bridged')] = { lan, mode: 'nat', ip: bridgeGateway, optional: true }
-  for (const { network, hostInterface = '' } of hostLinks)
+  for (const { network, hostInterface = '', ip } of hostLinks)
     jetways[naming.entityName(hostInterface, 'host')] = {
       lan: lanNames.get(network),
       mode: 'bridge',
       interface: hostInterface,
+      ...(ip === undefined ? {} : { ip }),
       optional: true
     }
   return Object.keys(jetways).length === 0 ? {} : { jetways }
+}
+
+/** Returns the link of the host to the management network; empty: the lab leaves no room for it. */
+export function managementLinks(
+  violin: string,
+  ip: string | undefined,
+  nodes: readonly Node[],
+  subnet: Subnet | undefined
+): OutsideLink[] {
+  const [address, place] = [parseIpv4(ip ?? ''), nodes[0]?.foreign.place]
+  if (ip === undefined || address === null || subnet === undefined || place === undefined) return []
+  const used = nodes.flatMap(({ nics, addresses }) =>
+    nics.filter(({ network }) => network === portNetwork).map(({ foreign }) => addresses.get(foreign)?.ip)
+  )
+  const { first, last } = hostRange(subnet)
+  // The jetway of published ports needs an address, too.
+  const jetways = nodes.some(({ foreign }) => (foreign.ports ?? []).length > 0) ? 2 : 1
+  const hasRoom =
+    used.length + jetways <= last - first + 1 && nodes.length + jetways + maxHostLinks <= maxEntities
+  const isFree = address >= first && address <= last && !used.includes(address)
+  return hasRoom && isFree
+    ? [{ network: portNetwork, place, to: 'host', ip, hostInterface: `mgmt-${violin}` }]
+    : []
 }
 
 /** Returns the links that become interfaces of the host. A vLAN can have only one, as it can have only one bridge. */

@@ -12,7 +12,7 @@ import { isToolbox } from '../container.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
 import { diskWords } from '../disk.ts'
 import { type ForeignLab, type LabTool, Notes, type Place } from '../foreign.ts'
-import { noteSharedFolders } from '../formats/shared-folders.ts'
+import { noteSharedFolders, withOwnBinds } from '../formats/shared-folders.ts'
 import { chooseGateway } from '../former/gateways.ts'
 import { lineNeedsRouterImage, linePatterns, neededRouterImage } from '../former/line-patterns.ts'
 import { formerScript } from '../former/script.ts'
@@ -29,7 +29,14 @@ import {
   networksOf,
   statedNetworks
 } from '../network/numbering.ts'
-import { hasBridge, hostLinksOf, jetwaysOf, noteOutsideLinks, portNetwork } from '../network/real-network.ts'
+import {
+  hasBridge,
+  hostLinksOf,
+  jetwaysOf,
+  managementLinks,
+  noteOutsideLinks,
+  portNetwork
+} from '../network/real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
 import { startsServicesLater, isBashScript, needsRouterImage } from '../services/services.ts'
 import { noteMissingPrograms } from '../services/stand-in.ts'
@@ -122,14 +129,20 @@ function writeDraft(
   const name = options.name ?? violinNameOf(lab)
   const naming = new NameAllocator()
   const tool = toolOf(lab, options)
-  const nodes = lab.nodes.map((node) => readNode(node, tool, naming, notes, options))
+  // Copies of a lab get neither its folders nor its host, and neither did labs of earlier releases.
+  const isLive = options.isInSync === true && tool !== null && options.reader !== linePatterns
+  const bound = isLive ? withOwnBinds(lab.nodes, options.driver, notes) : lab.nodes
+  const nodes = bound.map((node) => readNode(node, tool, naming, notes, options))
   const lanNames = nameLans(nodes, naming)
   const { outside = [] } = lab
-  const hostLinks = options.isFormer === true ? [] : hostLinksOf(outside, lanNames)
+  const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
+  const management = isLive
+    ? managementLinks(name, lab.hostAddress, nodes, networks.subnets.get(portNetwork))
+    : []
+  const hostLinks = options.isFormer === true ? [] : hostLinksOf([...outside, ...management], lanNames)
   const unconnected = outside.filter((link) => !hostLinks.includes(link))
   noteOutsideLinks(unconnected, name, lanNames, notes)
   noteSharedFolders(lab.nodes, options.isInSync === true, notes)
-  const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
   const files = new OutputFiles(options.filesFolder, options.isFormer === true ? filesBytes : null, notes)
   const labFiles = tool === null ? {} : files.addFunctions(labFunctions(tool))
   // A machine without a seed cannot have the files of `defaults:`.
@@ -182,7 +195,7 @@ function isConfigured({ foreign }: Node): boolean {
 
 /** Returns the `near:` of each node with a shared folder, which only machines on one host have in common. */
 function nearnessOf(nodes: readonly Node[]): Map<Node, { readonly near: readonly string[] }> {
-  const [first, ...others] = nodes.filter(({ foreign }) => (foreign.shared ?? []).length > 0)
+  const [first, ...others] = nodes.filter(({ foreign }) => foreign.shared?.some(({ isOwn }) => !isOwn))
   return new Map(first === undefined ? [] : others.map((node) => [node, { near: [first.name] }]))
 }
 

@@ -203,7 +203,7 @@ function fileJetway(entity: TopologyEntity): FileJetway {
     bridge: mode === 'bridge' && hostInterface === undefined ? bridge : undefined,
     interface: hostInterface,
     ports,
-    ip: mode === 'bridge' ? undefined : nic?.ip,
+    ip: mode === 'bridge' && hostInterface === undefined ? undefined : nic?.ip,
     enabled: optional ? undefined : enabled,
     optional
   })

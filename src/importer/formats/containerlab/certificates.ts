@@ -3,6 +3,7 @@ import { reasonOf } from '#core/base/errors.ts'
 import { isAlias } from '#core/base/name.ts'
 import type { CertificateRequest, Folder, ForeignCertificates } from '../../foreign.ts'
 import type { CertificateSettings, ContainerlabFile } from './file.ts'
+import { containerNameOf } from './inventory.ts'
 
 const keySizes = { least: 1_024, usual: 2_048, most: 8_192 } as const
 const yearSeconds = 365 * 86_400
@@ -50,11 +51,16 @@ function settingsOf(lab: ContainerlabFile, node: string): CertificateSettings {
 
 function requestOf(lab: ContainerlabFile, labName: string, node: string): CertificateRequest {
   const settings = settingsOf(lab, node)
-  const { prefix = 'clab', topology } = lab.content
-  const before = (prefix ?? '') === '' ? [] : prefix === '__lab-name' ? [labName] : [prefix, labName]
+  const { topology } = lab.content
   const commonName = `${node}.${labName}.io`
   const addresses = (['mgmt-ipv4', 'mgmt-ipv6'] as const).flatMap((key) => topology.nodes[node]?.[key] ?? [])
-  const hosts = [node, [...before, node].join('-'), commonName, ...(settings.sans ?? []), ...addresses]
+  const hosts = [
+    node,
+    containerNameOf(lab, labName, node),
+    commonName,
+    ...(settings.sans ?? []),
+    ...addresses
+  ]
   return { name: node, commonName, hosts, ...strengthOf(settings) }
 }
 

@@ -12,7 +12,14 @@ import { commandsOf, delayOf } from './commands.ts'
 import { aliasCommands, resolverFiles } from './docker.ts'
 import { withToolVariables } from './environment.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './links.ts'
-import { isManaged, managementOf, statedManagementOf, statesManagementAddress } from './management.ts'
+import { inventoryOf } from './inventory.ts'
+import {
+  gatewayOf,
+  isManaged,
+  managementOf,
+  statedManagementOf,
+  statesManagementAddress
+} from './management.ts'
 import { genericVmDisk } from './vm.ts'
 import { vendorGuide } from '../../disk.ts'
 import { expandMagic, expandVariables, parseEnvFile } from './variables.ts'
@@ -132,6 +139,8 @@ function readExpanded(
       notes
     ),
     outside,
+    inventory: inventoryOf(lab, name, machines),
+    hostAddress: gatewayOf(lab, managed),
     ...certificatesOf(lab, name, machines, folder)
   }
 }

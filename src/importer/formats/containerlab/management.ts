@@ -19,11 +19,16 @@ export function statesManagementAddress(lab: ContainerlabFile, node: string): bo
   return statedAddress(lab, node, 'ipv4') !== null || statedAddress(lab, node, 'ipv6') !== null
 }
 
+/** Returns the IPv4 gateway, which is the host. */
+export function gatewayOf(lab: ContainerlabFile, nodes: readonly string[]): string {
+  return lab.content.mgmt?.['ipv4-gw'] ?? formatIpv4(hostRange(subnetOf(lab, nodes)).first)
+}
+
 /** Returns the vNIC and the commands of each node as Docker sets them: the gateway has the first address, and nodes the next ones. */
 export function managementOf(lab: ContainerlabFile, nodes: readonly string[]): Map<string, LinkedNode> {
   const subnet = subnetOf(lab, nodes)
   const { first, last } = hostRange(subnet)
-  const gateway = lab.content.mgmt?.['ipv4-gw'] ?? formatIpv4(first)
+  const gateway = gatewayOf(lab, nodes)
   const taken = new Set([gateway, ...nodes.map((node) => statedAddress(lab, node, 'ipv4'))])
   let next = first
   const choose = (): string | null => {

@@ -1,0 +1,92 @@
+/** Uses a running containerlab file from its host: by the management network, its bound folders, and `docker`. */
+import assert from 'node:assert/strict'
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { parse } from 'yaml'
+import { exec, inside, meshOf, remove, succeeded, until } from './world.ts'
+
+const work = mkdtempSync(join(tmpdir(), 'violin-lab-tools-'))
+const mesh = await meshOf('p1')
+after(async () => {
+  await mesh[Symbol.asyncDispose]()
+  rmSync(work, { recursive: true, force: true })
+})
+const home = mesh.host('p1')
+const read = (path: string): string => readFileSync(join(work, path), 'utf8')
+const addresses = async (): Promise<string> => succeeded(await home.run(['ip', '-4', 'address'])).stdout
+
+async function apply(name: string, nodes: string, head = ''): Promise<string> {
+  const file = join(work, `${name}.clab.yml`)
+  writeFileSync(
+    file,
+    `name: ${name}\n${head}\ntopology: { defaults: { kind: linux }, nodes: { ${nodes} } }\n`
+  )
+  return succeeded(await home.runViolin(['apply', file, '--driver', 'netns', '--pull', 'never'])).stderr
+}
+
+test('the host is the gateway of the management network, with its permission and a free subnet', async () => {
+  const node = 'A: { ports: ["8080:80"], labels: { ansible-group: web } }'
+  assert.match(await apply('one', node), /violin jetway allow p1 --reach host/)
+  assert.doesNotMatch(await addresses(), /172\.20\./)
+  await inside(home, 'one/a', 'touch', '/tmp/mark')
+  await home.violin('jetway', 'allow', 'p1', '--reach', 'host')
+  assert.doesNotMatch(await apply('one', node), /warning/)
+  succeeded(await home.run(['ping', '-c', '1', '-W', '10', '172.20.20.2']))
+  await inside(home, 'one/a', 'sh', '-c', 'ls /tmp/mark && ping -c 1 -W 10 172.20.20.1')
+  assert.match((await exec(home, 'one/a', 'wget', '-T', '5', `http://${home.address}`)).stderr, /unreachable/)
+
+  await apply('one', `b: {}, ${node}`)
+  const hosts = { 'clab-one-A': { ansible_host: '172.20.20.2' } }
+  assert.deepEqual(parse(read('clab-one/ansible-inventory.yml')), {
+    all: {
+      vars: { ansible_httpapi_use_proxy: false },
+      children: {
+        linux: { hosts: { ...hosts, 'clab-one-b': { ansible_host: '172.20.20.3' } } },
+        web: { hosts }
+      }
+    }
+  })
+
+  assert.match(await apply('two', 'a: {}'), /this host has 172\.20\.20\.1\/24 in one/)
+  await apply('one', node, 'mgmt: { ipv4-subnet: 172.21.0.0/24 }')
+  assert.deepEqual((await addresses()).match(/172\.2\S+/g), ['172.21.0.1/24'])
+  succeeded(await home.run(['ip', 'route', 'add', 'blackhole', '172.20.0.0/16']))
+  assert.match(await apply('two', 'a: {}'), /overlaps the route 172\.20\.0\.0\/16/)
+  await home.violin('jetway', 'forbid', 'p1')
+  await until('the address is gone', addresses, (text) => !text.includes('172.21.'))
+  for (const name of ['one', 'two']) await remove(home, name)
+})
+
+test('a folder that one node binds follows the lab, and a replaced file is kept', async () => {
+  mkdirSync(join(work, 'out'))
+  writeFileSync(join(work, 'out/result'), 'start\n')
+  const node = `a: { binds: ["out:/out"], exec: ["sh -c 'echo measured > /out/result'"] }`
+  await apply('binds', node)
+  await home.violin('save', 'binds')
+  assert.equal(read('out/result'), 'measured\n')
+  assert.deepEqual(globSync('.violin-replaced/*/out/result', { cwd: work }).map(read), ['start\n'])
+  await inside(home, 'binds/a', 'touch', '/tmp/mark')
+  writeFileSync(join(work, 'out/input'), 'edited')
+  await apply('binds', node)
+  assert.equal(await inside(home, 'binds/a', 'cat', '/tmp/mark', '/out/input'), 'edited')
+  await remove(home, 'binds')
+})
+
+test('a script runs `docker exec` and `docker cp`', async () => {
+  await apply('a-lab-whose-name-is-rather-long', 'First_Node: {}')
+  const script = String.raw`PATH=$1:$PATH node=a-lab-whose-name-is-rather-long-First_Node
+    echo unread | docker exec -t clab-$node sh -c 'cat; exit 3' || echo $?
+    echo input | B=b docker exec -ie "A=it's  a" --env=B -w /tmp -u root own-$node sh -c 'cat; echo "$A" $B $PWD'
+    mkdir -p from/sub back/sub; echo copied > from/sub/file
+    docker cp -q from/. $node:tmp
+    docker exec -d $node sh -c 'mkfifo /run/pipe; echo detached > /run/pipe'
+    docker cp $node:/tmp/sub back; cat back/sub/file
+    docker exec $node timeout 10 cat /run/pipe
+    docker run alpine || echo $?`
+  const adapters = join(import.meta.dirname, '../../bin/adapters')
+  const { stdout, stderr } = succeeded(await home.run(['sh', '-ec', script, 'sh', adapters], { cwd: work }))
+  assert.equal(stdout, "3\ninput\nit's  a b /tmp\ncopied\ndetached\n125\n")
+  assert.match(stderr, /^docker .*`docker run` is not supported.*\n$/)
+})
