@@ -160,7 +160,7 @@ class NetnsMachine implements Machine {
       tools,
       image,
       program: this.#program,
-      fileFolders: entity.files.map(({ path }) => dirname(path)),
+      fileFolders: [...entity.files, ...(entity.shared ?? [])].map(({ path }) => dirname(path)),
       memory,
       kept: this.#setup.kept,
       sharedHosts: this.#names.sharedFolder,
