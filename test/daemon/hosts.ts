@@ -40,6 +40,7 @@ export interface TestHost extends ControlPlane {
   readonly records: Records
   readonly mesh: Mesh
   readonly settings: Settings
+  readonly doors: Doors
   readonly renewal: Renewal
   readonly slotRecovery: SlotRecovery
   readonly eventLog: EventLog
@@ -296,6 +297,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
     ...plane,
     host,
     dir,
+    doors,
     settings,
     records,
     mesh,

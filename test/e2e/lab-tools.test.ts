@@ -71,7 +71,8 @@ test('a folder that one node binds follows the lab, and a replaced file is kept'
   writeFileSync(join(work, 'out/input'), 'edited')
   await apply('binds', node)
   assert.equal(await inside(home, 'binds/a', 'cat', '/tmp/mark', '/out/input'), 'edited')
-  await remove(home, 'binds')
+  await home.violin('stop', 'binds/a')
+  await home.violin('down', 'binds')
 })
 
 test('a script runs `docker exec` and `docker cp`', async () => {

@@ -207,7 +207,10 @@ export class RunningLab {
         saved.isComplete &&= isComplete
       } catch (error: unknown) {
         saved.skipped.push(`${join(lab, source)}: ${reasonOf(error)}`)
-        saved.isComplete = false
+        // A node that is stopped or has failed must not block `down` with a bind of its own. That copy goes to the trash.
+        const isOwnBind =
+          folder.path !== '/shared' && folders.filter((one) => one.source === source).length === 1
+        saved.isComplete &&= user === undefined && isOwnBind
       }
     }
     return { ...saved, skipped: saved.skipped.map((text) => printable(text, 1_000)) }
