@@ -4174,6 +4174,9 @@ components:
               isMemoryStated:
                 type: boolean
                 const: true
+              hasOnlyRoot:
+                type: boolean
+                const: true
               on:
                 type: string
                 minLength: 1
@@ -4285,6 +4288,10 @@ components:
               users:
                 type: boolean
                 const: true
+              usr:
+                type: string
+                enum:
+                  - host
               firmware:
                 type: string
                 enum:
@@ -5007,6 +5014,9 @@ components:
                   isMemoryStated:
                     type: boolean
                     const: true
+                  hasOnlyRoot:
+                    type: boolean
+                    const: true
                   on:
                     type: string
                     minLength: 1
@@ -5118,6 +5128,10 @@ components:
                   users:
                     type: boolean
                     const: true
+                  usr:
+                    type: string
+                    enum:
+                      - host
                   firmware:
                     type: string
                     enum:
