@@ -27,8 +27,8 @@ async function read(nodes: string, options: ReadOptions, mgmt = ''): Promise<str
 test('only a common folder keeps nodes together; copies and labs of release 0.3.0 stay as they were', async () => {
   const nodes = 'a: { binds: [x:/x, z:/root/.ssh] }, b: { binds: [y:/y] }, c: { binds: [y:/y] }'
   assert.deepEqual(await read(nodes, { followLab }), ['a /x', 'b /y', 'c /y b', 'mgmt-lab'])
-  const restarts = [1, 0]
-  const countRestarts = (): Promise<number> => Promise.resolve(restarts.shift() ?? 0)
+  const countRestarts = ({ entities }: Topology): Promise<number> =>
+    Promise.resolve(entities[0]?.shared?.length ?? 0)
   for (const options of [{}, { followLab, countRestarts }])
     assert.deepEqual(await read(nodes, options), ['a', 'b /y', 'c /y b'])
 })
