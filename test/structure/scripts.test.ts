@@ -7,7 +7,11 @@ const scripts = Object.keys((JSON.parse(read('package.json')) as { scripts: obje
 
 test('package.json has at most 20 scripts, and each one that a text names', () => {
   assert.ok(scripts.length <= 20)
-  for (const file of globSync(['{src,sim,test,tools,examples}/**/*.ts', 'bin/*', '{README,CONTRIBUTING}.md']))
+  for (const file of globSync([
+    '{src,sim,test,tools,examples}/**/*.ts',
+    'bin/!(adapters)',
+    '{README,CONTRIBUTING}.md'
+  ]))
     for (const [, name = ''] of read(file).matchAll(/npm run (?:--silent )?(\w+(?::\w+)?)/g))
       assert.ok(scripts.includes(name), `${file}: ${name}`)
 })
