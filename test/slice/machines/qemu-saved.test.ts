@@ -67,6 +67,10 @@ before(async () => {
     echo before >/tmp/in; until grep -q before /tmp/out; do usleep 50000; done`)
 }, patience)
 
+test('a card has a speed and is full duplex', patience, async () => {
+  assert.equal(await sh('cd /sys/class/net/eth1 && cat speed duplex'), '10000\nfull')
+})
+
 test('a machine continues after a save that failed, and after one that was cancelled', patience, async () => {
   await saving().pause()
   await assert.rejects(saving().save(join(world.folder, 'missing')), /ENOENT/)
@@ -116,6 +120,7 @@ test('refuses a damaged state, and one of another QEMU, accelerator or hardware'
     described(/"version":"[\d.]+"/, '"version":"6.2"'),
     /with QEMU 6\.2, but this host has \d/
   )
+  await described(/"format":\d+/, '"format":1')
   await assert.rejects(described(/i440fx-[\d.]+/, 'i440fx-6.2'), /with the machine type pc-i440fx-6\.2, but/)
   await assert.rejects(
     verifySaved(saved, { ...setup, acceleration: 'kvm' }),

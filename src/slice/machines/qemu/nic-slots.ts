@@ -21,6 +21,8 @@ import {
 /** Folder of the sockets in the jail. */
 export const jailSockets = '/s'
 const lastSlot = 31
+/** In Mb/s, as a veth reports. It limits nothing, but LACP aggregates no ports without a speed. */
+const speed = 10_000
 /** Time for a guest to release a device. */
 const unplugTimeoutMs = 30_000
 
@@ -116,7 +118,7 @@ export class NicSlots {
     if (slot > lastSlot)
       throw new ViolinError('refused', 'the machine has no free slot for another vNIC', 'restart it')
     const model = this.#setup.entity.nicModel ?? 'virtio'
-    return this.#add(name, { slot, model, mac, mtu, socket: `${jailSockets}/nic${slot}` })
+    return this.#add(name, { slot, model, mac, mtu, speed, socket: `${jailSockets}/nic${slot}` })
   }
 
   #add(name: string, nic: QemuNic): QemuNic {

@@ -16,6 +16,8 @@ export interface QemuNic {
   readonly mac: Mac
   /** An emulated card cannot announce it, so the guest has to set it. */
   readonly mtu: number
+  /** The speed that a virtio card reports, Mb/s. Absent: none, as in a machine that release 0.3.0 has saved. */
+  readonly speed?: number
   /** Path of the listening socket, as QEMU sees it; without commas. */
   readonly socket: string
 }
@@ -84,7 +86,7 @@ function netdev(nic: QemuNic): Readonly<Record<string, unknown>> {
 }
 
 function device(nic: QemuNic, acceleration: Acceleration): Properties {
-  const { model, mac, mtu, slot } = nic
+  const { model, mac, mtu, slot, speed } = nic
   // Without a ROM, the firmware does not try to boot from the network.
   const common = { id: deviceId(nic), netdev: netdevId(nic), mac, addr: slot.toString(16), romfile: '' }
   if (model !== 'virtio') return { driver: model, ...common }
@@ -92,6 +94,7 @@ function device(nic: QemuNic, acceleration: Acceleration): Properties {
     driver: 'virtio-net-pci',
     ...common,
     host_mtu: mtu,
+    ...(speed === undefined ? {} : { speed, duplex: 'full' }),
     // QEMU would not pass a later change of offloads to the back end.
     ctrl_guest_offloads: false,
     // Without KVM, QEMU 7.2 crashes when a vhost-user device uses MSI-X.

@@ -26,7 +26,9 @@ import {
 } from './platform.ts'
 
 /** Increases with each change of this folder, and of the devices that QEMU gets. */
-const format = 1
+const format = 2
+/** In format 1, vNICs have no speed, and disk images lack VIOLIN's agent. */
+const readableFormats: readonly number[] = [1, format]
 export const savedNames = { memory: 'memory', overlay: 'overlay', machine: 'machine' } as const
 const maxDescriptionBytes = 16 * 2 ** 20
 /** The state of devices, with the memory of the display and the firmware. */
@@ -93,7 +95,7 @@ export async function checkSaved(folder: string, setup: PlatformSetup): Promise<
   const { name } = setup.entity
   const saved = await readDescription(folder).catch(() => null)
   if (saved === null) throw damaged('description', name)
-  if (saved.format !== format)
+  if (!readableFormats.includes(saved.format))
     throw new ViolinError(
       'refused',
       `the memory of ${name} was saved by another release of VIOLIN`,
