@@ -122,10 +122,8 @@ test('refuses a damaged state, and one of another QEMU, accelerator or hardware'
   )
   await described(/"format":\d+/, '"format":1')
   await assert.rejects(described(/i440fx-[\d.]+/, 'i440fx-6.2'), /with the machine type pc-i440fx-6\.2, but/)
-  await assert.rejects(
-    verifySaved(saved, { ...setup, acceleration: 'kvm' }),
-    /accelerator tcg, but this host has kvm/
-  )
+  await assert.rejects(described(/"tcg"/, '"kvm"'), /accelerator kvm, but this host has tcg/)
+  await verifySaved(saved, { ...setup, acceleration: 'kvm' })
   await assert.rejects(
     verifySaved(saved, { ...setup, entity: { ...entity, memoryMiB: 192 } }),
     /another `memory:`/

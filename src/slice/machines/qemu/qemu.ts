@@ -3,7 +3,7 @@
  * vNICs. Its system is one of VIOLIN's images (image-guest.ts), or a disk image (disk-guest.ts).
  */
 import type { ChildProcess } from 'node:child_process'
-import { closeSync } from 'node:fs'
+import { closeSync, rmSync } from 'node:fs'
 import type { Duplex, Readable } from 'node:stream'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -12,11 +12,20 @@ import { printable } from '#core/base/printable.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
+import { maxWarnings } from '#core/spec/limits.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { kvmDevice, qemuProgram } from '#process/qemu.ts'
 import type { SliceSpec } from '#slice/contract.ts'
-import { imageDisk, type Layer, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
+import {
+  imageDisk,
+  type Layer,
+  type Machine,
+  type MachineEvents,
+  maxWarningLength,
+  type MachineSetup,
+  type StartMachine
+} from '../contract.ts'
 import { changeScript } from '../guest-setup.ts'
 import { hostsChange } from '../hosts-file.ts'
 import { cableScript, namingScript, negotiationScript } from '../virtual/archive.ts'
@@ -31,7 +40,7 @@ import {
   savedStateFd,
   sessionPorts
 } from './command-line.ts'
-import { Commands } from './commands.ts'
+import { Commands, fieldsOf } from './commands.ts'
 import { prepareDisk } from './disk.ts'
 import type { Guest, LiveState, PreparedGuest } from './guest.ts'
 import { prepareImage } from './image-guest.ts'
@@ -56,6 +65,8 @@ const slowness: Readonly<Record<Acceleration, number>> = { kvm: 1, tcg: 3 }
 /** Time for QEMU to write its disks and end, after which it is killed. */
 const quitTimeoutMs = 5_000
 const loadTimeoutMs = 90_000
+/** Why KVM has stopped a machine, by the machine's folder. Its later starts in this slice are emulated. */
+const kvmFaults = new Map<string, string>()
 
 /** Starts an entity of driver `qemu`. The machine dies with the calling thread, which must be the main one. */
 export const startQemu: StartMachine = (setup) => new QemuMachine(setup)
@@ -83,8 +94,12 @@ interface Pause {
 
 class QemuMachine implements Machine {
   readonly #setup: MachineSetup
-  readonly #lifecycle: Lifecycle
-  readonly #started: Promise<void>
+  #lifecycle: Lifecycle
+  #started: Promise<void>
+  /** Why it is emulated although its host has KVM. */
+  #emulationReason: string | undefined
+  /** Whether the guest has shown that it runs, so that KVM is not the cause of a failure. */
+  #hasRun = false
   #running: Running | null = null
   #nics: NicSlots | null = null
   #state: LiveState
@@ -95,15 +110,13 @@ class QemuMachine implements Machine {
   constructor(setup: MachineSetup) {
     this.#setup = setup
     this.#state = { entity: setup.entity, macs: setup.macs, names: setup.names }
-    this.#lifecycle = new Lifecycle(setup, {
-      pid: () => this.#running?.child.pid,
-      kill: (reason) => {
-        if (this.#running === null) return
-        killJail(this.#running.child)
-        this.#running.guest.end(reason)
-      }
-    })
+    this.#emulationReason = kvmFaults.get(setup.folder)
+    this.#lifecycle = this.#newLifecycle()
     this.#started = this.#start().catch((error: unknown) => this.#lifecycle.fail(errorData(error).message))
+  }
+
+  get #acceleration(): Acceleration {
+    return this.#emulationReason === undefined ? (this.#setup.acceleration ?? 'tcg') : 'tcg'
   }
 
   get layer(): Layer | undefined {
@@ -202,13 +215,62 @@ class QemuMachine implements Machine {
     ports.close()
   }
 
+  #newLifecycle(): Lifecycle {
+    const events: MachineEvents = { ...this.#setup.events, state: (...report) => this.#report(...report) }
+    const kill = (reason: string): void => {
+      if (this.#running === null) return
+      killJail(this.#running.child)
+      this.#running.guest.end(reason)
+    }
+    return new Lifecycle({ ...this.#setup, events }, { pid: () => this.#running?.child.pid, kill })
+  }
+
+  /** Reports a state, except for a failed boot with KVM, which is repeated with emulation. */
+  #report(...[state, reason, warnings = []]: Parameters<MachineEvents['state']>): void {
+    const { events, saved, copy } = this.#setup
+    const running = this.#running
+    if (state === 'running') this.#hasRun = true
+    // The guest can read the copy of its files only once.
+    const hasReadCopy = running?.prepared.image !== undefined && copy?.stream.readableDidRead === true
+    const canRepeat = running !== null && !this.#hasRun && saved === undefined && !hasReadCopy
+    if (state === 'failed' && this.#acceleration === 'kvm' && canRepeat) {
+      this.#emulationReason = `it did not start with KVM: ${reason}`
+      this.#lifecycle = this.#newLifecycle()
+      this.#started = this.#relaunch(running).catch((error: unknown) =>
+        this.#lifecycle.fail(errorData(error).message)
+      )
+      return
+    }
+    const why = this.#emulationReason
+    const own =
+      why === undefined ? [] : [printable(`it is emulated and slow, because ${why}`, maxWarningLength)]
+    events.state(state, reason, [...own, ...warnings].slice(0, maxWarnings))
+  }
+
+  async #relaunch({ ended, ports, prepared }: Running): Promise<void> {
+    const { entity, folder, detach } = this.#setup
+    this.#running = null
+    await ended
+    ports.close()
+    for (const { name } of entity.nics) detach(name)
+    rmSync(socketsFolder(folder), { recursive: true })
+    await this.#launch(prepared, null)
+  }
+
   async #start(): Promise<void> {
     const setup = this.#setup
     setup.events.state('booting', '')
     const saved = setup.saved === undefined ? null : await verifySaved(setup.saved, setup)
     const disk = imageDisk(setup)
     const prepared = await (disk === null ? prepareImage(setup) : prepareDisk(setup, disk))
-    const acceleration = setup.acceleration ?? 'tcg'
+    if (saved !== null)
+      this.#emulationReason =
+        saved.platform.acceleration === (setup.acceleration ?? 'tcg') ? undefined : 'it was saved without KVM'
+    await this.#launch(prepared, saved)
+  }
+
+  async #launch(prepared: PreparedGuest, saved: SavedMachine | null): Promise<void> {
+    const [setup, acceleration] = [this.#setup, this.#acceleration]
     const nics = (this.#nics = new NicSlots(setup, acceleration, saved?.nics))
     const incoming = saved === null ? [] : ['-S', '-incoming', `fd:${savedStateFd}`]
     const spawn = await jailStarter({
@@ -255,7 +317,8 @@ class QemuMachine implements Machine {
     prepared: PreparedGuest,
     saved: SavedMachine | null
   ): Omit<Running, 'nics' | 'prepared'> {
-    const { entity, events, folder, acceleration = 'tcg' } = this.#setup
+    const { entity, events, folder } = this.#setup
+    const [lifecycle, acceleration] = [this.#lifecycle, this.#acceleration]
     const streams = (child.stdio as readonly unknown[]).slice(firstChannelFd) as [
       Duplex,
       Duplex,
@@ -264,20 +327,27 @@ class QemuMachine implements Machine {
     ]
     const [qmp, serial, control, guestAgent] = streams
     serial.on('error', () => serial.destroy())
+    control.once('data', () => (this.#hasRun = true))
     let killed = 0
     const lastLines = watchConsole([serial, child.stderr as Readable], (programs) =>
       events.killed((killed += programs), entity.memoryMiB)
     )
     const ended = untilEnded(child)
-    void ended.then((outcome) => this.#lifecycle.fail(`${outcome}: ${lastLines() || 'no console output'}`))
+    void ended.then((outcome) => lifecycle.fail(`${outcome}: ${lastLines() || 'no console output'}`))
     const monitor = new Commands(qmp, 'QEMU')
     // If this fails, QEMU has ended, and its messages have the reason.
     monitor.run('qmp_capabilities').catch(() => null)
     monitor.onEvent((event, { reason, action }) => {
       // QEMU pauses a machine whose disk cannot be written.
       if (event === 'BLOCK_IO_ERROR' && action === 'stop')
-        this.#lifecycle.fail(`its disk failed: ${printable(String(reason), 100)}`)
+        lifecycle.fail(`its disk failed: ${printable(String(reason), 100)}`)
     })
+    if (acceleration === 'kvm')
+      onKvmFault(monitor, () => {
+        const reason = 'KVM stopped it with an internal error'
+        kvmFaults.set(folder, reason)
+        lifecycle.fail(reason)
+      })
     const ports = new SessionPorts(monitor, socketsFolder(folder))
     const pauses = new Pauses(monitor, saved === null ? 0 : 1)
     const connections = {
@@ -292,7 +362,7 @@ class QemuMachine implements Machine {
       saved,
       slowness: slowness[acceleration]
     }
-    return { child, ended, monitor, ports, pauses, guest: prepared.connect(connections, this.#lifecycle) }
+    return { child, ended, monitor, ports, pauses, guest: prepared.connect(connections, lifecycle) }
   }
 
   async #load({ child, monitor, nics, guest, ports }: Running, saved: SavedMachine): Promise<void> {
@@ -318,7 +388,7 @@ class QemuMachine implements Machine {
   async #write(folder: string, signal: AbortSignal): Promise<void> {
     const { monitor, guest, nics, prepared } = this.#assertRunning()
     const { entity, names } = this.#state
-    const setup = { ...this.#setup, entity }
+    const setup = { ...this.#setup, entity, acceleration: this.#acceleration }
     const devices = {
       nics: nics.saved(),
       platform: await runningPlatform(monitor, setup, prepared.image?.layout ?? null)
@@ -372,6 +442,18 @@ class QemuMachine implements Machine {
     await guest.change(arrivals + naming + settings + cableScript(entity), state)
     this.#state = state
   }
+}
+
+/** Calls back if KVM cannot run the guest, as in some nested machines. QEMU then only pauses, possibly before it sends events. */
+function onKvmFault(monitor: Commands, handle: () => void): void {
+  const check = async (): Promise<void> => {
+    const { status } = fieldsOf(await monitor.run('query-status').catch(() => null))
+    if (status === 'internal-error') handle()
+  }
+  void check()
+  monitor.onEvent((event) => {
+    if (event === 'STOP') void check()
+  })
 }
 
 /** Returns a script that advances the guest's time of day, which has stood still. Its timers use a clock that never jumps. */

@@ -79,7 +79,9 @@ export function assertSameHost(name: string, saved: Platform, present: Platform)
   }
   compare('version', 'QEMU', 'install that version again, or take a new checkpoint')
   compare('machineType', 'the machine type', 'install that QEMU again, or take a new checkpoint')
-  compare('acceleration', 'the accelerator', 'restore the access to /dev/kvm and VIOLIN_ACCEL as they were')
+  // Every host can emulate.
+  if (saved.acceleration !== 'tcg')
+    compare('acceleration', 'the accelerator', 'restore the access to /dev/kvm and VIOLIN_ACCEL as they were')
   if (saved.layout !== present.layout)
     refuse(
       'with the kernel of another release of VIOLIN',
