@@ -1,21 +1,31 @@
-/** Builds a disk image of Debian with systemd, cloud-init, the guest agent and FRR, which boots by BIOS and by UEFI. */
+/**
+ * Builds a disk image of Debian 12 with the services and network settings that debian-cloud-images gives `genericcloud`.
+ * Like that, it has no guest agent, and boots by BIOS and by UEFI. It has FRR instead of editors and manuals.
+ */
 import { join } from 'node:path'
 import { execute } from '../machines/execute.ts'
 import { bootstrap, cached } from '../machines/systems.ts'
 
 const packages = [
-  ...['systemd-sysv', 'udev', 'dbus', 'kmod', 'procps', 'login', 'passwd', 'iproute2', 'iputils-ping'],
-  ...['cloud-init', 'qemu-guest-agent', 'frr', 'initramfs-tools', 'zstd', 'linux-image-cloud-amd64'],
-  ...['grub-pc-bin', 'grub-efi-amd64-bin', 'dosfstools', 'mtools', 'fdisk']
+  ...['init', 'udev', 'dbus', 'kmod', 'procps', 'login', 'passwd', 'iproute2', 'linux-image-cloud-amd64'],
+  // The class SYSTEM_BOOT.
+  ...['sudo', 'libpam-systemd', 'systemd-resolved', 'libnss-myhostname', 'netplan.io', 'polkitd', 'apparmor'],
+  ...['unattended-upgrades', 'zstd', 'iptables', 'iputils-ping', 'netbase', 'systemd-timesyncd'],
+  // The classes CLOUD and GENERIC.
+  ...['openssh-server', 'cloud-initramfs-growroot', 'cloud-init', 'cloud-guest-utils'],
+  ...['grub-pc-bin', 'grub-efi-amd64-bin', 'dosfstools', 'mtools', 'fdisk', 'e2fsprogs', 'frr']
 ]
 
 /** Runs in the new system, and leaves the start of the disk in /head: the boot loaders and the table of partitions. */
 const makeHead = String.raw`set -e
 echo 'LABEL=root / ext4 defaults 0 0' >/etc/fstab
 : >/etc/machine-id
-: >/etc/resolv.conf
-# Its keys take long to generate in an emulated machine, and there is no SSH server.
-echo 'ssh_genkeytypes: []' >/etc/cloud/cloud.cfg.d/no-keys.cfg
+: >/etc/hostname
+systemctl enable systemd-networkd.service systemd-resolved.service
+ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf
+rm /etc/ssh/ssh_host_*
+# Other keys take long to generate in an emulated machine.
+echo 'ssh_genkeytypes: [ed25519]' >/etc/cloud/cloud.cfg.d/keys.cfg
 cat >/tmp/grub.cfg <<END
 search.fs_label root root
 linux /vmlinuz root=LABEL=root rw console=ttyS0 quiet mitigations=off

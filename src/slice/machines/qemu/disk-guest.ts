@@ -3,6 +3,7 @@
  * so whatever cannot be applied to the running machine becomes a warning.
  */
 import type { Duplex } from 'node:stream'
+import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
@@ -12,12 +13,13 @@ import { failSession } from '#process/sessions/fail-session.ts'
 import { stallTimer } from '#process/stall.ts'
 import type { Layer, MachineSetup } from '../contract.ts'
 import { guestPath } from '../guest-setup.ts'
-import { Agent } from '../virtual/agent.ts'
+import type { AgentEvents } from '../virtual/agent.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
 import { GuestAgent, sessionScript } from './guest-agent.ts'
 import type { Connections, Guest, LiveState } from './guest.ts'
 import { overlayLayer } from './overlay-layer.ts'
+import { PortAgent } from './port-agent.ts'
 import { OverlaySender } from './release-0.3/overlay-sender.ts'
 import type { GuestState } from './saving/saved-folder.ts'
 import type { Seed } from './seed.ts'
@@ -43,12 +45,16 @@ export interface DiskGuestParts {
 
 export class DiskGuest implements Guest {
   readonly #parts: DiskGuestParts
-  readonly #agent: GuestAgent
+  /** The agent that the seed starts. While it does not run, requests go to QEMU's guest agent. */
+  readonly #agent: PortAgent
+  #hasAgent: boolean
+  readonly #scripts = new SerialQueue()
+  readonly #qemuAgent: GuestAgent
   readonly #console: SerialConsole
   readonly sessions: Sessions
   readonly layer: Layer
   readonly #sender: OverlaySender
-  /** The process of each session, which leads its group. */
+  /** The process of each session of QEMU's guest agent, which leads its group. */
   readonly #processes = new Map<string, Promise<unknown>>()
   /** The ids of those that have started. */
   readonly #pids: Map<string, number>
@@ -58,16 +64,19 @@ export class DiskGuest implements Guest {
   constructor(parts: DiskGuestParts) {
     const { connections, setup } = parts
     this.#parts = parts
-    this.#agent = new GuestAgent(connections, setup.entity.name)
+    this.#qemuAgent = new GuestAgent(connections, setup.entity)
     this.layer = overlayLayer(parts.overlay, connections.pauses, () => this.#sync())
     this.#sender = new OverlaySender(parts.overlay, connections.pauses, () => this.#sync())
     const saved = connections.saved?.guest
+    this.#agent = new PortAgent(connections, this.#agentEvents())
+    this.#hasAgent = saved?.hasAgent === true
     this.#console = new SerialConsole(connections.serial, Buffer.from(saved?.console ?? '', 'base64'))
     this.#pids = new Map(Object.entries(saved?.processes ?? {}))
     this.sessions = new Sessions(
       {
-        exec: (id, ports) => void this.#runSession(id, ports),
-        terminal: () => undefined,
+        exec: (id, ports) =>
+          this.#hasAgent ? this.#agent.exec(id, ports) : void this.#runSession(id, ports),
+        terminal: (id, port) => this.#agent.terminal(id, port),
         signal: (id, signal) => void this.#signal(id, signal).catch(() => undefined)
       },
       (number) => connections.ports.open(number),
@@ -75,18 +84,22 @@ export class DiskGuest implements Guest {
     )
     connections.monitor.onEvent((event) => {
       if (event !== 'RESET') return
-      this.#agent.reset('the machine has rebooted')
+      const reason = `${setup.entity.name} has rebooted`
+      this.sessions.end(reason)
+      this.#agent.reset(reason)
+      this.#qemuAgent.reset(reason)
+      this.#hasAgent = false
       this.#pids.clear()
       this.#hasReported = false
     })
-    this.#awaitBoot()
+    if (saved === undefined) this.#awaitBoot()
   }
 
   session(request: SessionRequest, stream: Duplex): void {
     if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
     const { changedFiles, diskRoomMiB, entity } = request
     if (changedFiles !== true && !this.#sender.isMoving)
-      return this.sessions.serve(withoutTerminal(request), stream)
+      return this.sessions.serve(this.#hasAgent ? request : withoutTerminal(request), stream)
     stream.on('error', () => stream.destroy()).resume()
     if (changedFiles !== true)
       return failSession(
@@ -103,21 +116,21 @@ export class DiskGuest implements Guest {
   saved(): GuestState {
     const sessions = this.sessions.saved()
     const processes = Object.fromEntries([...this.#pids].filter(([id]) => sessions.running.includes(id)))
-    return { sessions, processes, console: this.#console.latest.toString('base64') }
+    return { sessions, hasAgent: this.#hasAgent, processes, console: this.#console.latest.toString('base64') }
   }
 
   run(script: string): Promise<void> {
-    return this.#agent.run(['sh', '-c', script])
+    const runInput = `PATH=/${toolsFolder}:${guestPath}:$PATH; exec sh -ec 'eval "$(cat)"' >&2`
+    return this.#scripts.run(() =>
+      this.#hasAgent ? this.#agent.change(script) : this.#qemuAgent.run(['sh', '-c', runInput], script)
+    )
   }
 
   async change(script: string, state: LiveState): Promise<void> {
     const { seed } = this.#parts
     if (seed === null) return
-    const store = 'mkdir -p "${1%/*}" && cat >"$1.new" && mv "$1.new" "$1"'
-    const run = `PATH=/${toolsFolder}:${guestPath}; cat >/run/violin/change; exec sh -e /run/violin/change >&2`
     try {
-      await this.#agent.run(['sh', '-c', store, 'sh', seed.laterArchive], seed.archiveOf(state))
-      await this.#agent.run(['sh', '-c', run], script)
+      await this.run(seed.storeScript(state) + script)
     } catch (error: unknown) {
       this.#warn(`a change of its addresses, routes or names is not applied: ${errorData(error).message}`)
     }
@@ -145,41 +158,43 @@ export class DiskGuest implements Guest {
   end(reason: string): void {
     this.sessions.end(reason)
     this.#console.end(reason)
-    this.#agent.reset(reason)
+    this.#qemuAgent.reset(reason)
   }
 
   #awaitBoot(): void {
     const { setup, lifecycle, connections, seed } = this.#parts
-    const report = (warnings: readonly string[]): void => {
-      lifecycle.up()
-      if (lifecycle.isRunning) lifecycle.warn(warnings)
-      else lifecycle.ready(warnings)
+    if (seed !== null) return lifecycle.after(seedTimeoutMs, () => this.#report([noSeedWarning]))
+    connections.monitor.run('query-status').then(
+      () => this.#report(setup.entity.start === undefined ? [] : [noServicesWarning]),
+      () => undefined
+    )
+  }
+
+  #report(warnings: readonly string[]): void {
+    const { lifecycle } = this.#parts
+    lifecycle.up()
+    if (lifecycle.isRunning) lifecycle.warn(warnings)
+    else lifecycle.ready(warnings)
+  }
+
+  #agentEvents(): AgentEvents {
+    const { lifecycle } = this.#parts
+    const once = (report: () => void): void => {
+      if (!this.#hasReported) report()
+      this.#hasReported = true
     }
-    const isBooting = connections.saved === null
-    if (seed === null && !isBooting) return
-    if (seed === null)
-      return void connections.monitor.run('query-status').then(
-        () => report(setup.entity.start === undefined ? [] : [noServicesWarning]),
-        () => undefined
-      )
-    const failed = (reason: string): void =>
-      lifecycle.isRunning ? this.#warn(reason) : lifecycle.fail(reason)
-    const ignore = (): void => undefined
-    const once =
-      <T>(handle: (value: T) => void) =>
-      (value: T): void => {
-        if (!this.#hasReported) handle(value)
-        this.#hasReported = true
-      }
-    const events = {
-      ready: once(report),
-      failed: once(failed),
-      started: ignore,
-      exit: ignore,
-      disconnected: ignore
+    return {
+      ...lifecycle.agentEvents(),
+      up: () => {
+        this.#hasAgent = true
+        lifecycle.up()
+      },
+      ready: (warnings) => once(() => this.#report(warnings)),
+      failed: (reason) => once(() => (lifecycle.isRunning ? this.#warn(reason) : lifecycle.fail(reason))),
+      started: (id) => this.sessions.started(id),
+      exit: (id, status) => this.sessions.exited(id, status),
+      disconnected: () => void (this.#hasAgent = false)
     }
-    void new Agent(connections.control, { ...lifecycle.agentEvents(), ...events })
-    if (isBooting) lifecycle.after(seedTimeoutMs, () => report([noSeedWarning]))
   }
 
   #warn(text: string): void {
@@ -192,13 +207,13 @@ export class DiskGuest implements Guest {
   async #runSession(id: string, ports: readonly number[]): Promise<void> {
     const watchEnd = this.#parts.connections.ports.watcher(ports)
     const argv = ['setsid', 'sh', '-c', sessionScript, 'sh', ...ports.map(String)]
-    const started = this.#agent.start(argv)
+    const started = this.#qemuAgent.start(argv)
     this.#processes.set(id, started)
     try {
       const pid = await started
       if (typeof pid === 'number') this.#pids.set(id, pid)
       this.sessions.started(id)
-      this.sessions.exited(id, (await this.#agent.wait(pid)).status)
+      this.sessions.exited(id, (await this.#qemuAgent.wait(pid)).status)
     } catch (error: unknown) {
       this.sessions.failed(id, error)
     } finally {
@@ -208,19 +223,20 @@ export class DiskGuest implements Guest {
     }
   }
 
-  async #signal(id: string, signal: string): Promise<void> {
+  async #signal(id: string, signal: 'HUP' | 'KILL'): Promise<void> {
     await this.#processes.get(id)
     const pid = this.#pids.get(id)
-    if (pid !== undefined) await this.#agent.run(['sh', '-c', `kill -s ${signal} -- -${pid}`])
+    if (pid !== undefined) await this.#qemuAgent.run(['sh', '-c', `kill -s ${signal} -- -${pid}`])
+    else if (this.#hasAgent) this.#agent.signal(id, signal)
   }
 
   /** Makes the guest write its files, if it has an agent. */
   #sync(): Promise<void> {
-    return this.#agent.run(['sync']).catch(() => undefined)
+    return this.run('sync\n').catch(() => undefined)
   }
 }
 
-/** The guest agent has no terminals, so `script` of util-linux creates one. Its size cannot change. */
+/** QEMU's guest agent has no terminals, so `script` of util-linux creates one. Its size cannot change. */
 function withoutTerminal({ terminal, ...request }: SessionRequest): SessionRequest {
   if (terminal === undefined) return request
   const command = `stty rows ${Number(terminal.rows)} cols ${Number(terminal.columns)}; exec ${request.argv.map((word) => quote(word)).join(' ')}`

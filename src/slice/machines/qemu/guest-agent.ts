@@ -1,10 +1,11 @@
 /**
- * Runs programs in a machine with a disk image through QEMU's guest agent. The agent cannot stream, so it only starts and
- * reaps the program of a session, whose bytes pass the same ports as in the other virtual machines.
+ * Runs programs through QEMU's guest agent, in a disk image in which the seed has started no agent. It cannot stream, so it
+ * only starts and reaps the program of a session, whose bytes pass the same ports as in the other virtual machines.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { Commands, type Fields, fieldsOf } from './commands.ts'
 import type { Connections } from './guest.ts'
 import { openInGuest } from './session-ports.ts'
@@ -41,13 +42,16 @@ export class GuestAgent {
   readonly #commands: Commands
   readonly #monitor: Commands
   readonly #name: string
+  readonly #remedy: string
   /** Increases when the guest reboots or ends, after which its process ids mean nothing. */
   #boot = 0
 
-  constructor({ guestAgent, monitor }: Connections, name: string) {
+  constructor({ guestAgent, monitor }: Connections, { name, seed }: SpecEntity) {
     this.#commands = new Commands(guestAgent, 'the guest agent')
     this.#monitor = monitor
     this.#name = name
+    this.#remedy =
+      seed === 'none' ? 'install qemu-guest-agent in its disk image' : 'wait until cloud-init has started one'
   }
 
   /** Throws ViolinError `refused` if no agent runs in the guest. */
@@ -56,7 +60,7 @@ export class GuestAgent {
     throw new ViolinError(
       'refused',
       `no guest agent runs in ${this.#name}`,
-      'install qemu-guest-agent in its disk image, or use violin console'
+      `${this.#remedy}, or use violin console`
     )
   }
 

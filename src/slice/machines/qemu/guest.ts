@@ -57,7 +57,7 @@ export interface Guest {
   readonly sessions: Sessions
   readonly layer: Layer
   saved(): GuestState
-  /** Runs a short script with the system's own commands. Throws ViolinError. */
+  /** Runs a short script (`sh -e`). Throws ViolinError. */
   run(script: string): Promise<void>
   /** Serves a session. Never throws. */
   session(request: SessionRequest, stream: Duplex): void

@@ -15,7 +15,6 @@ import { moduleEntries } from '#images/tiny-archive.ts'
 import { pcFiles } from '#process/guest-system.ts'
 import { imageProgram, type Layer, type MachineSetup } from '../contract.ts'
 import { type HostFolder, hostFolders } from '../stored-files.ts'
-import { Agent } from '../virtual/agent.ts'
 import { entityArchive, stopMsOf } from '../virtual/archive.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
@@ -24,6 +23,7 @@ import { feedPort, Sessions } from '../virtual/sessions.ts'
 import { controlPort, imageFd, slots } from './command-line.ts'
 import { type Connections, type Guest, type PreparedGuest, refuse } from './guest.ts'
 import { imageAsDisk } from './image-as-disk.ts'
+import { PortAgent } from './port-agent.ts'
 import type { GuestState } from './saving/saved-folder.ts'
 
 /** Minimum memory for Debian's kernel for PCs, which unpacks itself. */
@@ -132,54 +132,30 @@ function mountScript(folders: readonly HostFolder[], hasShared: boolean): string
 }
 
 class ImageGuest implements Guest {
-  readonly #agent: Agent
+  readonly #agent: PortAgent
   readonly sessions: Sessions
   readonly layer: Layer
   readonly #haltMs: number
-  /** For each session, the function that watches for the end of its ports. */
-  readonly #watchers = new Map<string, () => void>()
 
   constructor(
     { entity, copy }: MachineSetup,
-    { control, ports, slowness, lastLines, saved }: Connections,
+    connections: Connections,
     lifecycle: Lifecycle,
     haltMs: number
   ) {
+    const { ports, slowness, lastLines, saved } = connections
     this.#haltMs = haltMs * slowness
-    const agent = new Agent(control, {
+    const agent = new PortAgent(connections, {
       ...lifecycle.agentEvents(),
       up: () => {
         if (lifecycle.isBooting) ports.watcher([feedPort])()
         lifecycle.up()
       },
-      started: (id) => {
-        this.#watchers.get(id)?.()
-        this.sessions.started(id)
-      },
-      exit: (id, status) => {
-        this.#watchEnd(id)
-        this.sessions.exited(id, status)
-      }
+      started: (id) => this.sessions.started(id),
+      exit: (id, status) => this.sessions.exited(id, status)
     })
     this.#agent = agent
-    this.sessions = new Sessions(
-      {
-        exec: (id, numbers) => {
-          this.#watchers.set(id, ports.watcher(numbers))
-          agent.exec(id, numbers)
-        },
-        terminal: (id, number) => {
-          this.#watchers.set(id, ports.watcher([number]))
-          agent.terminal(id, number)
-        },
-        signal: (id, signal) => {
-          agent.signal(id, signal)
-          if (signal === 'KILL') this.#watchEnd(id)
-        }
-      },
-      (number) => ports.open(number),
-      slowness
-    )
+    this.sessions = new Sessions(agent, (number) => ports.open(number), slowness)
     this.layer = guestLayer(entity.image, this.sessions, (script) => agent.change(script))
     if (copy !== undefined && saved === null)
       ports
@@ -216,10 +192,5 @@ class ImageGuest implements Guest {
 
   end(reason: string): void {
     this.sessions.end(reason)
-  }
-
-  #watchEnd(id: string): void {
-    this.#watchers.get(id)?.()
-    this.#watchers.delete(id)
   }
 }

@@ -69,6 +69,13 @@ export class Agent {
     this.#send('halt\n')
   }
 
+  /** Forgets the exchange with a guest that has rebooted, and rejects its upload. */
+  reset(reason: string): void {
+    this.#partialLine = ''
+    this.#queued?.splice(0)
+    this.#resolveReply?.({ status: 1, reason })
+  }
+
   /** Runs a script (`sh -e`). Only one upload may run at a time. Throws ViolinError `timeout` or `refused`. */
   async change(script: string): Promise<void> {
     if (this.#resolveReply !== null) throw new Error('another upload is running')

@@ -169,7 +169,9 @@ function hashOf(line: string): string {
 /** The part of a guest's state that is outside of QEMU. */
 export interface GuestState {
   readonly sessions: SavedSessions
-  /** The process of each session in a disk image. */
+  /** Whether VIOLIN's agent runs in a disk image. */
+  readonly hasAgent?: boolean
+  /** The process of each session that QEMU's guest agent has started. */
   readonly processes?: Readonly<Record<string, number>>
   /** The latest output of its serial port, in Base64. */
   readonly console?: string
