@@ -69,6 +69,15 @@ test('it routes with OSPF between a uml and a netns router, and has no warning',
   )
 })
 
+test('its boot waits for no network, and no unit fails', async () => {
+  const script = `systemctl is-system-running --wait; cloud-init status; networkctl --no-legend list 'eth*'
+    grep -o 'Applying network configuration from ds.*' /var/log/cloud-init.log; ! command -v qemu-ga`
+  assert.match(
+    await inside(home, 'os/vm', 'sh', '-c', script),
+    /^running\nstatus: done\n(.* routable +unmanaged\n){2}Applying .*'10\.0\.2\.\d+\/24'/
+  )
+})
+
 test('exec keeps the streams and the status apart, and cp copies in both directions', async () => {
   const script = 'cat; echo aside >/dev/stderr; exit 7'
   const outcome = await home.runViolin(['exec', 'os/vm', '--', 'sh', '-c', script], { input: 'typed\n' })

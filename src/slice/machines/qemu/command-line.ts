@@ -31,7 +31,27 @@ const processors: Readonly<Record<Acceleration, readonly string[]>> = {
   tcg: ['-accel', `tcg,tb-size=${translationCacheMiB}`, '-cpu', 'Nehalem,+rdrand']
 }
 
-export function commonArguments({ memoryMiB, cpus = 1 }: SpecEntity, acceleration: Acceleration): string[] {
+const usualQueueSize = 128
+/** Linux fills each entry of a receive queue with a page, and describes both in further structures. */
+const entryBytes = 4_400
+/** From this size on, a machine can spare the buffers. */
+const largeMemoryMiB = 4_096
+
+/**
+ * Returns the memory that QEMU gives a machine, MiB. QEMU 10.0.13 enlarges all queues to 1,024 entries, and has no setting
+ * for that. The guest gets the memory for their buffers in addition, so that `memory:` leaves its programs the same room.
+ */
+export function ramOf({ memoryMiB, nics }: SpecEntity, queueSize: number | null): number {
+  if (queueSize === null || queueSize <= usualQueueSize || memoryMiB >= largeMemoryMiB) return memoryMiB
+  const queues = controlPort + 2 + nics.length
+  return memoryMiB + Math.ceil((queues * (queueSize - usualQueueSize) * entryBytes) / 2 ** 20)
+}
+
+export function commonArguments(
+  { cpus = 1 }: SpecEntity,
+  ramMiB: number,
+  acceleration: Acceleration
+): string[] {
   const port = (number: number, device: string, name?: string): string[] => [
     '-device',
     `virtserialport,nr=${number},chardev=${device}${name === undefined ? '' : `,name=${name}`}`
@@ -41,7 +61,7 @@ export function commonArguments({ memoryMiB, cpus = 1 }: SpecEntity, acceleratio
     ['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
     // The PCI bus of this chipset accepts devices while the machine runs. The forwarder maps the memory.
     ['-machine', 'pc,memory-backend=ram', ...processors[acceleration], '-smp', String(cpus)],
-    ['-m', String(memoryMiB), '-object', `memory-backend-memfd,id=ram,size=${memoryMiB}M,share=on`],
+    ['-m', String(ramMiB), '-object', `memory-backend-memfd,id=ram,size=${ramMiB}M,share=on`],
     channels.flatMap((name, index) => ['-chardev', `socket,id=${name},fd=${firstChannelFd + index}`]),
     // A new id tells a saved guest that it continues, so that it does not repeat its random numbers.
     ['-device', 'vmgenid'],

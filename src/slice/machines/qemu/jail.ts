@@ -4,15 +4,17 @@
  */
 import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { dirname } from 'node:path'
+import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
-import { firmwareFolders, type QemuProgram } from '#process/qemu.ts'
+import { firmwareFolders, type QemuProgram, qemuProgram } from '#process/qemu.ts'
 import { run, spawnInGroups } from '#process/spawn.ts'
 import { processorGroups } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
-import { machineNiceness } from '../virtual/process.ts'
+import { machineNiceness, untilEnded } from '../virtual/process.ts'
+import { Commands, fieldsOf } from './commands.ts'
 
 export interface JailContents {
   readonly program: QemuProgram
@@ -44,6 +46,24 @@ export async function runInJail(contents: JailContents): Promise<string> {
     const reason = printable((error as { stderr?: string }).stderr?.trim() ?? '', maxErrorLength)
     throw new ViolinError('boot-failed', `${contents.program} failed: ${reason}`, 'run `violin doctor`')
   })
+}
+
+/** Returns the entries in the queue of a serial port; null: QEMU does not report them. No version number shows them. */
+export async function portQueueSize(): Promise<number | null> {
+  const argv = '-nodefaults -no-user-config -display none -accel tcg,tb-size=1 -S'.split(' ')
+  argv.push('-chardev', 'socket,id=monitor,fd=3', '-mon', 'chardev=monitor,mode=control')
+  argv.push('-device', 'virtio-serial-pci,id=ports,max_ports=1')
+  const spawn = await jailStarter({ program: qemuProgram, argv, mounts: [] })
+  const child = spawn(['ignore', 'ignore', 'ignore', 'pipe'])
+  const ended = untilEnded(child)
+  const monitor = new Commands(child.stdio[3] as Duplex, 'QEMU')
+  const queue = { path: '/machine/peripheral/ports/virtio-backend', queue: 0 }
+  monitor.run('qmp_capabilities').catch(() => null)
+  const status = await monitor.run('x-query-virtio-queue-status', queue).catch(() => null)
+  killJail(child)
+  await ended
+  const size = fieldsOf(status)['vring-num']
+  return typeof size === 'number' ? size : null
 }
 
 async function jailArguments({ program, argv, mounts, options = [] }: JailContents): Promise<string[]> {

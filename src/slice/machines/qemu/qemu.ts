@@ -37,6 +37,7 @@ import {
   commonArguments,
   firstChannelFd,
   imageFd,
+  ramOf,
   savedStateFd,
   sessionPorts
 } from './command-line.ts'
@@ -44,7 +45,7 @@ import { Commands, fieldsOf } from './commands.ts'
 import { prepareDisk } from './disk.ts'
 import type { Guest, LiveState, PreparedGuest } from './guest.ts'
 import { prepareImage } from './image-guest.ts'
-import { jailStarter, killJail } from './jail.ts'
+import { jailStarter, killJail, portQueueSize } from './jail.ts'
 import { serveDisk } from './nbd.ts'
 import { jailSockets, NicSlots } from './nic-slots.ts'
 import { loadState, saveState } from './saving/migration.ts'
@@ -100,6 +101,7 @@ class QemuMachine implements Machine {
   #emulationReason: string | undefined
   /** Whether the guest has shown that it runs, so that KVM is not the cause of a failure. */
   #hasRun = false
+  #ramMiB = 0
   #running: Running | null = null
   #nics: NicSlots | null = null
   #state: LiveState
@@ -263,6 +265,8 @@ class QemuMachine implements Machine {
     const saved = setup.saved === undefined ? null : await verifySaved(setup.saved, setup)
     const disk = imageDisk(setup)
     const prepared = await (disk === null ? prepareImage(setup) : prepareDisk(setup, disk))
+    this.#ramMiB =
+      saved === null ? ramOf(setup.entity, await portQueueSize()) : (saved.ramMiB ?? setup.entity.memoryMiB)
     if (saved !== null)
       this.#emulationReason =
         saved.platform.acceleration === (setup.acceleration ?? 'tcg') ? undefined : 'it was saved without KVM'
@@ -276,7 +280,7 @@ class QemuMachine implements Machine {
     const spawn = await jailStarter({
       program: qemuProgram,
       argv: [
-        ...commonArguments(setup.entity, acceleration),
+        ...commonArguments(setup.entity, this.#ramMiB, acceleration),
         ...prepared.argv,
         ...nics.bootArguments(),
         ...incoming
@@ -394,13 +398,14 @@ class QemuMachine implements Machine {
       platform: await runningPlatform(monitor, setup, prepared.image?.layout ?? null)
     }
     const memory = await saveState(monitor, socketsFolder(setup.folder), (state) =>
-      writeMemory(folder, state, entity.memoryMiB, signal)
+      writeMemory(folder, state, this.#ramMiB, signal)
     )
     const overlay =
       prepared.ownOverlay === undefined ? null : await writeOverlay(folder, prepared.ownOverlay, signal)
     await writeDescription(folder, {
       ...devices,
       memory,
+      ramMiB: this.#ramMiB,
       overlay,
       names,
       reports: this.#lifecycle.reports,

@@ -45,6 +45,8 @@ export interface Digest {
 export interface SavedMachine {
   readonly platform: Platform
   readonly memory: Digest
+  /** With the memory for large queues. Absent in format 1, which has only `memory:`. */
+  readonly ramMiB?: number
   readonly overlay: Digest | null
   /** vNICs that were added later may have any slot. */
   readonly nics: Readonly<Record<string, QemuNic>>
