@@ -8,8 +8,8 @@ import { bootstrap, cached } from '../machines/systems.ts'
 
 const packages = [
   ...['init', 'udev', 'dbus', 'kmod', 'procps', 'login', 'passwd', 'iproute2', 'linux-image-cloud-amd64'],
-  // The class SYSTEM_BOOT.
-  ...['sudo', 'libpam-systemd', 'systemd-resolved', 'libnss-myhostname', 'netplan.io', 'polkitd', 'apparmor'],
+  // The class SYSTEM_BOOT, without AppArmor, whose profiles take long to compile in an emulated machine.
+  ...['sudo', 'libpam-systemd', 'systemd-resolved', 'libnss-myhostname', 'netplan.io', 'polkitd'],
   ...['unattended-upgrades', 'zstd', 'iptables', 'iputils-ping', 'netbase', 'systemd-timesyncd'],
   // The classes CLOUD and GENERIC.
   ...['openssh-server', 'cloud-initramfs-growroot', 'cloud-init', 'cloud-guest-utils'],
@@ -21,6 +21,7 @@ const makeHead = String.raw`set -e
 echo 'LABEL=root / ext4 defaults 0 0' >/etc/fstab
 : >/etc/machine-id
 : >/etc/hostname
+echo LANG=C.UTF-8 >/etc/default/locale
 systemctl enable systemd-networkd.service systemd-resolved.service
 ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf
 rm /etc/ssh/ssh_host_*
