@@ -72,6 +72,7 @@ export class Agent {
   /** Forgets the exchange with a guest that has rebooted, and rejects its upload. */
   reset(reason: string): void {
     this.#partialLine = ''
+    this.#hasFailed = !this.#port.readable
     this.#queued?.splice(0)
     this.#resolveReply?.({ status: 1, reason })
   }
@@ -115,6 +116,7 @@ export class Agent {
   }
 
   #receive(chunk: Buffer): void {
+    if (this.#hasFailed) return
     const lines = (this.#partialLine + chunk.toString('latin1')).split('\n')
     this.#partialLine = lines.pop() ?? ''
     for (const line of lines) if (!this.#hasFailed) this.#handleLine(line)
