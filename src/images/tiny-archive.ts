@@ -23,7 +23,6 @@ const guestFiles = [
  */
 export async function tinyArchive(busybox: string, modules: string): Promise<Uint8Array> {
   const commands = await busyboxCommands(busybox)
-  const endOffloads = await readFile(new URL('end-offloads-x64.so', import.meta.url))
   const versions = (await readdir(modules)).filter((name) => existsSync(join(modules, name, 'modules.dep')))
   return newcArchive([
     ...Array.from(tinyFolders, ([path, mode]): ArchiveEntry => ({ kind: 'folder', path, mode })),
@@ -32,7 +31,7 @@ export async function tinyArchive(busybox: string, modules: string): Promise<Uin
     { kind: 'character', path: 'dev/null', mode: 0o666, major: 1, minor: 3 },
     { kind: 'file', path: 'bin/busybox', mode: 0o755, data: await readFile(busybox) },
     { kind: 'file', path: 'lib/violin/copy-tree', mode: 0o755, data: await readFile(copyTreePath) },
-    { kind: 'file', path: 'lib/violin/end-offloads', mode: 0o755, data: endOffloads },
+    { kind: 'file', path: 'lib/violin/end-offloads', mode: 0o755, data: await readEndOffloads() },
     ...commands.map((name) => link(`bin/${name}`, 'busybox')),
     link('init', 'bin/busybox'),
     link('etc/mtab', '/proc/mounts'),
@@ -46,6 +45,11 @@ export async function tinyArchive(busybox: string, modules: string): Promise<Uin
 
 function link(path: string, target: string): ArchiveEntry {
   return { kind: 'link', path, target }
+}
+
+/** Returns the program of end-offloads.c. */
+export function readEndOffloads(): Promise<Uint8Array> {
+  return readFile(new URL('end-offloads-x64.so', import.meta.url))
 }
 
 /** Returns a file of src/guest. */

@@ -8,7 +8,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { contains, parseNetwork } from '#core/ip/networks.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
-import { readGuestFile } from '#images/tiny-archive.ts'
+import { readEndOffloads, readGuestFile } from '#images/tiny-archive.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import type { MachineSetup } from '../contract.ts'
 import { guestPath } from '../guest-setup.ts'
@@ -63,6 +63,7 @@ export async function writeSeed(setup: MachineSetup): Promise<Seed> {
     seed: await readGuestFile('seed'),
     first: await readGuestFile('first'),
     archive: archiveOf(setup),
+    'scripts/end-offloads': await readEndOffloads(),
     busybox: '',
     id
   }

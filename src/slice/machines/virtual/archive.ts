@@ -161,10 +161,17 @@ export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'ma
   // An emulated card cannot announce its MTU.
   for (const { name, mtu } of entity.nicModel === undefined ? [] : entity.nics)
     if (mtu !== undefined) lines.push(`ip link set ${quote(name)} mtu ${mtu}`)
-  // Otherwise its kernel would merge the frames that it receives. Disk images lack the program.
-  for (const nic of entity.nics)
-    if (!hasOffloads(entity, nic)) lines.push(`/lib/violin/end-offloads ${quote(nic.name)} 2>/dev/null || :`)
+  for (const nic of entity.nics) if (!hasOffloads(entity, nic)) lines.push(endOffloadsCommand(nic.name))
   return `${lines.join('\n')}\n`
+}
+
+/**
+ * Keeps the guest's kernel from merging the frames that it receives. A disk image has the program from its seed. Only a
+ * machine that release 0.3.0 has saved lacks it.
+ */
+function endOffloadsCommand(nic: string): string {
+  const end = `end-offloads ${quote(nic)} || { echo ${quote(`the offloads of ${nic} cannot be turned off`)}; exit 1; }`
+  return `(PATH=/lib/violin:/violin/agent; ! command -v end-offloads >/dev/null || ${end})`
 }
 
 /** Returns a script after which the cards of a QEMU machine have the state UP. */
