@@ -85,9 +85,10 @@ test('a script runs `docker exec` and `docker cp`', async () => {
     docker exec -d $node sh -c 'mkfifo /run/pipe; echo detached > /run/pipe'
     docker cp $node:/tmp/sub back; cat back/sub/file
     docker exec $node timeout 10 cat /run/pipe
+    docker inspect -f '{{.State.Running}}' $node; docker inspect absent 2>/dev/null || echo $?
     docker run alpine || echo $?`
   const adapters = join(import.meta.dirname, '../../bin/adapters')
   const { stdout, stderr } = succeeded(await home.run(['sh', '-ec', script, 'sh', adapters], { cwd: work }))
-  assert.equal(stdout, "3\ninput\nit's  a b /tmp\ncopied\ndetached\n125\n")
+  assert.equal(stdout, "3\ninput\nit's  a b /tmp\ncopied\ndetached\ntrue\n1\n125\n")
   assert.match(stderr, /^docker .*`docker run` is not supported.*\n$/)
 })
