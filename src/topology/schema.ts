@@ -242,12 +242,10 @@ const jetway = z.strictObject({
   ports: z.array(text).min(1).max(maxPublishedPorts).exactOptional().meta({
     description: 'For mode ports: `8080:web:80` connects port 8080 of the host to port 80 of web'
   }),
-  ip: text
-    .exactOptional()
-    .meta({
-      description:
-        "Address on the vLAN (default: the next free one); in mode bridge only for the host's `interface` (default: none)"
-    }),
+  ip: text.exactOptional().meta({
+    description:
+      "Address on the vLAN (default: the next free one); in mode bridge only for the host's `interface` (default: none)"
+  }),
   enabled: booleanScalar.exactOptional().meta({
     description:
       'Open or closed (default: last state set by `violin jetway on|off`, initially closed, but open in mode ports)'
