@@ -144,7 +144,7 @@ export async function readTopology(
     isInSync: followLab !== undefined && opened.folder !== undefined,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
-  const { execPlaces, ...converted } = convertLab(opened, { ...options, givesTools: true })
+  const { execPlaces, ...converted } = convertLab(opened, { ...options, givesTools: service !== undefined })
   onLab?.(execPlaces)
   const { lab, folder = '.', notes } = opened
   if (writesLabFolder) issueCertificates(lab, folder, notes)

@@ -9,10 +9,12 @@ import { ViolinError } from '#core/base/errors.ts'
 import { featuresOf } from '#core/run/kernel-needs.ts'
 import type { Topology } from '#core/spec/spec.ts'
 
+const router = { hash: 'ab'.repeat(32), names: ['router'], bytes: 1, files: 1, usedBy: [], reason: '' }
+
 async function read(name: string, text: string, options: ReadOptions = {}): Promise<Topology> {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-stock-'))
   writeFileSync(join(folder.path, name), text)
-  return await readTopology(join(folder.path, name), undefined, options)
+  return await readTopology(join(folder.path, name), { images: async () => [router] }, options)
 }
 
 const imageOf = ({ entities }: Topology) => entities[0]?.image
