@@ -71,6 +71,11 @@ test('a folder that one node binds follows the lab, and a replaced file is kept'
   writeFileSync(join(work, 'out/input'), 'edited')
   await apply('binds', node)
   assert.equal(await inside(home, 'binds/a', 'cat', '/tmp/mark', '/out/input'), 'edited')
+  for (const text of ['one', 'two', 'three']) {
+    writeFileSync(join(work, 'out/input'), text)
+    await home.violin('exec', 'clab-binds-a', '--', 'cp', '/out/input', '/out/result')
+    assert.equal(read('out/result'), text)
+  }
   await home.violin('stop', 'binds/a')
   await home.violin('down', 'binds')
 })

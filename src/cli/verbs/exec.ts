@@ -1,6 +1,7 @@
 import type { Readable } from 'node:stream'
 import { isatty } from 'node:tty'
 import { buildCommand, type Command } from '@stricli/core'
+import { waitForPass } from '#client/lab-folder/pass-requests.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { describeMissing, lackScript, notFoundStatus } from '#core/run/missing-program.ts'
 import { reportLine } from '#terminal/print.ts'
@@ -50,9 +51,11 @@ export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
     try {
       const { violin, entity } = await resolvePart(this.service, target)
       const options = { input, stdout: process.stdout, stderr: process.stderr, check: false }
+      await waitForPass(this.dir, violin)
       process.exitCode = onTerminal
         ? await runOnTerminal(this.service, { violin, entity, argv })
         : (await execIn({ service: this.service, violin, entity }, argv, options)).status
+      await waitForPass(this.dir, violin)
       if (process.exitCode === notFoundStatus && argv[0] !== undefined)
         await explainNotFound({ service: this.service, violin, entity }, argv[0])
     } catch (error: unknown) {

@@ -11,6 +11,7 @@ import { connectApi } from '#api/client.ts'
 import { errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
 import { FolderSync } from './folder-sync.ts'
+import { PassRequests } from './pass-requests.ts'
 import { readRunning, RunningLab } from './running-lab.ts'
 
 /** A pause is as long as its pass, within these limits, so a large capture that grows leaves time for other work. */
@@ -36,6 +37,7 @@ function isOnlyOne(args: readonly string[]): Promise<boolean> {
 async function follow(socket: string, violin: string, lab: string): Promise<void> {
   const service = connectApi(socket)
   const sync = new FolderSync(service, lab, false)
+  const requests = new PassRequests(dirname(socket), violin)
   let answeredMs = performance.now()
   while (
     [dirname(socket), lab].every((folder) => existsSync(folder)) &&
@@ -43,6 +45,7 @@ async function follow(socket: string, violin: string, lab: string): Promise<void
   ) {
     const beganMs = performance.now()
     try {
+      using _pass = requests.begin()
       const running = new RunningLab(service, violin, await readRunning(service, violin))
       answeredMs = performance.now()
       if (running.folder !== lab || !running.hasFolders) return
@@ -50,7 +53,7 @@ async function follow(socket: string, violin: string, lab: string): Promise<void
     } catch (error: unknown) {
       if (errorData(error).code === 'unknown-violin') return
     }
-    await setTimeout(Math.min(maxPauseMs, Math.max(minPauseMs, performance.now() - beganMs)))
+    await requests.pause(Math.min(maxPauseMs, Math.max(minPauseMs, performance.now() - beganMs)))
   }
 }
 
