@@ -54,4 +54,10 @@ test('a record alone gives the host no address', async () => {
     mtu: 1_500
   } as const
   await assert.rejects(async () => owner.doors.open(id, request), /has not agreed to the address/)
+  // An unchanged file keeps the guests of the record.
+  const guests = owner.violins
+    .find('net')
+    .spec?.entities.map((one) => ({ ...one, by: owner.host.identity.id }))
+  await owner.doors.agreed.set(id, guests ?? assert.fail())
+  await assert.rejects(async () => owner.doors.open(id, request), /has not agreed to the address/)
 })

@@ -1,5 +1,6 @@
 /** Stores the addresses that an `apply` on this host gave its own interfaces. No record can add one. */
 import type { ViolinId } from '#core/base/ids.ts'
+import { isGuest } from '#core/layout/doors.ts'
 import { hostAddressOf } from '#core/spec/host-interface.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { asText } from '#store/codecs.ts'
@@ -21,9 +22,9 @@ export class AgreedAddresses {
     return this.#table.get(violin)?.split(' ').includes(address) === true
   }
 
-  /** Replaces the addresses of a VIOLIN by those of these entities. */
+  /** Replaces the addresses of a VIOLIN by those of these entities. Guests come from the former record, not from a file. */
   set(violin: ViolinId, entities: readonly SpecEntity[]): Promise<void> {
-    const addresses = entities.flatMap((entity) => hostAddressOf(entity) ?? [])
+    const addresses = entities.flatMap((entity) => (isGuest(entity) ? [] : (hostAddressOf(entity) ?? [])))
     const written = this.#table.update(violin, addresses.join(' ') || undefined)
     this.#written = written.catch(() => undefined)
     return written
