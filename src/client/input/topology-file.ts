@@ -92,7 +92,7 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly onLab?: (places: ExecPlaces) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
-  /** With it, a lab is read as release 0.3.0 did if fewer machines restart then. */
+  /** With it, nodes get tools if these fit, and a lab is read as release 0.3.0 did if fewer machines restart then. */
   readonly countRestarts?: (next: Topology) => Promise<number>
   /** Writes the certificates and the inventory of a lab to its folder; absent: nothing is written. */
   readonly writesLabFolder?: true
@@ -144,7 +144,10 @@ export async function readTopology(
     isInSync: followLab !== undefined && opened.folder !== undefined,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
-  const { execPlaces, ...converted } = convertLab(opened, { ...options, givesTools: service !== undefined })
+  const { execPlaces, ...converted } = convertLab(opened, {
+    ...options,
+    givesTools: countRestarts !== undefined
+  })
   onLab?.(execPlaces)
   const { lab, folder = '.', notes } = opened
   if (writesLabFolder) issueCertificates(lab, folder, notes)

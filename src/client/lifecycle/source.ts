@@ -49,12 +49,11 @@ export async function readRequest(
       getImages: (images) => setUp().then(() => getImages(images)),
       followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab)),
       countRestarts: async (next) => {
-        if (update === true) return 0
         // The image `router` needs more memory than `tiny`, which may not fit.
         const hasRouterImage = next.entities.some(({ image }) => image === 'router')
         if (!hasRouterImage && !(await service.list({})).some(({ name }) => name === next.name)) return 0
         const { steps } = await service.plan({ topology: await place(next) })
-        return steps.filter(({ kind }) => kind === 'restart').length
+        return update === true ? 0 : steps.filter(({ kind }) => kind === 'restart').length
       }
     }
   )
