@@ -50,6 +50,7 @@ test('the host is the gateway of the management network, with its permission and
   })
 
   assert.match(await apply('two', 'a: {}'), /this host has 172\.20\.20\.1\/24 in one/)
+  assert.doesNotMatch(read('clab-two/ansible-inventory.yml'), /ansible_host/)
   await apply('one', node, 'mgmt: { ipv4-subnet: 172.21.0.0/24 }')
   assert.deepEqual((await addresses()).match(/172\.2\S+/g), ['172.21.0.1/24'])
   succeeded(await home.run(['ip', 'route', 'add', 'blackhole', '172.20.0.0/16']))

@@ -29,7 +29,6 @@ import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
-import { writeInventory } from '../lab-folder/inventory.ts'
 import {
   isBelow,
   listLocal,
@@ -89,13 +88,13 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   /** The folder whose files a lab can use; absent: its own. */
   readonly labRoot?: string | undefined
   /** Gets the places of a lab's `exec` lines. */
-  readonly onLab?: (places: ExecPlaces) => void
+  readonly onLab?: (places: ExecPlaces, lab: ForeignLab) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
   /** With it, nodes get tools if these fit, and a lab is read as release 0.3.0 did if fewer machines restart then. */
   readonly countRestarts?: (next: Topology) => Promise<number>
-  /** Writes the certificates and the inventory of a lab to its folder; absent: nothing is written. */
-  readonly writesLabFolder?: true
+  /** Writes the certificates of a lab to its folder; absent: nothing is written. */
+  readonly issuesCertificates?: true
   /** Gets the real path of each file from outside the folder of the topology file. */
   readonly onOutside?: OnOutside
   /** Replaces the name in the file. */
@@ -117,7 +116,7 @@ export async function readTopology(
     onLab,
     followLab,
     countRestarts,
-    writesLabFolder,
+    issuesCertificates,
     onOutside,
     name,
     ...settings
@@ -148,9 +147,9 @@ export async function readTopology(
     ...options,
     givesTools: countRestarts !== undefined
   })
-  onLab?.(execPlaces)
+  onLab?.(execPlaces, opened.lab)
   const { lab, folder = '.', notes } = opened
-  if (writesLabFolder) issueCertificates(lab, folder, notes)
+  if (issuesCertificates) issueCertificates(lab, folder, notes)
   else if (lab.certificates !== undefined && followLab === undefined)
     notes.add(lab.certificates.place, 'settings', 'only `violin up` and `violin import` issue certificates')
   reportNotes(notes)
@@ -168,14 +167,12 @@ export async function readTopology(
     const again = { ...opened, lab: lab.readWith?.(linePatterns) ?? lab, notes: new Notes() }
     return complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
   }
-  const chosen = await chooseReading({
+  return chooseReading({
     current: () => complete(converted, lab),
     earlier: [withTiny, earlier],
     countRestarts,
     note: reportFileNote
   })
-  if (writesLabFolder) writeInventory(lab, chosen, reportFileNote)
-  return chosen
 }
 
 /** A lab can be parsed twice, and a failed build must not run again. */

@@ -3,11 +3,13 @@ import type { Service } from '#api/contract.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { onHost } from '#core/layout/placement/whole.ts'
 import type { Topology } from '#core/spec/spec.ts'
+import type { ForeignLab } from '#importer/foreign.ts'
 import type { Host } from '../base/host.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { type InlineTopology, type ReadOptions, readTopology } from '../input/topology-file.ts'
+import { withInventory } from '../lab-folder/inventory.ts'
 import { withRunningLab } from '../lab-folder/running-lab.ts'
 import type { Lifecycle } from './lifecycle.ts'
 
@@ -67,18 +69,22 @@ export async function prepareApply(
   source: Source,
   { pull, json = false, ...options }: SourceOptions & { readonly pull: PullPolicy; readonly json?: boolean }
 ): Promise<PreparedApply> {
-  let execPlaces: ExecPlaces = new Map()
+  let imported: { readonly places: ExecPlaces; readonly lab: ForeignLab } | undefined
   const request = await readRequest(host.service, source, {
     ...options,
     ...imageSources(host, pull, json),
     ...(options.setUp !== undefined && { buildImage: (image: string) => getBuiltImage(host, image) }),
-    onLab: (places) => void (execPlaces = places),
-    writesLabFolder: true
+    onLab: (places, lab) => void (imported = { places, lab }),
+    issuesCertificates: true
   })
   return {
     request,
-    apply: async (lifecycle, wait, timeoutMs) =>
-      withExecPlaces(await lifecycle.apply({ ...request, wait, timeoutMs }), execPlaces)
+    apply: async (lifecycle, wait, timeoutMs) => {
+      const rows = await lifecycle.apply({ ...request, wait, timeoutMs })
+      return imported === undefined
+        ? rows
+        : withInventory(withExecPlaces(rows, imported.places), host.service, request.topology, imported.lab)
+    }
   }
 }
 
