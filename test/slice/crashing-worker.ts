@@ -4,7 +4,7 @@ import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import type { Command, ForwarderStart } from '#slice/forwarder/base/contract.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
-import { openTapSource } from './forwarder/tap-source.ts'
+import { openMachinePort } from '#slice/vhost/open-port.ts'
 
 const port = parentPort
 if (port === null) throw new Error('runs in a worker thread')
@@ -20,6 +20,6 @@ new ForwarderLoop(workerData as ForwarderStart, {
   // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
   report: (report) => port.postMessage(report),
   now: () => performance.now(),
-  openPort: openTapSource,
+  openPort: openMachinePort,
   election: { create: (options) => new Election(options), encode: encodeMessage, decode: decodeMessage }
 }).run()
