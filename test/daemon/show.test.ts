@@ -88,6 +88,12 @@ test('an unclaimed entity is expected on the next host if the first does not ans
   assert.deepEqual(stateOf(answers, violin(), 'never'), [A, 'unreachable', away])
 })
 
+test('a failure is final only when the next hosts have failed too, or do not answer', () => {
+  const failed = [A, answer(1, 'failed')] as const
+  assert.equal(stateOf([failed], violin())[1], 'pending')
+  assert.equal(stateOf([failed, [B, null], [C, null]], violin())[1], 'failed')
+})
+
 test('shows the warnings of the host that runs the entity only', () => {
   const warned = (claim: number, warning: string): HostStatus => {
     const status = answer(claim)

@@ -266,7 +266,7 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   const failure = runner === undefined ? reports[0] : undefined
   const hasUntriedHost =
     reports.every(({ report }) => passesToNextHost(readFailure(report.reason).state, entity.restart)) &&
-    hosts.some((host) => statuses.get(host) != null && !reports.some((one) => one.host === host))
+    hosts.some((host) => statuses.get(host) !== null && !reports.some((one) => one.host === host))
   if (failure !== undefined && !hasUntriedHost)
     return { host: failure.host, ...readFailure(failure.report.reason), ...none }
   const closedReason = closedDoorReason(entity)
