@@ -1,26 +1,12 @@
 /** Runs the program of `click:`, and ends a machine in which it keeps failing. */
 import { clickPath } from './config-paths.ts'
-
-/** The start waits until the program has run for this time. */
-const provenSeconds = 2
-/** This many failures, without a run of `stableSeconds` between them, are a failure of the machine. */
-const maxFailures = 3
-const stableSeconds = 10
-
-/** The signal by which the first process of a `netns` machine learns of the failure, and its exit status then. */
-export const clickFailure = {
-  signal: 'ALRM',
-  status: 70,
-  reason: 'the program of `click:` keeps failing; correct it or its configuration'
-} as const
+import { failMachine, maxFailures, programFailures, provenSeconds, stableSeconds } from './program-failure.ts'
 
 const state = '/run/violin/click'
-/** The agent of a virtual machine reads this pipe. */
-const reports = '/run/violin/out'
 
 /** Returns the commands that start the program, and restart it whenever it ends. Its output goes to the machine's log. */
 export function clickStart(program: string, logKiB: number): string[] {
-  const { signal, reason } = clickFailure
+  const failure = programFailures.click
   return `[ -x ${program} ] || { echo "there is no program ${program}"; exit 1; }
 syslogd -C${logKiB}
 echo 0 >${state}
@@ -36,14 +22,14 @@ while :; do
   [ -z "$(find ${clickPath} ${program} -newer ${state}.proven 2>/dev/null)" ] || failures=0
   echo $failures >${state}
   if [ $failures -ge ${maxFailures} ] && [ -e ${state}.proven ]; then
-    if [ -p ${reports} ]; then echo 'failed ${reason}' >${reports}; else kill -${signal} 1; fi
+    ${failMachine(failure)}
   fi
   sleep 1
 done 2>&1 | logger -t click) </dev/null >/dev/null 2>&1 &
 seen=0
 while sleep $((${provenSeconds} + (seen > 0))) && now=$(cat ${state}) && [ "$now" != "$seen" ]; do
   seen=$now
-  [ $((seen)) -lt ${maxFailures} ] || { echo '${reason}'; logread | sed -n 's/.* click: //p' | tail -n 2; exit 1; }
+  [ $((seen)) -lt ${maxFailures} ] || { echo '${failure.reason}'; logread | sed -n 's/.* click: //p' | tail -n 2; exit 1; }
 done
 : >${state}.proven`.split('\n')
 }

@@ -3,6 +3,14 @@
  */
 import { quote } from '#core/base/shell.ts'
 import { programLogPath as logPath } from '#core/routing/config-paths.ts'
+import {
+  failMachine,
+  maxFailures,
+  programFailures,
+  provenSeconds,
+  stableSeconds
+} from '#core/routing/program-failure.ts'
+import type { ContainerSettings } from '#core/spec/words.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
 
@@ -16,12 +24,47 @@ const tools = `/${toolsFolder}`
 const pidPath = '/run/violin/program.pid'
 const statusPath = '/run/violin/program.status'
 const healthPath = '/run/violin/health'
+const failuresPath = '/run/violin/program.failures'
+/** Empty during the start, then `proven`, and at last `stopped`. */
+const phasePath = '/run/violin/program.phase'
+
+const launch = `${tools}/setsid ${tools}/start-stop-daemon -S -m -p ${pidPath} $2 -x "$0" -- launch`
+
+/** A user who ends the program by SIGINT, SIGKILL or SIGTERM keeps the machine. */
+const launchAgain = `  failures=0
+  while :; do
+    began=$(${tools}/date +%s)
+    ${launch}; status=$?
+    read -r phase <${phasePath}
+    case $phase$status in 0 | proven0 | proven130 | proven137 | proven143 | stopped*) break ;; esac
+    [ $(($(${tools}/date +%s) - began)) -lt ${stableSeconds} ] || failures=0
+    echo $((failures += 1)) >${failuresPath}
+    if [ $failures -ge ${maxFailures} ]; then
+      [ -z "$phase" ] || ${failMachine(programFailures.command)}
+      break
+    fi
+    ${tools}/sleep 1
+  done
+  echo $status >${statusPath}`
+
+const awaitProof = `seen=
+while ${tools}/sleep $((${provenSeconds} + (seen > 0))) && read -r now <${failuresPath} && [ "$now" != "$seen" ]; do
+  seen=$now
+  [ $seen -lt ${maxFailures} ] || { echo '${programFailures.command.reason}'; ${tools}/tail -n 2 ${logPath}; exit 1; }
+done
+echo proven >${phasePath}`
 
 /**
  * Returns a shell script: without an argument it starts the program, and prints a warning if the program fails at once
  * or its health check does. With `stop` it stops the program. `hasUsers`: the machine has users other than root.
+ * A program that the topology names starts again after a failure, and fails its machine if it keeps failing.
  */
-export function programScript(program: ImageProgram, hasUsers: boolean): string {
+export function programScript(
+  program: ImageProgram,
+  hasUsers: boolean,
+  settings: ContainerSettings = {}
+): string {
+  const isNamed = (settings.entrypoint ?? settings.command) !== undefined
   const lines = [
     `#!${tools}/sh`,
     'case $1 in',
@@ -32,11 +75,11 @@ export function programScript(program: ImageProgram, hasUsers: boolean): string 
     `  exec ${program.argv.map(quote).join(' ')}`,
     '  ;;',
     'watch)',
-    `  ${tools}/setsid ${tools}/start-stop-daemon -S -m -p ${pidPath} $2 -x "$0" -- launch`,
-    `  echo $? >${statusPath}`,
+    isNamed ? launchAgain : `  ${launch}; echo $? >${statusPath}`,
     '  exit',
     '  ;;',
     'stop)',
+    `  echo stopped >${phasePath}`,
     `  read -r id <${pidPath} && kill -s ${program.stopSignal} "$id" || exit 0`,
     '  tries=0',
     `  while [ -e "/proc/$id/exe" ] && [ $((tries += 1)) -le ${programStopMs / pollMs} ]; do`,
@@ -51,10 +94,10 @@ export function programScript(program: ImageProgram, hasUsers: boolean): string 
     // As in Docker, every user can listen on every port.
     'echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start',
     ...(hasUsers && program.user !== '' ? userLines(program.user) : []),
-    `: >${pidPath}; : >${statusPath}`,
+    `: >${pidPath}; : >${statusPath}; : >${phasePath}; : >${failuresPath}`,
     `${tools}/start-stop-daemon -S -b -p ${pidPath} -x "$0" -- watch "$VIOLIN_USER" || exit`,
     `until [ -s ${pidPath} ] || [ -s ${statusPath} ]; do ${tools}/usleep 10000; done`,
-    `${tools}/usleep ${earlyEndMs * 1_000}`,
+    isNamed ? awaitProof : `${tools}/usleep ${earlyEndMs * 1_000}`,
     `read -r id <${pidPath}`,
     `if read -r status <${statusPath}; then`,
     `  output=$(${tools}/tail -n 3 ${logPath})`,

@@ -1,7 +1,7 @@
 /** The script of the first process of a `netns` machine. */
 import { quote } from '#core/base/shell.ts'
-import { clickFailure } from '#core/routing/click.ts'
 import { programLogPath } from '#core/routing/config-paths.ts'
+import { programFailures } from '#core/routing/program-failure.ts'
 import { unownedVariable } from './accounts.ts'
 import { keptRootScript } from './kept-root.ts'
 
@@ -25,7 +25,7 @@ export function firstProcessScript(tools: string, isKept: boolean): string {
     `echo "up $${unownedVariable}"`,
     openOutput,
     'trap exit USR1 USR2 TERM',
-    `trap 'exit ${clickFailure.status}' ${clickFailure.signal}`,
+    ...Object.values(programFailures).map(({ status, signal }) => `trap 'exit ${status}' ${signal}`),
     `while :; do ${reader} & wait $!; done`
   ].join('\n')
 }

@@ -7,9 +7,9 @@ import { closeSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { clickFailure } from '#core/routing/click.ts'
 import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
+import { programFailures } from '#core/routing/program-failure.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
 import type { ImageProgram } from '#images/container/program.ts'
@@ -171,7 +171,10 @@ class NetnsMachine implements Machine {
     this.#jail = jail
     if (this.#stopping) return jail.kill()
     void jail.ended.then((status) =>
-      this.#fail(status === clickFailure.status ? clickFailure.reason : 'all its processes ended')
+      this.#fail(
+        Object.values(programFailures).find((failure) => failure.status === status)?.reason ??
+          'all its processes ended'
+      )
     )
     const endWatch = watchMemoryKills(name, (kills) => events.killed(kills, limitOf(this.#entity)))
     void jail.ended.then(endWatch)
@@ -243,7 +246,8 @@ class NetnsMachine implements Machine {
     const program = this.#program
     if (program !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', program.folder], step)
     const hasUsers = entity.users === true
-    const script = program === null || program.argv.length === 0 ? '' : programScript(program, hasUsers)
+    const script =
+      program === null || program.argv.length === 0 ? '' : programScript(program, hasUsers, entity.container)
     const programWarnings = await this.#runScript(jail, 'program', script)
     const output = await this.#runScript(jail, 'run', runScriptOf(entity))
     const runWarnings = Array.from(output.matchAll(/^violin: (.*)/gm), ([, text]) => text)

@@ -119,7 +119,9 @@ function copyEntries(
 
 function programEntry({ container }: SpecEntity, program: ImageProgram): ArchiveEntry {
   const [name, script] =
-    container?.boot === 'init' ? ['boot', bootScript(program)] : ['program', programScript(program, true)]
+    container?.boot === 'init'
+      ? ['boot', bootScript(program)]
+      : ['program', programScript(program, true, container)]
   return { kind: 'file', path: `violin/${name}`, mode: 0o755, data: Buffer.from(script) }
 }
 
