@@ -205,6 +205,10 @@ export class Entities {
     for (const [nic, nicPort] of run?.ports ?? []) if (nicPort === port) run?.machine.setCarrier?.(nic, up)
   }
 
+  checkRawReaders(ports: readonly number[], isUnknown: boolean): void {
+    this.#ports.checkRawReaders(ports, isUnknown)
+  }
+
   /** Restarts the machine of a port that the forwarder has lost, even if the restart policy is `never`. */
   handlePortLoss(port: number, reason: string): void {
     const entry = this.#entryOf(port)

@@ -17,6 +17,7 @@ export interface PortOptions {
   /** Changes the impairments of a port's link. */
   readonly setLink: (port: number, link: PortImpairment | null) => void
   readonly setInterfaceState: (port: number, up: boolean) => void
+  readonly setRawReader: (port: number, isPresent: boolean) => void
   /** Opens a port under a claim. */
   readonly claimPort: (port: number, claim: number) => void
   readonly removePort: (port: number) => void
@@ -31,6 +32,8 @@ export class EntityPorts {
   readonly #options: PortOptions
   readonly #hold: Hold
   readonly #veths = new Map<number, VethSource>()
+  /** The ports with offloads, and whether the forwarder knows of a raw reader at each; null: it has no answer. */
+  readonly #offloaded = new Map<number, { readonly entry: EntityEntry; hasReader: boolean | null }>()
 
   constructor(options: PortOptions, hold: Hold) {
     this.#options = options
@@ -42,7 +45,7 @@ export class EntityPorts {
     entry: EntityEntry,
     ports: Map<string, number>,
     specNow: () => SliceEntity
-  ): Pick<MachineSetup, 'attach' | 'detach' | 'tap' | 'veth' | 'interfacesDown'> {
+  ): Pick<MachineSetup, 'attach' | 'detach' | 'tap' | 'veth' | 'interfacesDown' | 'rawReader'> {
     const options = this.#options
     const nicSettings = (nic: string): { lan: string; mac: Mac; mtu: number; offload: boolean } => {
       const nicSpec = specNow().nics.find(({ name }) => name === nic)
@@ -60,6 +63,7 @@ export class EntityPorts {
         const card = source.kind === 'vhost-user' ? { ...source, offload } : source
         const port = options.addPort(lan, mac, card, this.#impairmentOf(entry, nic))
         ports.set(nic, port)
+        if (offload) this.#offloaded.set(port, { entry, hasReader: null })
         if (source.kind === 'veth') this.#veths.set(port, source)
       },
       detach: (nic) => this.#detach(ports, nic),
@@ -69,10 +73,25 @@ export class EntityPorts {
       },
       veth: async (namespaceFd, nic) =>
         (await options.veths?.create({ entity: entry.name, nic, namespaceFd, ...nicSettings(nic) })) ?? null,
+      rawReader: (isPresent) => {
+        for (const port of ports.values()) {
+          const known = this.#offloaded.get(port)
+          if (known === undefined || known.hasReader === isPresent) continue
+          known.hasReader = isPresent
+          options.setRawReader(port, isPresent)
+        }
+      },
       interfacesDown(down) {
         for (const [nic, port] of ports) options.setInterfaceState(port, !down.includes(nic))
       }
     }
+  }
+
+  /** Asks the machines of these ports whether they read raw frames. */
+  checkRawReaders(ports: readonly number[], isUnknown: boolean): void {
+    const asked = ports.flatMap((port) => this.#offloaded.get(port) ?? [])
+    if (isUnknown) for (const known of asked) known.hasReader = null
+    for (const { run } of new Set(asked.map(({ entry }) => entry))) run?.machine.checkRawReader?.()
   }
 
   remove({ ports }: MachineRun): void {
@@ -96,6 +115,10 @@ export class EntityPorts {
     const claim = entry.desired?.claim ?? run.spec.claim
     if (entry.superseded !== null) return
     for (const port of run.ports.values()) this.#options.claimPort(port, claim)
+    this.checkRawReaders(
+      [...run.ports.values()].filter((port) => this.#offloaded.get(port)?.hasReader === null),
+      true
+    )
   }
 
   macsOf({ name, nics }: SliceEntity): Map<string, Mac> {
@@ -112,6 +135,7 @@ export class EntityPorts {
   #removePort(port: number): void {
     const veth = this.#veths.get(port)
     this.#veths.delete(port)
+    this.#offloaded.delete(port)
     this.isUp.delete(port)
     this.#options.removePort(port)
     if (veth !== undefined) this.#options.veths?.delete(veth)

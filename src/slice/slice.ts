@@ -179,6 +179,7 @@ export class Slice {
         peersChanged: () => this.#schedulePeersUpdate(),
         port: (port, up, reason) => this.#entities.handlePortState(port, up, reason),
         carrier: (port, up) => this.#entities.handleCarrier(port, up),
+        readersWanted: (ports, isUnknown) => this.#entities.checkRawReaders(ports, isUnknown),
         superseded: (port, claim, key) => {
           const by = this.#hosts.get(key)
           if (by !== undefined) this.#entities.handleHigherClaim(port, { claim, by })
@@ -211,6 +212,7 @@ export class Slice {
         this.#forwarder.addPort(this.#lanKey(lan), mac, source, null, link),
       setLink: (port, link) => this.#forwarder.setImpairment(port, link),
       setInterfaceState: (port, up) => this.#forwarder.setInterfaceState(port, up),
+      setRawReader: (port, isPresent) => this.#forwarder.setRawReader(port, isPresent),
       claimPort: (port, claim) => this.#forwarder.claimPort(port, claim),
       removePort: (port) => this.#forwarder.removePort(port),
       tap: (request) => this.#tapRequests.request(request),

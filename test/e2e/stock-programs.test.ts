@@ -50,6 +50,22 @@ for (const driver of testedDrivers) {
     assert.match(await sh('m', 'ethtool eth0'), /Speed: \d+Mb\/s\s+Duplex: Full/)
   })
 
+  test(`a raw reader on vNICs with addresses gets whole checksums and single frames: ${driver}`, async (t) => {
+    await start(t, throughMiddle(driver, 'exit 0').replaceAll(', ip: none', ''))
+    await sh('m', `setsid socat -b 70000 INTERFACE:eth0 INTERFACE:eth1 ${detached}`)
+    await assertTcpPasses('10.2.0.2')
+    // The kernel of the host carries the frames to the machine's own address, unless a reader appears.
+    await sh('m', `kill $(pidof socat); setsid socat -u TCP-LISTEN:7000,fork /dev/null ${detached}`)
+    await sh(
+      'a',
+      `setsid timeout 120 sh -c 'while sleep 0.1; do head -c 50000 /dev/zero; done | socat -u - TCP:m:7000,retry=9' ${detached}`
+    )
+    await eventually('m', 'ss -Htn | grep 7000; ip -d link show eth0 | grep "gro_max_size 65536"')
+    const packets = await sh('m', 'timeout 8 tcpdump -lnvvi eth0 dst port 7000 | grep cksum | tail -n 50')
+    assert.match(packets, /\(correct\).*length 1448/)
+    assert.doesNotMatch(packets, /incorrect|length ([2-9]|\d\d)\d{3}/)
+  })
+
   test(`TCP passes Open vSwitch by the flows of its controller: ${driver}`, async (t) => {
     const script = `mkdir -p /run/openvswitch /etc/openvswitch; ovsdb-tool create
       ovsdb-server --remote=punix:/run/openvswitch/db.sock --detach

@@ -43,7 +43,14 @@ function slice(moved: string | null = null) {
       }
     },
     macOf: () => '02:00:00:00:00:01' as Mac,
-    ...{ addPort: unused, setLink: unused, setInterfaceState: unused, claimPort: unused, removePort: unused },
+    ...{
+      addPort: unused,
+      setLink: unused,
+      setInterfaceState: unused,
+      setRawReader: unused,
+      claimPort: unused,
+      removePort: unused
+    },
     ...{ tap: unused, sysfs: unused, cancelTaps: () => undefined, hasLease: () => false },
     onChange: (status) => reports.push(status),
     log: silentLog

@@ -50,6 +50,8 @@ export interface KernelFlows<Port> {
 }
 
 export interface CachePorts<Port> {
+  /** Handles that the flows to these ports stay cached, so that the forwarder sees none of their frames. */
+  renewed?(receivers: readonly Port[]): void
   stateOf(port: Port): PortState
   /** Returns whether frames of a port wait for the forwarder. Cached ones would overtake them. */
   hasBacklog(port: Port): boolean
@@ -115,6 +117,7 @@ export class FlowCache<Port extends CachePort> {
     if (nowMs < this.deadlineMs) return
     this.#renewAtMs = nowMs + renewalMs
     this.#kernel.renewLease()
+    this.#ports.renewed?.([...new Set(Array.from(this.#flows.values(), ({ to }) => to))])
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = nowMs + flowSweepMs
     this.updateCounters()

@@ -49,6 +49,7 @@ export interface ForwarderClientEvents {
   peersChanged(): void
   port(port: number, up: boolean, reason: string): void
   carrier(port: number, up: boolean): void
+  readersWanted?(ports: readonly number[], isUnknown: boolean): void
   /** The port was closed: another host runs its machine under a higher claim. */
   superseded(port: number, claim: number, by: HostKey): void
   /** The worker was replaced, and the machine of this port cannot connect to the new one. */
@@ -200,6 +201,13 @@ export class ForwarderClient {
   setInterfaceState(port: number, up: boolean): void {
     const command = this.#ports.get(port)
     if (command !== undefined) this.#post(command.lan, { kind: 'port-interface', port, up })
+  }
+
+  setRawReader(port: number, isPresent: boolean): void {
+    const command = this.#ports.get(port)
+    if (command === undefined) return
+    this.#ports.set(port, { ...command, reportsReaders: true })
+    this.#post(command.lan, { kind: 'port-reader', port, isPresent })
   }
 
   removePort(port: number): void {
@@ -403,6 +411,8 @@ export class ForwarderClient {
         return events.port(report.port, report.up, report.reason)
       case 'carrier':
         return events.carrier(report.port, report.up)
+      case 'readers-wanted':
+        return events.readersWanted?.(report.ports, report.isUnknown)
       case 'superseded':
         return this.#superseded(report)
       case 'captured':

@@ -125,11 +125,13 @@ export class ForwarderLoop implements DescriptorWatcher {
       frame: (entry, at, length) => this.#fromPort(entry, at, length),
       state: (entry, up, reason) => this.#portState(entry, up, reason),
       carrier: ({ id }, up) => env.report({ kind: 'carrier', port: id, up }),
+      readerWanted: ({ id, rawReader }) =>
+        env.report({ kind: 'readers-wanted', ports: [id], isUnknown: rawReader.isPresent === null }),
       captured: (entry, direction, at, length) =>
         this.#captures.copy(entry.captures.machine, direction, at, length)
     })
     const { bytes: memory } = this.#buffers.memory
-    this.#flows = new CachedFlows({ memory, watcher: this, lans: this.#lans, probes: this.#probes })
+    this.#flows = new CachedFlows({ memory, watcher: this, lans: this.#lans, probes: this.#probes, env })
     this.#floods = new FloodQueue(this.#buffers, () => env.now(), this.#flood.bind(this))
     this.#pings = new WorkerPings(this.#buffers, this.#ports, env, this.#fromPort.bind(this))
     this.#cables = new Cables(this.#ports, (host, item) => this.#sendControl(host, item))
@@ -257,6 +259,8 @@ export class ForwarderLoop implements DescriptorWatcher {
         return
       case 'port-interface':
         return this.#ports.setReportedState(command.port, command.up)
+      case 'port-reader':
+        return this.#ports.get(command.port)?.rawReader.answer(command.isPresent)
       case 'port-remove':
         this.#removePort(command.port)
         return

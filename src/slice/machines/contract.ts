@@ -72,6 +72,8 @@ export interface MachineSetup {
   readonly sysfs?: (namespaceFd: number) => Promise<number>
   /** Reports all vNICs on cables that are down, for a driver whose ports cannot see that. */
   readonly interfacesDown?: (nics: readonly string[]) => void
+  /** Reports the result of `checkRawReader`. */
+  readonly rawReader?: (isPresent: boolean) => void
   readonly events: MachineEvents
 }
 
@@ -124,6 +126,8 @@ export interface Machine {
    * Absent: its ports do that.
    */
   setCarrier?(nic: string, up: boolean): void
+  /** Finds out whether a program reads raw frames. A paused machine answers later, and one without our agent never. */
+  checkRawReader?(): void
   /** Updates the generated rows of /etc/hosts. */
   updateNames(names: SliceSpec['names']): Promise<void>
   /**

@@ -68,6 +68,7 @@ test('counts the frames of a closed port', () => {
     state: unused,
     probes: noProbes,
     carrier: unused,
+    readerWanted: unused,
     captured: unused
   })
   const before = buffers.drops.of('port-closed')
@@ -90,6 +91,7 @@ test('delays each frame by exactly the sum of both links', () => {
     state: () => undefined,
     probes: noProbes,
     carrier: unused,
+    readerWanted: unused,
     captured: unused
   })
   for (const [port, delayMs] of [10, 5].entries()) {
@@ -136,7 +138,14 @@ function portsOfMachines(frame: MachinePortsEvents['frame']): { ports: MachinePo
     machines.push(machine)
     return machine
   }
-  const events = { frame, state: () => undefined, carrier: unused, captured: unused, probes: noProbes }
+  const events = {
+    frame,
+    state: () => undefined,
+    carrier: unused,
+    readerWanted: unused,
+    captured: unused,
+    probes: noProbes
+  }
   return { ports: new MachinePorts(buffers, watcher, open, unused, events), machines }
 }
 

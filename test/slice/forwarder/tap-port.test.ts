@@ -48,6 +48,7 @@ test(
       state: () => undefined,
       probes: noProbes,
       carrier: () => undefined,
+      readerWanted: () => undefined,
       captured: () => undefined
     })
     for (const [port, fd] of [from.tap, to.tap].entries()) {

@@ -137,6 +137,8 @@ export type Command =
       readonly link: PortImpairment | null
       /** Claim under which its machine runs; null: the port is closed until `port-claim`; absent: 0. */
       readonly claim?: number | null
+      /** An earlier worker has had a `port-reader` for it. */
+      readonly reportsReaders?: true
     }
   /** Opens a closed port, or raises the claim of an open one. */
   | { readonly kind: 'port-claim'; readonly port: number; readonly claim: number }
@@ -144,6 +146,8 @@ export type Command =
   | { readonly kind: 'port-link'; readonly port: number; readonly link: PortImpairment | null }
   /** Sets the state of the interface in a virtual machine, which its port cannot see. */
   | { readonly kind: 'port-interface'; readonly port: number; readonly up: boolean }
+  /** Sets whether the machine of a port reads raw frames. From then on, the worker asks again by `readers-wanted`. */
+  | { readonly kind: 'port-reader'; readonly port: number; readonly isPresent: boolean }
   | { readonly kind: 'port-remove'; readonly port: number }
   /**
    * Copies frames into a ring (frame/capture-ring.ts): the frames of one vNIC in both directions. If `mac` is null, it
@@ -270,6 +274,8 @@ export type Report =
   | { readonly kind: 'port'; readonly port: number; readonly up: boolean; readonly reason: string }
   /** The carrier of a port has changed, and only the driver of its machine can show that. */
   | { readonly kind: 'carrier'; readonly port: number; readonly up: boolean }
+  /** Asks for a `port-reader` for each of these ports where the answer has changed, or in any case if it `isUnknown`. */
+  | { readonly kind: 'readers-wanted'; readonly ports: readonly number[]; readonly isUnknown: boolean }
   /** A port was closed: another host runs its machine under a higher claim. */
   | ({ readonly kind: 'superseded'; readonly port: number } & SupersededPort)
   /**

@@ -5,7 +5,7 @@ import { macHigh, macLow } from '#frame/ethernet.ts'
 import { epollEvents } from '#syscalls/epoll.ts'
 import { FlowTable } from '#syscalls/jails/flow-table.ts'
 import { changedLinks } from '#syscalls/jails/rtnetlink.ts'
-import type { VethSource } from '../base/contract.ts'
+import type { Report, VethSource } from '../base/contract.ts'
 import type { DescriptorWatcher } from '../base/port.ts'
 import type { Lan } from '../lans/lans.ts'
 import { countCached, type PortEntry } from './ports.ts'
@@ -24,6 +24,7 @@ interface Parts {
   readonly watcher: DescriptorWatcher
   readonly lans: { get(key: LanKey): Lan | undefined }
   readonly probes: { readonly isActive: boolean }
+  readonly env: { report(report: Report): void }
 }
 
 export class CachedFlows {
@@ -56,7 +57,7 @@ export class CachedFlows {
   note(source: number, target: number, at: number): void {
     const from = this.#byPort.get(source)
     const to = from && this.#byPort.get(target)
-    if (from === undefined || to === undefined) return
+    if (from === undefined || to === undefined || to.entry.rawReader.isPresent === null) return
     // Other MACs are learned. They can move and expire, so the fabric must see their frames.
     if (this.#hasMac(to.entry, at) && this.#hasMac(from.entry, at + 6)) this.cache?.note(from, to)
   }
@@ -69,6 +70,12 @@ export class CachedFlows {
   #open({ netfilter, events }: VethSource['sockets']): FlowCache<Veth> {
     const cache = new FlowCache<Veth>(new FlowTable(netfilter), {
       stateOf: (veth) => this.#stateOf(veth),
+      renewed: (receivers) =>
+        this.#parts.env.report({
+          kind: 'readers-wanted',
+          ports: receivers.map(({ entry }) => entry.id),
+          isUnknown: false
+        }),
       hasBacklog: ({ entry }) => entry.readable,
       count: ({ from, to }, frames, bytes) => countCached(from.entry, to.entry, frames, bytes)
     })
@@ -87,7 +94,10 @@ export class CachedFlows {
     return {
       isOpen: entry.port !== null && claim !== null && hasCarrier && port.isInterfaceUp(),
       isImpaired: !fromMachine.isTransparent || !toMachine.isTransparent,
-      isWatched: probes.isActive || captures.machine.length + captures.lan.length > 0,
+      isWatched:
+        probes.isActive ||
+        entry.rawReader.isPresent === true ||
+        captures.machine.length + captures.lan.length > 0,
       hasAccessRules: lan?.filter !== null,
       isOnHub: lan?.fabric.isHub === true
     }

@@ -2,6 +2,7 @@
  * The ports of a worker: receives frames from machines, sends frames to them, and applies the impairments of their
  * links.
  */
+import { RawReader } from '#core/run/offload.ts'
 import { DropCounters, type DropIndex, dropReason } from '#frame/drops.ts'
 import { ethernetHeaderBytes, parseMac } from '#frame/ethernet.ts'
 import { type Lateness, LinkDirection, type LinkEnvironment } from '#frame/links/direction.ts'
@@ -39,6 +40,9 @@ const maxPorts = 2 ** indexBits
  */
 const pollIntervalMs = 0.5
 
+/** The kernel of a machine may merge frames of this length. Pings and hellos are shorter, and do not disturb its agent. */
+const bulkBytes = 512
+
 /** Opens the connection to a machine. */
 export type OpenPort = (source: PortSource, mac: Mac, watcher: DescriptorWatcher, events: PortEvents) => Port
 
@@ -63,6 +67,7 @@ export interface PortEntry {
   isOtherEndDown: boolean
   /** The state that a virtual machine has reported for its interface. */
   isReportedUp: boolean
+  readonly rawReader: RawReader
   /** Whether the machine may have sent frames. */
   readable: boolean
   /** Whether frames were sent or received since the last flush. */
@@ -84,6 +89,7 @@ export interface MachinePortsEvents {
   frame(entry: PortEntry, at: number, length: number): void
   state(entry: PortEntry, up: boolean, reason: string): void
   carrier(entry: PortEntry, up: boolean): void
+  readerWanted(entry: PortEntry): void
   /** Handles a frame at a port with captures. */
   captured(entry: PortEntry, direction: 'outbound' | 'inbound', at: number, length: number): void
 }
@@ -183,6 +189,7 @@ export class MachinePorts {
       isUnplugged: false,
       isOtherEndDown: false,
       isReportedUp: true,
+      rawReader: new RawReader(),
       readable: false,
       touched: false,
       captures: { machine: [], lan: [] },
@@ -200,6 +207,7 @@ export class MachinePorts {
     this.#entries[index] = entry
     this.#byId.set(entry.id, entry)
     this.setLink(entry.id, command.link, nowMs)
+    if (command.reportsReaders === true) entry.rawReader.answer(false)
     return entry
   }
 
@@ -292,13 +300,16 @@ export class MachinePorts {
     if (refusal === 'ignored') return
     if (refusal !== null) return this.drop(entry, refusal, start, length + offloadHeaderBytes)
     const { memory, splitter } = this.#buffers
+    const isOffloaded = hasOffload(memory.bytes, start)
+    if ((isOffloaded || length >= bulkBytes) && entry.rawReader.noteTraffic(nowMs))
+      this.#events.readerWanted(entry)
     const takesOffload =
       entry.port?.takesOffload === true &&
+      entry.rawReader.isPresent === false &&
       entry.toMachine.isTransparent &&
       entry.captures.machine.length === 0 &&
       (entry.port.takesLongUdp === true || !isLongUdp(memory.bytes, start))
-    if (takesOffload || !hasOffload(memory.bytes, start))
-      return this.#sendFrame(entry, start, length + offloadHeaderBytes, nowMs)
+    if (takesOffload || !isOffloaded) return this.#sendFrame(entry, start, length + offloadHeaderBytes, nowMs)
     splitter.start(start, length + offloadHeaderBytes)
     while (splitter.next()) this.#sendFrame(entry, splitter.at, splitter.length, nowMs)
   }
@@ -389,7 +400,12 @@ export class MachinePorts {
     const { toMachine } = this.#buffers
     if (this.#combined === entry && toMachine.add(start, length)) return
     if (this.#combined !== null) this.#writeCombined()
-    if (entry.port.takesLongUdp === true && toMachine.add(start, length)) this.#combined = entry
+    if (
+      entry.port.takesLongUdp === true &&
+      entry.rawReader.isPresent === false &&
+      toMachine.add(start, length)
+    )
+      this.#combined = entry
     else this.#writeNow(entry, start, length)
   }
 

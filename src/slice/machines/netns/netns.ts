@@ -3,13 +3,14 @@
  * the host's kernel, so one host can run hundreds.
  */
 import type { Duplex } from 'node:stream'
-import { closeSync } from 'node:fs'
+import { closeSync, readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { errorData, ignoring, ViolinError } from '#core/base/errors.ts'
 import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { programFailures } from '#core/routing/program-failure.ts'
+import { listsRawReader } from '#core/run/offload.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
 import type { ImageProgram } from '#images/container/program.ts'
@@ -115,6 +116,14 @@ class NetnsMachine implements Machine {
     const script = changeScript(before, entity)
     await runInside(jail, ['/bin/sh', '-ec', script], { env: this.#env, timeoutMs: stepTimeoutMs })
     this.#entity = entity
+  }
+
+  checkRawReader(): void {
+    if (this.#jail === null) return
+    const path = `/proc/${this.#jail.pid}/net/packet`
+    ignoring(['ENOENT', 'ESRCH', 'EINVAL'], () =>
+      this.#setup.rawReader?.(listsRawReader(readFileSync(path, 'utf8')))
+    )
   }
 
   async pause(): Promise<void> {

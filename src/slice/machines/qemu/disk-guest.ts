@@ -177,6 +177,10 @@ export class DiskGuest implements Guest {
     else lifecycle.ready(warnings)
   }
 
+  checkRawReader(): void {
+    if (this.#hasAgent) this.#agent.checkRawReader()
+  }
+
   #agentEvents(): AgentEvents {
     const { lifecycle } = this.#parts
     const once = (report: () => void): void => {

@@ -63,6 +63,7 @@ export interface Guest {
   session(request: SessionRequest, stream: Duplex): void
   /** Runs a script (`sh -e`) of a live change. Throws if the machine must restart. */
   change(script: string, state: LiveState): Promise<void>
+  checkRawReader(): void
   /** Handles that a vNIC could not be added or removed. Throws if the machine must restart. */
   handleNicFailure(error: unknown): void
   /** Asks the system to power off. Returns the time that it may take, ms. */

@@ -177,6 +177,10 @@ class ImageGuest implements Guest {
     return this.#agent.change(script)
   }
 
+  checkRawReader(): void {
+    this.#agent.checkRawReader()
+  }
+
   change(script: string): Promise<void> {
     return this.#agent.change(script)
   }

@@ -155,6 +155,10 @@ class QemuMachine implements Machine {
     return this.#requests.run(() => this.#change({ ...this.#state, entity, macs }))
   }
 
+  checkRawReader(): void {
+    this.#running?.guest.checkRawReader()
+  }
+
   async pause(): Promise<void> {
     const running = this.#assertRunning()
     if (this.#pause !== null) throw new Error('the machine is already paused')

@@ -108,6 +108,10 @@ class UmlMachine implements Machine {
     return this.#requests.run(() => this.#change(entity, macs))
   }
 
+  checkRawReader(): void {
+    this.#agent?.checkRawReader()
+  }
+
   async pause(): Promise<void> {
     const paused = (this.#paused = new PausedProcesses())
     // During the boot, the agent takes no script.

@@ -2,13 +2,14 @@
  * The slice's end of a machine's control port, with the agent in the guest (src/guest/agent) at the other end. Each
  * message is a line of words. Input from a guest is untrusted: it is bounded and affects only this machine.
  *
- *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ change BYTES │ halt
+ *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ change BYTES │ readers 0|1 │ halt
  *                     (after `change` follow the bytes of a script)
  *     from the guest  up │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │ taken STATUS REASON │
- *                     down NICS
+ *                     down NICS │ readers 0|1
  */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
+import { readerCheckMs } from '#core/run/offload.ts'
 import { warningsFrom } from '../contract.ts'
 
 export interface AgentEvents {
@@ -22,6 +23,7 @@ export interface AgentEvents {
   exit(session: string, status: number): void
   /** These vNICs on cables are down, and all others up. */
   down?(nics: readonly string[]): void
+  rawReader?(isPresent: boolean): void
   /** The control port was closed, or the guest violated the protocol. */
   disconnected(reason: string): void
 }
@@ -40,6 +42,9 @@ export class Agent {
   readonly #events: AgentEvents
   #partialLine = ''
   #hasFailed = false
+  #awaitsReaders = false
+  #askedAtMs = -Infinity
+  #pauseTimer: NodeJS.Timeout | undefined
   /** Lines to send after the current upload; null: no upload is running. */
   #queued: string[] | null = null
   #resolveReply: ((answer: { readonly status: number; readonly reason: string }) => void) | null = null
@@ -65,6 +70,21 @@ export class Agent {
     this.#send(`signal ${session} ${signal}\n`)
   }
 
+  /**
+   * Asks whether a program reads raw frames; the agents of release 0.3.0 ignore that. The guest merges frames only while
+   * the questions continue, because a reader that starts during a pause would get its first frames before the next one.
+   */
+  checkRawReader(): void {
+    if (this.#awaitsReaders) return
+    const pauseMs = 1.5 * readerCheckMs
+    const isBusy = performance.now() - this.#askedAtMs < pauseMs
+    this.#askedAtMs = performance.now()
+    this.#awaitsReaders = true
+    this.#send(`readers ${Number(isBusy)}\n`)
+    clearTimeout(this.#pauseTimer)
+    if (isBusy) this.#pauseTimer = setTimeout(() => this.#send('readers 0\n'), pauseMs).unref()
+  }
+
   halt(): void {
     this.#send('halt\n')
   }
@@ -72,6 +92,7 @@ export class Agent {
   /** Forgets the exchange with a guest that has rebooted, and rejects its upload. */
   reset(reason: string): void {
     this.#partialLine = ''
+    this.#awaitsReaders = false
     this.#hasFailed = !this.#port.readable
     this.#queued?.splice(0)
     this.#resolveReply?.({ status: 1, reason })
@@ -139,6 +160,9 @@ export class Agent {
         return this.#events.exit(first, statusOf(second))
       case 'down':
         return this.#events.down?.(line.split(' ').slice(1))
+      case 'readers':
+        this.#awaitsReaders = false
+        return this.#events.rawReader?.(first === '1')
       case 'taken':
         return this.#resolveReply?.({
           status: statusOf(first),

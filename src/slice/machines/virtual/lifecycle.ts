@@ -63,6 +63,7 @@ export class Lifecycle {
       ready: (warnings) => this.ready(warnings),
       failed: (reason) => this.fail(reason),
       down: (nics) => this.#down(nics),
+      rawReader: (isPresent) => this.#setup.rawReader?.(isPresent),
       disconnected: (reason) => this.failSoon(reason)
     }
   }
