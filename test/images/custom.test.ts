@@ -94,6 +94,14 @@ test('names a package that Debian does not have, and reports other errors of mmd
   )
 })
 
+test('reports only the cause of a failed download', () => {
+  const output = [
+    'E: Failed to fetch http://mirror/InRelease  Connection failed',
+    'E: mmdebstrap failed to run'
+  ]
+  assert.match(mmdebstrapError(25, output).message, /^cannot download .* image: Connection failed$/)
+})
+
 test("names Debian's keyring in each source on a system that is not Debian", () => {
   assert.deepEqual(debianArchive('VERSION_CODENAME=trixie\nID=debian\n'), { suite: 'trixie', sources: [] })
   const { suite, sources } = debianArchive('VERSION_CODENAME=noble\nID=ubuntu\nID_LIKE=debian\n')

@@ -110,6 +110,8 @@ async function unpack(
     ...(isRoot ? [] : ['--mode=chrootless']),
     ...['--verbose', '--variant=extract', '--format=directory', `--include=${packages.join(',')}`],
     ...['doc', 'man', 'locale', 'info'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
+    // Without a network, the pauses between apt's retries would delay each start of a lab by 7 s.
+    '--aptopt=Acquire::Retries::Delay "false"',
     ...(existsSync(mergeHook) ? [`--setup-hook=${mergeHook} "$1"`] : []),
     ...[suite, root, ...sources]
   ]
@@ -151,10 +153,13 @@ export function mmdebstrapError(status: number | null, output: readonly string[]
       `Debian has no package ${missing.join(', ')}`,
       'find its name: apt-cache search WORD'
     )
+  const [cause] = output.flatMap((line) => /^E: Failed to fetch \S+ +(.+)/.exec(line)?.[1] ?? [])
   const last = output.filter((line) => !line.startsWith('I: ')).slice(-3)
   return new ViolinError(
     'boot-failed',
-    `mmdebstrap ended with status ${status}: ${last.join(' | ')}`,
+    cause === undefined
+      ? `mmdebstrap ended with status ${status}: ${last.join(' | ')}`
+      : `cannot download the Debian packages of the image: ${cause}`,
     'check that this host reaches http://deb.debian.org, and try again'
   )
 }
