@@ -11,6 +11,7 @@ import { readChecksFile } from '#client/input/checks-file.ts'
 import { readTopology, type ReadOptions, readVariableNames } from '#client/input/topology-file.ts'
 import { namesFullHost } from '#core/status/reasons.ts'
 import type { Warn } from './copies.ts'
+import { copyImagesReader, toolChooser } from './tools.ts'
 
 /** Returns a student's values of the variables `names`: `student` is the id, and others are columns of the roster. */
 function variablesOf(
@@ -41,7 +42,7 @@ export function readCopyChecks(stored: Class, student: Student, file?: string): 
 export type ReadCopy = (student: Student) => Promise<Topology>
 
 /**
- * Returns a function that reads the topology of a copy, once for all students with the same variables. Both throw
+ * Returns a function that reads the topology of a copy, once for all students with the same variables and images. Both throw
  * ViolinError.
  */
 export async function copyReader(
@@ -51,12 +52,22 @@ export async function copyReader(
 ): Promise<ReadCopy> {
   const { file, driver, labRoot, checks } = stored.exercise
   const among = await hostsOf(service, stored)
-  const names = readVariableNames(file, labRoot) ?? []
+  const names = readVariableNames(file, labRoot)
+  const readImages = names === null ? await copyImagesReader(service, stored) : undefined
   const topologies = new Map<string, Promise<Topology>>()
   return async (student) => {
-    const variables = variablesOf(stored, student, names)
-    const key = JSON.stringify([...variables])
-    const options = { ...images, variables, labRoot, keep: true, ...(driver && { driver }) } as const
+    const variables = variablesOf(stored, student, names ?? [])
+    const present = await readImages?.(student)
+    const tools = present && { chooseTools: toolChooser(service, among, present) }
+    const key = JSON.stringify([[...variables], present])
+    const options = {
+      ...images,
+      ...tools,
+      variables,
+      labRoot,
+      keep: true,
+      ...(driver && { driver })
+    } as const
     const topology = topologies.get(key) ?? readTopology(file, service, options)
     topologies.set(key, topology)
     // The shared folders of a student must not reach the exercise.

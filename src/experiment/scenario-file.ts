@@ -1,7 +1,8 @@
 /** Runs all runs of a scenario file into a folder of results. */
 import { existsSync } from 'node:fs'
 import { basename, dirname, join, normalize } from 'node:path'
-import type { Service } from '#api/contract.ts'
+import type { Host } from '#client/base/host.ts'
+import { getBuiltImage, supplyImages } from '#client/input/lab-images.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { makeFolder } from '#process/durable.ts'
@@ -37,7 +38,7 @@ export type ExperimentResult = { readonly name: string; readonly folder: string 
 
 /** Runs an experiment, and prints its steps on standard error. A failed step is in the result. Throws ViolinError. */
 export async function runScenarioFile(
-  service: Service,
+  host: Host,
   path: string,
   settings: Settings,
   options: ExperimentOptions
@@ -53,6 +54,8 @@ export async function runScenarioFile(
   checkFolder(folder, force)
   if (keep && runs.length > 1)
     throw new ViolinError('usage', '--keep needs an experiment with one run', 'omit it, or use --set')
+  const entities = inputs.flatMap(({ scenario }) => scenario.topology.entities)
+  await supplyImages(host.service, entities, { buildImage: (image) => getBuiltImage(host, image, signal) })
   const run = (
     index: number,
     into: string,
@@ -65,7 +68,7 @@ export async function runScenarioFile(
       await onStarted()
       return createResults(into, files)
     }
-    return runExperiment(service, scenario, create, signal, ofRun)
+    return runExperiment(host.service, scenario, create, signal, ofRun)
   }
   if (runs.length > 1) {
     const outcome = await replaceResults(folder, (createFolder) =>

@@ -53,7 +53,7 @@ export class Client implements AsyncDisposable {
   ): Promise<ExperimentResult> {
     const { variables, driver } = options
     const settings = { variables: variablesOf(variables), ...(driver === undefined ? {} : { driver }) }
-    return runScenarioFile(this.api, scenario, settings, options)
+    return runScenarioFile({ service: this.api, dir: this.dir }, scenario, settings, options)
   }
 
   /** Returns an existing VIOLIN, by name, id or name@owner. */

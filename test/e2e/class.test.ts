@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
+import { giveRouterImage } from '../images/router-image.ts'
 import { exec, inside, meshOf, refused, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('teacher', 'laptop')
@@ -118,4 +119,24 @@ test('`reset` and `end` delete work only with --yes', async () => {
     assert.equal(await inside(teacher, `${copy}/a`, 'cat', '/etc/answer'), 'none')
   succeeded(await run('class', 'end', 'ex', '--yes'))
   assert.deepEqual([await teacher.json('list'), await teacher.json('class', 'list')], [[], []])
+})
+
+test('the copies of a Kathará lab get tools if all of them fit, and then keep their images', async () => {
+  await giveRouterImage(teacher.folder)
+  mkdirSync(join(cwd, 'lab'))
+  write('lab/lab.conf', 'pc[0]=A\n')
+  write('roster.csv', 'name\nAda\nBob\n')
+  const flags = ['--local', '--driver', 'netns', '--pull', 'never']
+  const startLab = async (name: string) =>
+    succeeded(await run('class', 'start', 'lab', 'roster.csv', '--name', name, ...flags))
+  const imageOf = async (copy: string) => (await show(teacher, copy)).entities[0]?.image
+  // One copy with tools would fit.
+  await teacher.violin('settings', 'set', 'ownerMemoryMiB', '50')
+  assert.match((await startLab('small')).stderr, /lack tools/)
+  await teacher.violin('settings', 'set', 'ownerMemoryMiB', '150')
+  succeeded(await run('class', 'reset', 'small', '--student', 'ada', '--yes'))
+  assert.equal(await imageOf('small-ada'), 'tiny')
+  await startLab('large')
+  succeeded(await run('class', 'reset', 'large', '--student', 'ada', '--yes'))
+  for (const copy of ['large-ada', 'large-bob']) await inside(teacher, `${copy}/pc`, 'curl', '--version')
 })

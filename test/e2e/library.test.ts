@@ -153,3 +153,18 @@ test('disposal spares a later VIOLIN of the same name', async () => {
   await first[Symbol.asyncDispose]()
   assert.equal((await second.show()).state, 'running')
 })
+
+test('`run` and `apply` try to build a missing image', async () => {
+  const file = join(work, 'tools.violin.yaml')
+  writeFileSync(file, 'name: tools\ndriver: netns\nlans: {}\nhosts: { a: { image: router } }')
+  writeFileSync(
+    join(work, 'tools.yaml'),
+    'name: tools\ntopology: tools.violin.yaml\nsteps: [{ exec: a, run: curl -V }]'
+  )
+  // Hosts of a lab have no Internet.
+  assert.match(
+    (await here.runViolin(['run', 'tools.yaml'], { cwd: work })).stderr,
+    /cannot download the Debian packages/
+  )
+  await assert.rejects(host.apply(file), /cannot download the Debian packages/)
+})

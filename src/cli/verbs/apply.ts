@@ -102,7 +102,7 @@ export async function applyFile(
   const prepared = await prepareApply(context, file, {
     ...{ pull, json, name, labRoot, local, update },
     ...topologySettings(settings),
-    setUp: setUp && (() => (settingUp ??= setUp()))
+    ...(setUp === undefined ? { buildImage: undefined } : { setUp: () => (settingUp ??= setUp()) })
   })
   const { request } = prepared
   const { topology } = request

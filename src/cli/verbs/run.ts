@@ -52,7 +52,7 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
   async func({ output, keep = false, force = false, strict = false, timeout, json, ...flags }, path) {
     using interrupted = untilInterrupted()
     const options = { output, keep, force, timeoutMs: timeout, signal: interrupted.signal }
-    const result = await runScenarioFile(this.service, path, topologySettings(flags), options)
+    const result = await runScenarioFile(this, path, topologySettings(flags), options)
     const { folder, steps, good, faithful } = result
     if (json === true) printJson(result)
     else if ('runs' in result) printSeries(result)

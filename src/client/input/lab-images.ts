@@ -1,7 +1,7 @@
 /** Gets the container images of labs, and the images that hosts build. */
 import type { Service } from '#api/contract.ts'
-import { errorData } from '#core/base/errors.ts'
-import { imageNameOf, looksLikeReference } from '#core/spec/image-reference.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { imageNameOf, looksLikeReference, parseReference } from '#core/spec/image-reference.ts'
 import { reportLine } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import type { MissingImages } from '#importer/container.ts'
@@ -46,11 +46,43 @@ export function findImages(service: Pick<Service, 'images'>): GetImages {
   }
 }
 
+export interface ImageSuppliers {
+  /** Pulls a container image that this host does not have; absent: the topology is refused. */
+  readonly pullImage?: ((image: string) => Promise<void>) | undefined
+  /** Gets `router` or `host` if this host does not have it; absent: the topology is refused. */
+  readonly buildImage?: ((image: string) => Promise<void>) | undefined
+}
+
+/** Gets the images of entities that this host lacks, and returns the names of all its images. Throws ViolinError. */
+export async function supplyImages(
+  service: Pick<Service, 'images'>,
+  entities: readonly { readonly image: string }[],
+  { pullImage, buildImage }: ImageSuppliers
+): Promise<ReadonlySet<string>> {
+  const rows = await service.images({})
+  const images = new Set(rows.flatMap(({ names, bytes }) => (bytes === null ? [] : names)))
+  for (const image of new Set(entities.map((entity) => entity.image))) {
+    const isBuilt = image === 'router' || image === 'host'
+    const get = isBuilt ? buildImage : parseReference(image) === null ? undefined : pullImage
+    if (get === undefined || images.has(imageNameOf(image))) continue
+    await get(image)
+    images.add(imageNameOf(image))
+  }
+  return images
+}
+
 /** Gets `router` or `host` from a member, or else builds it. Throws ViolinError. */
-export async function getBuiltImage({ service, dir }: Host, image: string): Promise<void> {
+export async function getBuiltImage(
+  { service, dir }: Host,
+  image: string,
+  signal?: AbortSignal
+): Promise<void> {
   if ((await pullFromMembers(service, [image])).length === 0) return reportLine(`fetched the image ${image}`)
   reportLine(`building the image ${image} from Debian packages; this happens once`)
-  await runDaemonTask('build', dir, { image, own: null })
+  await runDaemonTask('build', dir, { image, own: null }, signal).catch((error: unknown) => {
+    if (signal?.aborted !== true) throw error
+    throw new ViolinError('refused', `the build of the image ${image} was interrupted`, 'repeat the command')
+  })
 }
 
 /** Returns the images that this host does not have; null: its daemon does not run. */

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { tinyImage } from '#core/spec/image.ts'
-import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
+import { imageNameOf } from '#core/spec/image-reference.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { isName } from '#core/base/name.ts'
 import { decodeText } from '#core/base/text-file.ts'
@@ -26,7 +26,7 @@ import type { ReadTopology } from '#topology/scenario/scenario.ts'
 import { declaredVariables, replaceVariables, variablesOfName } from '#topology/variables.ts'
 import { reportFileNote } from './file-notes.ts'
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
-import { findImages, type GetImages } from './lab-images.ts'
+import { findImages, type GetImages, type ImageSuppliers, supplyImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
 import {
@@ -78,11 +78,7 @@ export interface FilesBeside extends Required<Omit<FileAccess, 'onFiles'>> {
 type OnOutside = (path: string) => void
 
 /** Settings that replace those of the file. */
-export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'> {
-  /** Pulls a container image that this host does not have; absent: the topology is refused. */
-  readonly pullImage?: (image: string) => Promise<void>
-  /** Gets `router` or `host` if this host does not have it; absent: the topology is refused. */
-  readonly buildImage?: (image: string) => Promise<void>
+export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'>, ImageSuppliers {
   /** Gets the images of a lab; absent: only those that this host has. */
   readonly getImages?: GetImages
   /** The folder whose files a lab can use; absent: its own. */
@@ -93,6 +89,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
   /** With it, nodes get tools if these fit, and a lab is read as release 0.3.0 did if fewer machines restart then. */
   readonly countRestarts?: (next: Topology) => Promise<number>
+  /** With it, nodes get tools if it chooses that topology of a lab. */
+  readonly chooseTools?: (withTools: Topology, withTiny: Topology) => Promise<Topology>
   /** Writes the certificates of a lab to its folder; absent: nothing is written. */
   readonly issuesCertificates?: true
   /** Gets the real path of each file from outside the folder of the topology file. */
@@ -116,6 +114,7 @@ export async function readTopology(
     onLab,
     followLab,
     countRestarts,
+    chooseTools,
     issuesCertificates,
     onOutside,
     name,
@@ -143,10 +142,8 @@ export async function readTopology(
     isInSync: followLab !== undefined && opened.folder !== undefined,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
-  const { execPlaces, ...converted } = convertLab(opened, {
-    ...options,
-    givesTools: countRestarts !== undefined
-  })
+  const givesTools = (countRestarts ?? chooseTools) !== undefined
+  const { execPlaces, ...converted } = convertLab(opened, { ...options, givesTools })
   onLab?.(execPlaces, opened.lab)
   const { lab, folder = '.', notes } = opened
   if (issuesCertificates) issueCertificates(lab, folder, notes)
@@ -167,12 +164,11 @@ export async function readTopology(
     const again = { ...opened, lab: lab.readWith?.(linePatterns) ?? lab, notes: new Notes() }
     return complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
   }
-  return chooseReading({
-    current: () => complete(converted, lab),
-    earlier: [withTiny, earlier],
-    countRestarts,
-    note: reportFileNote
-  })
+  const current = async (): Promise<Topology> => {
+    const topology = await complete(converted, lab)
+    return chooseTools === undefined ? topology : chooseTools(topology, await withTiny())
+  }
+  return chooseReading({ current, earlier: [withTiny, earlier], countRestarts, note: reportFileNote })
 }
 
 /** A lab can be parsed twice, and a failed build must not run again. */
@@ -227,19 +223,11 @@ export async function parseWithImages(
   text: string,
   options: ParseOptions,
   service: Pick<Service, 'images'>,
-  { pullImage, buildImage }: Partial<Record<'pullImage' | 'buildImage', ReadOptions['pullImage']>> = {}
+  suppliers: ImageSuppliers = {}
 ): Promise<Topology> {
   const topology = parseTopology(text, options)
   if (topology.entities.every(({ image }) => image === tinyImage.name)) return topology
-  const rows = await service.images({})
-  const images = new Set(rows.flatMap(({ names, bytes }) => (bytes === null ? [] : names)))
-  for (const image of new Set(topology.entities.map((entity) => entity.image))) {
-    const isBuilt = image === 'router' || image === 'host'
-    const get = isBuilt ? buildImage : parseReference(image) === null ? undefined : pullImage
-    if (get === undefined || images.has(imageNameOf(image))) continue
-    await get(image)
-    images.add(imageNameOf(image))
-  }
+  const images = await supplyImages(service, topology.entities, suppliers)
   const checked = parseTopology(text, { ...options, images })
   return { ...checked, entities: withNeededMemory(checked.entities, await service.images({})) }
 }

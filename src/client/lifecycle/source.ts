@@ -63,7 +63,7 @@ export async function readRequest(
   return { topology: await place(topology), ...(update === true ? { update } : {}) }
 }
 
-/** Reads a source, gets its images and issues its certificates. With `setUp`, it also builds images. Throws ViolinError. */
+/** Reads a source, gets its images and issues its certificates. Throws ViolinError. */
 export async function prepareApply(
   host: Host,
   source: Source,
@@ -71,9 +71,8 @@ export async function prepareApply(
 ): Promise<PreparedApply> {
   let imported: { readonly places: ExecPlaces; readonly lab: ForeignLab } | undefined
   const request = await readRequest(host.service, source, {
-    ...options,
     ...imageSources(host, pull, json),
-    ...(options.setUp !== undefined && { buildImage: (image: string) => getBuiltImage(host, image) }),
+    ...options,
     onLab: (places, lab) => void (imported = { places, lab }),
     issuesCertificates: true
   })
@@ -90,8 +89,9 @@ export async function prepareApply(
 
 /** Returns how `readTopology` gets missing images. Downloads show their progress. */
 export function imageSources(host: Host, pull: PullPolicy, json: boolean): ReadOptions {
-  if (pull === 'never') return { getImages: findImages(host.service) }
-  return { getImages: pullImages(host), pullImage: (image) => pullImage(host, image, { json }) }
+  const buildImage = (image: string): Promise<void> => getBuiltImage(host, image)
+  if (pull === 'never') return { buildImage, getImages: findImages(host.service) }
+  return { buildImage, getImages: pullImages(host), pullImage: (image) => pullImage(host, image, { json }) }
 }
 
 /** Describes the other VIOLIN of the same name that a lab would replace; null: none. */

@@ -16,7 +16,7 @@ import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../../base/context.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
 import { readFileAt } from '#client/base/user-file.ts'
-import { getBuiltImage, type PullPolicy } from '#client/input/lab-images.ts'
+import type { PullPolicy } from '#client/input/lab-images.ts'
 import { readViolinName } from '#client/input/topology-file.ts'
 import {
   durationFlag,
@@ -95,10 +95,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const before = await withFormerHostIds(service, former?.students ?? [])
     const enrolled = withRoster({ name, exercise, students: before }, roster, taken)
     const stored = { ...enrolled, students: withHostIds(enrolled.students, members) }
-    const readCopy = await copyReader(service, stored, {
-      ...imageSources(this, flags.pull, flags.json === true),
-      buildImage: (image) => getBuiltImage(this, image)
-    })
+    const readCopy = await copyReader(service, stored, imageSources(this, flags.pull, flags.json === true))
     // Reports a mistake in the file or the roster before anything starts.
     for (const student of stored.students) await readCopy(student)
     await withdrawFormerHosts(service, before, stored.students)
