@@ -116,6 +116,7 @@ describe('a page of the manual', { concurrency: true }, () => {
       await giveRouterImage(princeton.folder)
       await princeton.startDaemon()
       await joinMesh(lab.host('purdue'), await lab.invite(1))
+      await giveRouterImage(lab.host('purdue').folder)
       const areTwo = (rows: unknown): boolean => JSON.stringify(rows).match(/"alive"/g)?.length === 2
       await until('both hosts', () => princeton.json('hosts'), areTwo)
     })

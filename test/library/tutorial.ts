@@ -4,11 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Lab } from '#lab/lab.ts'
 import { succeeded } from '../e2e/world.ts'
+import { giveRouterImage } from '../images/router-image.ts'
 
 const prefix = process.argv[2] ?? assert.fail('name the prefix of the installation')
 const page = readFileSync(join(import.meta.dirname, '../../docs/tutorials/partition-test.md'), 'utf8')
@@ -31,6 +32,9 @@ async function type(command: string): Promise<string> {
 }
 
 try {
+  // Hosts of a lab have no Internet, so `apply` cannot build the image.
+  mkdirSync(reader.folder, { recursive: true, mode: 0o700 })
+  await giveRouterImage(reader.folder)
   let output = ''
   let compared = 0
   for (const [, kind, file, text = ''] of page.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)) {
