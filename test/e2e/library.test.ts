@@ -8,6 +8,7 @@ import { after, test } from 'node:test'
 import type { Method } from '#api/methods.ts'
 import { Client, connect } from '#library/index.ts'
 import { blockType, parseBlocks } from '#frame/pcapng.ts'
+import { giveRouterImage } from '../images/router-image.ts'
 import { findMismatch, observed } from '../library/answers.ts'
 import { meshOf, succeeded, until } from './world.ts'
 
@@ -154,7 +155,7 @@ test('disposal spares a later VIOLIN of the same name', async () => {
   assert.equal((await second.show()).state, 'running')
 })
 
-test('`run` and `apply` try to build a missing image', async () => {
+test('`run` tries to build a missing image, and `apply` fetches it from a member', async () => {
   const file = join(work, 'tools.violin.yaml')
   writeFileSync(file, 'name: tools\ndriver: netns\nlans: {}\nhosts: { a: { image: router } }')
   writeFileSync(
@@ -166,5 +167,7 @@ test('`run` and `apply` try to build a missing image', async () => {
     (await here.runViolin(['run', 'tools.yaml'], { cwd: work })).stderr,
     /cannot download the Debian packages/
   )
-  await assert.rejects(host.apply(file), /cannot download the Debian packages/)
+  await giveRouterImage(lab.host('there').folder)
+  await using tools = await host.apply(file)
+  await tools.exec('a', 'curl -V')
 })
