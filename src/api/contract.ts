@@ -339,6 +339,8 @@ export interface Service extends DeviceService, TrashService {
     readonly violin: string
     readonly entity: string | readonly string[]
     readonly on: boolean
+    /** Stopped entities get the files that they have in this topology, after `uploadFiles`. */
+    readonly filesOf?: Topology
     /** Also gives up the files that the entity keeps. */
     readonly reset?: boolean
     /** False: deletes the files at once, instead of moving them to the trash. */

@@ -359,6 +359,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     violin: name,
     entity: z.union([name, z.array(name).min(1).max(specLimits.entities)]),
     on: z.boolean(),
+    filesOf: topology.exactOptional(),
     reset: z.boolean().exactOptional(),
     trash: z.boolean().exactOptional(),
     timeoutMs

@@ -3,6 +3,7 @@
  * {@link writeTopology} (output/write.ts) converts it to a topology file.
  */
 import type { ContainerSettings, NicModel } from '#core/spec/words.ts'
+import type { Bind } from '#core/files/lab-binds.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityFile, EntityKind, SharedFolder } from '#core/spec/spec.ts'
 import { type NoteKind, noteKinds } from './note-kinds.ts'
@@ -111,8 +112,8 @@ export interface ForeignNic {
 
 export interface ForeignFile extends EntityFile {
   readonly place: Place
-  /** The writable bind of a folder to which it belongs: its path inside and in the lab, and the number of its files. */
-  readonly bind?: { readonly path: string; readonly source: string; readonly count: number }
+  /** The bound folder to which it belongs, and the number of its files. */
+  readonly bind?: Bind & { readonly count: number }
 }
 
 /** A shared folder, whose `source` is its path in the lab. */

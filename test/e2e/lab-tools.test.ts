@@ -28,7 +28,10 @@ async function apply(name: string, nodes: string, head = ''): Promise<string> {
 
 test('the host is the gateway of the management network, with its permission and a free subnet', async () => {
   const node = 'A: { ports: ["8080:80"], labels: { ansible-group: web } }'
-  assert.match(await apply('one', node), /violin jetway allow p1 --reach host/)
+  assert.match(
+    await apply('one', node),
+    /^to reach nodes from this host: violin jetway allow p1 --reach host/m
+  )
   assert.doesNotMatch(await addresses(), /172\.20\./)
   await inside(home, 'one/a', 'touch', '/tmp/mark')
   await home.violin('jetway', 'allow', 'p1', '--reach', 'host')
@@ -79,6 +82,35 @@ test('a folder that one node binds follows the lab, and a replaced file is kept'
   }
   await home.violin('stop', 'binds/a')
   await home.violin('down', 'binds')
+})
+
+test('folders with `ro`, below /etc and with another bind follow the lab, also through a restart', async () => {
+  for (const folder of ['conf', 'fixed']) mkdirSync(join(work, folder))
+  const write = (path: string, text: string): void => writeFileSync(join(work, path), text)
+  for (const path of ['conf/main', 'conf/inner', 'fixed/one', 'fixed/two']) write(path, '1')
+  write('conf/dos', 'line\r\n')
+  write('single', 's')
+  const nodes = (more = ''): string => `b: { binds: ["conf:/root/.ssh"] }, a: { ${more}
+    binds: ["conf:/etc/app", "single:/etc/app/inner", "fixed:/fixed:ro"], exec: ["cp /etc/app/main /tmp/first"] }`
+  const run = (script: string): Promise<string> => inside(home, 'own/a', 'sh', '-ec', script)
+  await apply('own', nodes())
+  await run('printf 2 >/etc/app/main; printf t >/etc/app/inner; cd /fixed; printf x | tee one >new; rm two')
+  await home.violin('save', 'own')
+  const paths = ['conf/main', 'conf/inner', 'conf/dos', ...globSync('fixed/*', { cwd: work })]
+  assert.deepEqual(paths.map(read), ['2', '1', 'line\r\n', '1', '1'])
+  write('fixed/one', '3')
+  write('fixed/large', 'x'.repeat(2 ** 21))
+  await apply('own', nodes())
+  assert.equal(await run('cat /tmp/first /fixed/one /etc/app/inner'), '13t')
+  assert.equal(await inside(home, 'own/b', 'cat', '/root/.ssh/main'), '2')
+  await home.violin('restart', 'own/a')
+  await run('touch /tmp/mark')
+  write('conf/main', '4')
+  await apply('own', nodes())
+  assert.equal(await run('cat /tmp/mark /tmp/first /etc/app/main'), '24')
+  await apply('own', nodes('env: { A: b },'))
+  assert.equal(await run('cat /tmp/first'), '4')
+  await home.violin('down', 'own')
 })
 
 test('a script runs `docker exec` and `docker cp`', async () => {

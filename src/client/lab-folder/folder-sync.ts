@@ -8,10 +8,10 @@ import { reasonOf } from '#core/base/errors.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { tryLock } from '#process/file-lock.ts'
-import { baseOf, folderVersion, versionOf } from './entries.ts'
+import { type Base, baseOf, folderVersion, isCopied, versionOf } from './entries.ts'
 import { GuestFolder, type GuestState, maxFetchMs, type Mount, type Update } from './guest-folder.ts'
 import { LocalFolder } from './local-folder.ts'
-import { type Merged, mergeFolder } from './merge.ts'
+import { type Merged, mergeFolder, mergeReadOnly } from './merge.ts'
 
 const lockPollMs = 50
 
@@ -38,6 +38,8 @@ export class FolderSync {
   readonly #isFinal: boolean
   readonly #locals = new Map<string, LocalFolder>()
   readonly #guests = new Map<string, GuestFolder>()
+  /** Read-only copies that still have their first files. They need no session until the user changes one. */
+  readonly #idle = new Set<GuestFolder>()
 
   /** `isFinal`: no further pass follows. */
   constructor(service: Service, lab: string, isFinal: boolean) {
@@ -51,9 +53,13 @@ export class FolderSync {
     const [local, guest] = [this.#localOf(copy), this.#guestOf(copy)]
     using _lock = await lockFolder(this.#lab)
     const first = baseOf(copy.first)
+    const isReadOnly = copy.bind?.isReadOnly === true
+    const isAsFirst = isReadOnly && hasVersions(local, first)
+    if (isAsFirst && this.#idle.has(guest)) return { changed: [], skipped: [], isComplete: true }
+    this.#idle.delete(guest)
     // A file that a machine removes or shortens during the transfer makes it fail.
     const state = await guest.read(first).catch(() => guest.read(first))
-    const merged = mergeFolder(local, state, this.#isFinal)
+    const merged = isReadOnly ? mergeReadOnly(local, state) : mergeFolder(local, state, this.#isFinal)
     const unsent = await send(merged, state, local, guest)
     const { base, changed, conflicts, failures } = merged
     if (
@@ -67,6 +73,7 @@ export class FolderSync {
           (error: unknown) => [reasonOf(error)]
         ))
       )
+    if (isAsFirst && merged.outgoing.size + unsent.length === 0) this.#idle.add(guest)
     const describe = (paths: readonly string[], why: string): string[] =>
       paths.slice(0, 1).map((path) => `${copy.path}${path}${andMore(paths)}: ${why}`)
     const skipped = [
@@ -79,22 +86,30 @@ export class FolderSync {
         all.slice(0, 1).map((one) => one + andMore(all, ';'))
       )
     ]
-    return { changed, skipped, isComplete: failures.length + state.unread.length === 0 }
+    return { changed, skipped, isComplete: isReadOnly || failures.length + state.unread.length === 0 }
   }
 
-  #localOf({ source }: Copy): LocalFolder {
-    const local = this.#locals.get(source) ?? new LocalFolder(this.#lab, source)
-    this.#locals.set(source, local)
+  #localOf({ source, bind }: Copy): LocalFolder {
+    const key = JSON.stringify([source, bind?.path])
+    const local = this.#locals.get(key) ?? new LocalFolder(this.#lab, source, bind?.path)
+    this.#locals.set(key, local)
     return local
   }
 
   #guestOf(copy: Copy): GuestFolder {
-    const key = `${copy.entity} ${copy.path}`
+    const key = JSON.stringify([copy.entity, copy.path, copy.bind])
     const labId = createHash('sha256').update(`${hostname()} ${this.#lab}`).digest('hex').slice(0, 8)
     const guest = this.#guests.get(key) ?? new GuestFolder(this.#service, copy, labId)
     this.#guests.set(key, guest)
     return guest
   }
+}
+
+function hasVersions(local: LocalFolder, base: Base): boolean {
+  const { entries } = local.read()
+  return [...entries.keys(), ...base.keys()].every(
+    (path) => !isCopied(path) || entries.get(path)?.version === base.get(path)
+  )
 }
 
 function andMore({ length }: readonly string[], separator = ''): string {
@@ -104,7 +119,7 @@ function andMore({ length }: readonly string[], separator = ''): string {
 /** Sends the user's changes to the machines, and adds them to the base. Returns the reasons for those that did not arrive. */
 async function send(
   { outgoing, base }: Merged,
-  { entries }: GuestState,
+  { listed }: GuestState,
   local: LocalFolder,
   guest: GuestFolder
 ): Promise<string[]> {
@@ -112,7 +127,7 @@ async function send(
   const versions = new Map<string, string>()
   function* updates(): Generator<Update> {
     for (const [path, entry] of outgoing) {
-      const stamp = entries.get(path)?.stamp ?? ''
+      const stamp = listed.get(path)?.stamp ?? ''
       if (entry === undefined) yield { path, stamp, content: 'none' }
       else if (entry.version === folderVersion) {
         versions.set(path, folderVersion)

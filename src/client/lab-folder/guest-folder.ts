@@ -5,6 +5,8 @@ import { PassThrough, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import type { Service } from '#api/contract.ts'
 import { readTar } from '#archive/tar.ts'
+import { bindMark, isInBind, type MachineBind, otherMark } from '#core/files/lab-binds.ts'
+import { startedPath } from '#core/routing/config-paths.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
@@ -37,17 +39,26 @@ const listable = 0o500
 const listFolder = `find . -mindepth 1 -exec stat -c '${stampFormat} %n' {} + \\
   '(' -name .git -o ! -perm -${listable.toString(8)} ')' -prune &&
   : <. && [ $(stat -c %a .) != 0 ]`
+/** Fails in a machine that lacks the marks of a bind, as one does just before `up` restarts it. */
+const checkMarks = 'for mark; do [ -e "$mark" ] || exit; done'
+/** Begins the version of a file of the image in a stored base. Its time follows. */
+const imageVersion = 'image'
+const blocked: Entry = { version: null, stamp: '', mode: 0, size: 0, modified: 0 }
 const listedEntry = /^(([\da-f]+) (\d+) (-?\d+) \S+ \S+ \S+) \.(\/.*)$/s
 const packFiles = 'exec tar -cf - "$@"'
-/** Reads updates, and prints the number of each one that it made. A file that changed since the list stays. */
-const applyUpdates = `new=${ownPrefix}new$$ n=0; trap 'rm -f $new' EXIT
+/**
+ * Reads updates, and prints the number of each one that it made. A file that changed since the list stays.
+ * With an argument, an entry gets the owner of the one that it replaces, or of its folder.
+ */
+const applyUpdates = `new=${ownPrefix}new$$ n=0 owns=$1; trap 'rm -f $new' EXIT
 same() { if [ -z "$stamp" ]; then [ ! -e "$path" ]; else [ "$(stat -c '${stampFormat}' "$path")" = "$stamp" ]; fi; }
+own() { [ -z "$owns" ] || { chown "$(stat -c %u:%g "$2" || stat -c %u:%g "\${2%/*}")" "$1"; chmod go-w "$1"; } 2>/dev/null || :; }
 while read -r kind mode size stamp && IFS= read -r path; do
   case $kind in
-  folder) [ -d "$path" ] || { same && rm -f "$path" && mkdir -p "$path"; };;
+  folder) [ -d "$path" ] || { same && rm -f "$path" && mkdir -p "$path" && own "$path" "\${path%/*}"; };;
   none) if [ -d "$path" ]; then rmdir "$path"; else same && rm "$path"; fi;;
   file) dd of=$new bs=65536 count=$size iflag=count_bytes,fullblock && [ "$(stat -c %s $new)" = $size ] || exit
-    chmod $mode $new && { [ -d "\${path%/*}" ] || mkdir -p "\${path%/*}"; } &&
+    chmod $mode $new && { [ -d "\${path%/*}" ] || mkdir -p "\${path%/*}"; } && own $new "$path" &&
       if [ -d "$path" ]; then rmdir "$path"; else same; fi && mv -f $new "$path";;
   esac && echo $n
   n=$((n+1))
@@ -58,6 +69,8 @@ export interface Mount {
   readonly violin: string
   readonly entity: string
   readonly path: string
+  /** Absent: it is a shared folder. */
+  readonly bind?: MachineBind | undefined
 }
 
 export interface GuestState {
@@ -65,6 +78,8 @@ export interface GuestState {
   /** False: this is the first pass of the copy. */
   readonly hasBase: boolean
   readonly entries: Entries
+  /** Also those that are no part of the copy. */
+  readonly listed: Entries
   /** The contents of all files that differ from the base. */
   readonly contents: ReadonlyMap<string, Uint8Array>
   /** Paths of links, devices, invalid names and `.git`. */
@@ -87,6 +102,8 @@ export class GuestFolder {
   /** The base is stored in the copy, so a copy that begins again has none, and deletes no file of the lab. */
   readonly #basePath: string
   readonly #known = new KnownVersions()
+  /** The entries of the image in a bound folder. A mount would hide them, so they do not reach the lab's folder. */
+  #ofImage: Base = new Map()
   #stored: { readonly stamp: string; readonly base: Base | null } = { stamp: '', base: null }
 
   /** `labId` identifies the lab's folder, because several owners can apply one VIOLIN. */
@@ -105,8 +122,10 @@ export class GuestFolder {
       throw new Error(`${this.#mount.entity} has the files of another lab`)
     const stored = await this.#readBase(listed.get(this.#basePath)?.stamp ?? '')
     // A folder without even a base may only be unmounted.
-    const base = stored ?? (listed.size === 0 ? new Map<string, string>() : first)
-    const entries = new Map([...listed].filter(([path]) => !isOwnFile(path)))
+    const whole = stored ?? (listed.size === 0 ? new Map<string, string>() : first)
+    const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
+    this.#ofImage = await this.#findImageEntries(listed, stored, first)
+    const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !this.#ofImage.has(path)))
     const isFile = (path: string, { mode }: Entry): boolean =>
       isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFREG
     const [files, tooLarge] = [[...entries].filter((one) => isFile(...one)), oversized(entries)]
@@ -130,14 +149,29 @@ export class GuestFolder {
     for (const [path, entry] of entries)
       if (entry.version === null && !isFile(path, entry))
         (isFolder(path, entry.mode) ? unread : skipped).push(path)
+    for (const path of this.#mount.bind?.others ?? []) entries.set(path, blocked)
     return {
       base,
+      listed,
       hasBase: stored !== null,
       entries,
       contents,
       skipped,
       unread
     }
+  }
+
+  /** The first pass finds them by their age. Later, they count until they change. */
+  async #findImageEntries(listed: Entries, stored: Base | null, first: Base): Promise<Base> {
+    if (this.#mount.bind === undefined) return new Map()
+    const [started] = stored === null ? await this.#run('stat -c %Y "$1"', [startedPath], readText) : []
+    if (started === '') throw new Error(`${this.#mount.entity} has not started`)
+    const found = [...listed].filter(([path, { modified }]) =>
+      stored === null
+        ? !first.has(path) && modified < Number(started)
+        : stored.get(path) === imageVersion + modified
+    )
+    return new Map(found.map(([path, { modified }]) => [path, imageVersion + modified]))
   }
 
   /** Makes updates in their order, and returns those that succeeded. */
@@ -154,12 +188,20 @@ export class GuestFolder {
         if (isFile) yield content.data
       }
     }
-    const [output] = await this.#run(applyUpdates, [], readText, Readable.from(input(), { highWaterMark: 1 }))
+    const args = this.#mount.bind === undefined ? [] : ['owners']
+    const [output] = await this.#run(
+      applyUpdates,
+      args,
+      readText,
+      Readable.from(input(), { highWaterMark: 1 })
+    )
     return new Set(output.split('\n').flatMap((line) => (line === '' ? [] : (paths[Number(line)] ?? []))))
   }
 
   async writeBase(base: Base): Promise<void> {
-    const data = Buffer.from(Array.from(base, ([path, version]) => `${version} ${path}\n`).join(''))
+    const data = Buffer.from(
+      [...this.#ofImage, ...base].map(([path, version]) => `${version} ${path}\n`).join('')
+    )
     const update = { path: this.#basePath, stamp: this.#stored.stamp, content: { data, mode: 0o644 } }
     const done = await this.update([update])
     this.#stored = { stamp: '', base: null }
@@ -167,13 +209,16 @@ export class GuestFolder {
   }
 
   async #list(): Promise<Map<string, Entry>> {
-    const [output, status] = await this.#run(listFolder, [], readText)
+    const { bind } = this.#mount
+    const marks =
+      bind === undefined ? [] : [bindMark(bind), ...bind.others.map((one) => otherMark(bind.path + one))]
+    const [output, status] = await this.#run(`${checkMarks}; ${listFolder}`, marks, readText)
     // An incomplete list would look like deleted files.
     if (status !== 0) throw new Error(`${this.#mount.entity} cannot list ${this.#mount.path}`)
     const entries = new Map<string, Entry>()
     for (const line of output.split('\n')) {
       const [, stamp = '', type = '', size, modified, path] = listedEntry.exec(line) ?? []
-      if (path === undefined) continue
+      if (path === undefined || (bind !== undefined && !isInBind(bind, bind.path + path))) continue
       const mode = Number.parseInt(type, 16)
       const version = isFolder(path, mode) && (mode & listable) === listable ? folderVersion : null
       entries.set(path, { version, stamp, mode, size: Number(size), modified: Number(modified) })

@@ -23,6 +23,7 @@ import {
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { codeOf, ignoring, reasonOf } from '#core/base/errors.ts'
+import { contentAt } from '#core/spec/line-ends.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import { asideFolder, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
@@ -54,6 +55,7 @@ export class LocalFolder {
   readonly #lab: string
   /** Its path in the lab's folder. */
   readonly #source: string
+  readonly #inside: string | undefined
   readonly #owner: Pick<Stats, 'uid' | 'gid'>
   readonly #known = new KnownVersions()
   /** The versions that came from machines. A machine replaces these without a trace, as in a mounted folder. */
@@ -61,7 +63,9 @@ export class LocalFolder {
   #asideName = ''
   #asideBytes = 0
 
-  constructor(lab: string, source: string) {
+  /** With `inside`, its path in a machine, files are read with the line ends that `files:` gives them there. */
+  constructor(lab: string, source: string, inside?: string) {
+    this.#inside = inside
     this.#lab = lab
     this.#source = source
     this.#owner = statSync(lab)
@@ -123,7 +127,8 @@ export class LocalFolder {
   }
 
   contentOf(path: string): Uint8Array {
-    return this.#withFile(path, constants.O_RDONLY, (fd) => readFileSync(fd))
+    const data = this.#withFile(path, constants.O_RDONLY, (fd) => readFileSync(fd))
+    return this.#inside === undefined ? data : contentAt(this.#inside + path, data)
   }
 
   /** Replaces the entry `old` of {@link read}. `isConflict`: the machine has not seen that version. */

@@ -73,6 +73,23 @@ export function mergeFolder(
   return merged
 }
 
+/** Returns the user's changes in a read-only folder. Nothing is written to the lab's folder. */
+export function mergeReadOnly(local: LocalFolder, guest: Pick<GuestState, 'base' | 'entries'>): Merged {
+  const { entries, skipped } = local.read()
+  const base = new Map(
+    [...guest.base].filter(([path]) => isCopied(path) && (entries.has(path) || guest.entries.has(path)))
+  )
+  const removed = [...base.keys()].filter((path) => !entries.has(path))
+  const paths = [...removed.toSorted().toReversed(), ...[...entries.keys()].toSorted()].filter(
+    (path) =>
+      entries.get(path)?.version !== base.get(path) &&
+      !isBlocked(entries, path) &&
+      !isBlocked(guest.entries, path)
+  )
+  const outgoing = new Map(paths.map((path) => [path, entries.get(path)]))
+  return { base, changed: [], outgoing, conflicts: [], skipped, failures: [] }
+}
+
 function setVersion(base: Map<string, string>, path: string, entry: Entry | undefined): void {
   if (entry?.version == null) base.delete(path)
   else base.set(path, entry.version)

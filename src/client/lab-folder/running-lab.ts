@@ -6,8 +6,10 @@ import { createHash } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
-import type { ShowEntity } from '#api/results.ts'
+import type { Plan, ShowEntity } from '#api/results.ts'
 import { errorData, reasonOf } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { type MachineBind, permissionOf } from '#core/files/lab-binds.ts'
 import { printable } from '#core/base/printable.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
@@ -15,8 +17,9 @@ import type { ForeignLab } from '#importer/foreign.ts'
 import { withRunningNetwork } from '#importer/network/running-network.ts'
 import { syncFileSystem } from '#process/durable.ts'
 import { spawn } from '#process/spawn.ts'
-import { appliedSourceOf, labSourceOf } from '#core/files/lab-paths.ts'
+import { appliedSourceOf, labBindsOf, labSourceOf } from '#core/files/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
+import { currentFiles, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
 import { FolderSync } from './folder-sync.ts'
 
 export interface SavedFolders {
@@ -28,12 +31,14 @@ export interface SavedFolders {
   readonly isComplete: boolean
 }
 
-/** A shared folder that comes from the lab's folder. */
+/** A folder that comes from the lab's folder. */
 interface LabFolder {
   readonly entity: string
   readonly folder: SharedFolder
   /** Its path in the lab's folder. */
   readonly source: string
+  /** Absent: it is a shared folder. */
+  readonly bind?: MachineBind
 }
 
 /**
@@ -42,7 +47,10 @@ interface LabFolder {
  */
 function withMark(topology: Topology, mark: string): Topology {
   const file = { path: mark, mode: 0o644, data: new Uint8Array() }
-  return withFolders(topology, (folder, source) => ({
+  const entities = topology.entities.map((entity) =>
+    withBoundFiles(entity, labBindsOf(entity), (bind) => [file, ...filesIn(entity, bind)])
+  )
+  return withFolders({ ...topology, entities }, (folder, source) => ({
     path: folder.path,
     source: appliedSourceOf(source),
     files: [file, ...folder.files]
@@ -76,11 +84,12 @@ function withFolders(
 export async function withRunningLab(
   service: Service,
   next: Topology,
-  source: ForeignLab
+  source: ForeignLab,
+  plan: (topology: Topology) => Promise<Plan>
 ): Promise<Topology> {
   if (next.labFolder === undefined) return next
   const lab = await RunningLab.open(service, next.name)
-  return lab.withFoldersInUse(withMark(lab.withNetwork(next, source), markOf(next.labFolder)))
+  return lab.withFoldersInUse(withMark(lab.withNetwork(next, source), markOf(next.labFolder)), plan)
 }
 
 /** Returns the topology of a VIOLIN, with the folders that this host syncs. Throws ViolinError. */
@@ -123,7 +132,7 @@ export class RunningLab {
 
   /** Returns whether {@link save} covers all shared folders of an entity. */
   savesAllOf(entity: TopologyEntity): boolean {
-    return this.#foldersOf(entity).length === (entity.shared ?? []).length
+    return this.#sharedOf(entity).length === (entity.shared ?? []).length
   }
 
   /** A lab from another folder keeps nothing of the one that it replaces. */
@@ -135,11 +144,41 @@ export class RunningLab {
   }
 
   /** See {@link withRunningLab}. */
-  async withFoldersInUse(next: Topology): Promise<Topology> {
+  async withFoldersInUse(next: Topology, plan: (topology: Topology) => Promise<Plan>): Promise<Topology> {
     const live = await this.foldersInUse()
     if (next.labFolder !== this.folder && !this.#hasMoved(next, live)) return next
-    const bySource = new Map(live.map(({ source, folder }) => [source, folder]))
-    return withFolders(next, (folder, source) => ({ ...(bySource.get(source) ?? folder), path: folder.path }))
+    const mounted = live.filter(({ bind }) => bind === undefined)
+    const bySource = new Map(mounted.map(({ source, folder }) => [source, folder]))
+    const fresh = withFolders(next, (folder, source) => ({
+      ...(bySource.get(source) ?? folder),
+      path: folder.path
+    }))
+    const staying = new Set(live.flatMap(({ entity, bind }) => (bind === undefined ? [] : entity)))
+    if (staying.size === 0) return fresh
+    const kept = (): Topology => ({
+      ...fresh,
+      entities: fresh.entities.map((entity) =>
+        staying.has(entity.name)
+          ? withRunningFiles(entity, findByName(this.entities, entity.name) ?? entity)
+          : entity
+      )
+    })
+    // A machine that starts again anyway begins with the current files.
+    for (const { kind, name } of (await plan(kept())).steps)
+      if (kind === 'restart' || kind === 'move') staying.delete(name)
+    return kept()
+  }
+
+  /** Returns the topology with the current files in the bound folders of these machines; null: they have none. Throws Error. */
+  withCurrentFiles(names: readonly string[]): Topology | null {
+    const [topology, lab] = [this.#topology, this.folder]
+    if (topology === null || lab === undefined) return null
+    const entities = topology.entities.map((entity) =>
+      names.includes(entity.name)
+        ? withBoundFiles(entity, this.#bindsOf(entity), (bind) => currentFiles(lab, entity, bind))
+        : entity
+    )
+    return entities.every((one, index) => one === topology.entities[index]) ? null : { ...topology, entities }
   }
 
   /** A moved lab keeps its copies, and its former folder is gone. */
@@ -193,13 +232,17 @@ export class RunningLab {
     }
     const sync = repeated ?? new FolderSync(this.#service, lab, true)
     const machines = await this.#machines()
-    const copies = Map.groupBy(folders, ({ entity, source }) => `${machines.get(entity)?.host} ${source}`)
+    const copies = Map.groupBy(folders, ({ entity, source, bind }) =>
+      bind === undefined ? `${machines.get(entity)?.host} ${source}` : `${entity} ${bind.path}`
+    )
     for (const users of copies.values()) {
       const user = users.find(({ entity }) => machines.get(entity)?.state === 'running')
-      const { entity, folder, source } = user ?? (users[0] as LabFolder)
+      const { entity, folder, source, bind } = user ?? (users[0] as LabFolder)
+      // A machine's own files were saved when it stopped.
+      if (user === undefined && bind !== undefined) continue
       try {
         if (user === undefined) throw new Error(`${entity} is not running`)
-        const copy = { violin: this.#violin, entity, path: folder.path, source, first: folder.files }
+        const copy = { violin: this.#violin, entity, path: folder.path, source, bind, first: folder.files }
         const { changed, skipped, isComplete } = await sync.pass(copy)
         if (repeated === undefined) await syncFileSystem(lab)
         saved.files.push(...changed.map((file) => ({ file, entities: [entity] })))
@@ -209,8 +252,9 @@ export class RunningLab {
         saved.skipped.push(`${join(lab, source)}: ${reasonOf(error)}`)
         // A node that is stopped or has failed must not block `down` with a bind of its own. That copy goes to the trash.
         const isOwnBind =
-          folder.path !== '/shared' && folders.filter((one) => one.source === source).length === 1
-        saved.isComplete &&= user === undefined && isOwnBind
+          folder.path !== '/shared' &&
+          folders.filter((one) => one.source === source && one.bind === undefined).length === 1
+        saved.isComplete &&= bind?.isReadOnly ?? (user === undefined && isOwnBind)
       }
     }
     return { ...saved, skipped: saved.skipped.map((text) => printable(text, 1_000)) }
@@ -222,10 +266,22 @@ export class RunningLab {
   }
 
   #folders(): LabFolder[] {
-    return this.entities.flatMap((entity) => this.#foldersOf(entity))
+    return this.entities.flatMap((entity) => [
+      ...this.#sharedOf(entity),
+      ...this.#bindsOf(entity).map((bind) => {
+        const { path, source } = bind
+        return { entity: entity.name, folder: { path, source, files: filesIn(entity, bind) }, source, bind }
+      })
+    ])
   }
 
-  #foldersOf(entity: TopologyEntity): LabFolder[] {
+  #bindsOf(entity: TopologyEntity): MachineBind[] {
+    if (this.folder === undefined) return []
+    const own = this.#topology?.ownLab?.sources
+    return labBindsOf(entity).filter((bind) => own?.includes(permissionOf(bind)) !== false)
+  }
+
+  #sharedOf(entity: TopologyEntity): LabFolder[] {
     if (this.folder === undefined) return []
     const own = this.#topology?.ownLab?.sources
     return (entity.shared ?? []).flatMap((folder) => {

@@ -3,13 +3,14 @@
  * around its methods are here: the shutdown scripts of a lab, its last save, and the process that keeps it in sync.
  */
 import type { Service } from '#api/contract.ts'
+import { uploadFiles } from '#api/file-upload.ts'
 import type { Progress } from '#api/results.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
 import { runShutdownScripts } from './shutdown-scripts.ts'
 
 type Request<M extends keyof Service> = Parameters<Service[M]>[0]
-export type PowerRequest = Omit<Request<'power'>, 'on'>
+export type PowerRequest = Omit<Request<'power'>, 'on' | 'filesOf'>
 /** Resolves after the preparation. The change begins when its rows are read. */
 type Change = Promise<AsyncIterable<Progress>>
 
@@ -46,8 +47,24 @@ export class Lifecycle {
 
   /** Returns the new version, as `stop` and `restart` do. */
   async start(request: PowerRequest): Promise<number> {
-    this.keepInSync(await this.labOf(request.violin))
-    return this.#power({ ...request, on: true })
+    const lab = await this.labOf(request.violin)
+    this.keepInSync(lab)
+    const files = await this.#boundFiles(lab, [request.entity].flat())
+    return this.#power({ ...request, on: true, ...files }).catch((error: unknown) => {
+      // A daemon of release 0.3.0 rejects the field.
+      if (files.filesOf === undefined || errorData(error).code !== 'usage') throw error
+      return this.#power({ ...request, on: true })
+    })
+  }
+
+  async #boundFiles(lab: RunningLab, names: readonly string[]): Promise<Pick<Request<'power'>, 'filesOf'>> {
+    try {
+      const topology = lab.withCurrentFiles(names)
+      return topology === null ? {} : { filesOf: await uploadFiles(this.#service, topology) }
+    } catch (error: unknown) {
+      this.#notify(`bound folders begin with their former files: ${reasonOf(error)}`)
+      return {}
+    }
   }
 
   async stop(request: PowerRequest): Promise<number> {

@@ -43,13 +43,18 @@ export async function readRequest(
 ): Promise<PlanRequest> {
   const place = async (next: Topology): Promise<Topology> =>
     local === true ? onHost(next, (await service.about({})).id) : next
+  const request = async (next: Topology): Promise<PlanRequest> => ({
+    topology: await place(next),
+    ...(update === true ? { update } : {})
+  })
+  const plan = async (next: Topology): Promise<Plan> => service.plan(await request(next))
   const topology = await readTopology(
     source,
     { images: () => setUp().then(() => service.images({})) },
     {
       ...options,
       getImages: (images) => setUp().then(() => getImages(images)),
-      followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab)),
+      followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab, plan)),
       countRestarts: async (next) => {
         // The image `router` needs more memory than `tiny`, which may not fit.
         const hasRouterImage = next.entities.some(({ image }) => image === 'router')
@@ -60,7 +65,7 @@ export async function readRequest(
     }
   )
   await setUp()
-  return { topology: await place(topology), ...(update === true ? { update } : {}) }
+  return request(topology)
 }
 
 /** Reads a source, gets its images and issues its certificates. Throws ViolinError. */

@@ -1,6 +1,7 @@
 /** Paths by which a command finds the parts of a lab in its running VIOLIN. */
 import type { SharedFolder, TopologyEntity } from '../spec/spec.ts'
 import { isEntityPath, labFunctionsPath } from '../spec/stored-files.ts'
+import { type MachineBind, markedBinds, permissionOf } from './lab-binds.ts'
 
 /** The script that runs in a machine before a command stops it. */
 export const shutdownPath = '/etc/violin/shutdown'
@@ -48,10 +49,14 @@ export function labSourceOf(
   return source.startsWith(prefix) && takesChanges(local) ? local : null
 }
 
-/** Returns the folders of the lab that get the changes of these entities. */
+export function labBindsOf(entity: Pick<TopologyEntity, 'files'>): MachineBind[] {
+  return markedBinds(entity).filter(({ source }) => takesChanges(source))
+}
+
+/** Returns the folders of the lab that these entities follow. */
 export function labSourcesOf(entities: readonly Pick<TopologyEntity, 'files' | 'shared'>[]): string[] {
   const all = entities.flatMap((entity) =>
     (entity.shared ?? []).flatMap((folder) => labSourceOf(entity, folder) ?? [])
   )
-  return [...new Set(all)]
+  return [...new Set([...all, ...entities.flatMap(labBindsOf).map(permissionOf)])]
 }

@@ -14,6 +14,7 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec, SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
+import type { OpenedTopology, TopologyFiles } from '../images/topology-files.ts'
 import type { ViolinEditor } from './editor.ts'
 import { failedChanges, hasConfigured, hostsBehind } from '../status/applied-version.ts'
 import { conflictError, formatSeconds } from '../status/state-waiter.ts'
@@ -27,6 +28,20 @@ const maxNamed = 3
 export interface EntityChangesParts extends OlderSlicesParts {
   readonly changes: ViolinEditor
   readonly violins: Violins
+  readonly images: { readonly topologyFiles: Pick<TopologyFiles, 'open'> }
+}
+
+/** Gives those of the named entities that are stopped the files of a topology. */
+function withFilesOf(spec: Spec, names: readonly string[], { topology, fileSets }: OpenedTopology): Spec {
+  const entities = spec.entities.map((former): SpecEntity => {
+    const next = findByName(topology.entities, former.name)
+    if (next === undefined || former.stopped !== true || !names.includes(former.name)) return former
+    const { fileSets: _, ...entity } = former
+    return fileSets.length === 0
+      ? { ...entity, files: next.files, run: next.run ?? '' }
+      : { ...entity, files: [], run: '', fileSets }
+  })
+  return { ...spec, entities }
 }
 
 export class EntityChanges {
@@ -61,8 +76,9 @@ export class EntityChanges {
     const { on, reset = false, timeoutMs } = request
     const names = [request.entity].flat()
     const deadline = AbortSignal.timeout(timeoutMs)
+    const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
     const violin = await changes.change(request.violin, (former, { runs }) => {
-      let spec = former
+      let spec = opened === undefined ? former : withFilesOf(former, names, opened)
       for (const name of names) {
         const ranOn = expectedRunner(runs, entityOf(spec, name))
         spec = withPower(reset ? withReset(spec, name) : spec, name, on, ranOn)

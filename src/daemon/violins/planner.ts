@@ -108,6 +108,7 @@ export class Planner {
     const optional = topology.entities.filter((one) => one.optional === true)
     if (optional.length === 0) return this.#resolve(opened, existing, update)
     const problems = new Map<string, string>()
+    const offers = new Map<string, string>()
     const resolveOthers = (): Promise<Planned> => {
       const entities = topology.entities.filter(({ name }) => !problems.has(name))
       return this.#resolve({ ...opened, topology: { ...topology, entities } }, existing, update)
@@ -128,14 +129,24 @@ export class Planner {
       const command = `violin jetway allow ${this.#parts.peers.nameOf(refusal.host)}`
       const flag = hostInterfaceOf(entity) === undefined ? '' : ' --reach host'
       problems.set(entity.name, `${refusal.reason}; permit it: ${command}${flag}`)
+      // Every containerlab file gets this jetway without asking for it.
+      if (hostAddressOf(entity) !== undefined && topology.labFolder !== undefined)
+        offers.set(entity.name, `to reach nodes from this host: ${command}${flag}, then \`up\` again`)
     }
     const planned = problems.size === impossible ? possible : await resolveOthers()
     const warnings = Array.from(
-      Map.groupBy(problems.keys(), (name) => problems.get(name)),
+      Map.groupBy(
+        [...problems.keys()].filter((name) => !offers.has(name)),
+        (name) => problems.get(name)
+      ),
       ([problem, names]) =>
         `no connection to the real network through ${names.join(', ')}: ${problem}, then run \`violin up FILE\` again`
     )
-    return { ...planned, warnings: [...planned.warnings, ...warnings] }
+    return {
+      ...planned,
+      notes: [...planned.notes, ...offers.values()],
+      warnings: [...planned.warnings, ...warnings]
+    }
   }
 
   /** Returns why this host cannot open an optional jetway, with the remedy; null: it can. */

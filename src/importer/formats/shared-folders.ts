@@ -1,12 +1,19 @@
-/** Finds the folders that the nodes of a lab write. */
+/** Decides how the bound folders of a lab follow its folder: as shared folders, or among the files of a machine. */
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import { isEntityPath, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { systemFolders } from '#topology/files.ts'
 import type { ForeignFile, ForeignFolder, ForeignNode, Notes, Place } from '../foreign.ts'
+import type { Node } from '../node.ts'
+import { frrFolder } from '../services/frr.ts'
+import { bindMark, otherMark } from '#core/files/lab-binds.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
 
 /** Adds a note for each shared folder that differs from a mounted one. `isInSync`: changes reach the lab's folder, and come from it. */
 export function noteSharedFolders(nodes: readonly ForeignNode[], isInSync: boolean, notes: Notes): void {
+  const copies = isInSync ? [] : nodes.flatMap(unmountedBindsOf).filter(findCommon(nodes))
+  for (const [path, [first]] of Map.groupBy(copies, (bind) => bind.path))
+    if (first !== undefined)
+      notes.add(first.place, 'files', `each machine has its own copy of ${path.slice(0, 200)}`)
   const folders = nodes.flatMap(({ shared = [] }) => shared)
   for (const [source, [first]] of Map.groupBy(folders, (folder) => folder.source)) {
     if (first === undefined || (isInSync && takesChanges(source))) continue
@@ -18,25 +25,19 @@ export function noteSharedFolders(nodes: readonly ForeignNode[], isInSync: boole
   }
 }
 
-/** The files of a folder that a node binds for writing. */
+/** The files of a folder that a node binds. */
 interface BoundFolder extends NonNullable<ForeignFile['bind']> {
   readonly place: Place
   readonly files: readonly ForeignFile[]
 }
 
 /** Makes a shared folder of each folder that several nodes bind for writing. */
-export function withSharedBinds(nodes: readonly ForeignNode[], notes: Notes): ForeignNode[] {
+export function withSharedBinds(nodes: readonly ForeignNode[]): ForeignNode[] {
   const isCommon = findCommon(nodes)
-  const noted = new Set<string>()
   return nodes.map((node) => {
     const shared: ForeignFolder[] = []
-    for (const bind of bindsOf(node).filter(isCommon)) {
+    for (const bind of bindsOf(node).filter(isCommon))
       if (isMountable(node, bind, shared)) shared.push(asShared(bind))
-      else if (!noted.has(bind.path)) {
-        notes.add(bind.place, 'files', `each machine has its own copy of ${bind.path.slice(0, 200)}`)
-        noted.add(bind.path)
-      }
-    }
     return shared.length === 0 ? node : { ...node, shared }
   })
 }
@@ -44,29 +45,59 @@ export function withSharedBinds(nodes: readonly ForeignNode[], notes: Notes): Fo
 /** sshd and databases check the owner of these folders, and a shared folder has a foreign one in a virtual machine. */
 const ownedFolders = /^\/(?:root|home(?:\/[^/]+)?|var\/(?:lib|run)(?:\/.*)?)$|\/\.ssh$/
 
-/** Makes a shared folder of each folder that one node binds for writing, so that it follows the lab's folder. */
+/** Makes a shared folder of those that one node binds for its results, which then need none of its memory. */
 export function withOwnBinds(
   nodes: readonly ForeignNode[],
-  driver: MachineDriver | undefined,
-  notes: Notes
+  driver: MachineDriver | undefined
 ): ForeignNode[] {
-  const isCommon = findCommon(nodes)
   return nodes.map((node) => {
+    // A `qemu` machine with a shared folder can have no checkpoint.
+    if (driver === 'qemu' || node.disk !== undefined) return node
     const shared = [...(node.shared ?? [])]
-    for (const bind of node.disk === undefined ? bindsOf(node).filter((one) => !isCommon(one)) : []) {
-      const { path, source, place } = bind
-      // A `qemu` machine with a shared folder can have no checkpoint.
-      const isLive =
-        driver !== 'qemu' &&
-        takesChanges(source) &&
-        !ownedFolders.test(path) &&
-        isMountable(node, bind, shared)
-      const copy = `${path.slice(0, 200)} of ${node.name} is a copy of ${source.slice(0, 200)}`
-      if (isLive) shared.push({ ...asShared(bind), isOwn: true })
-      else notes.add(place, 'files', `${copy}; fetch its changes with \`violin cp\``)
-    }
+    for (const bind of unmountedBindsOf(node))
+      if (takesChanges(bind.source) && !ownedFolders.test(bind.path) && isMountable(node, bind, shared))
+        shared.push({ ...asShared(bind), isOwn: true })
     return shared.length === 0 ? node : { ...node, shared }
   })
+}
+
+/** Marks all other bound folders of a node, so that they follow the lab's folder where they are. */
+export function withBindMarks(node: Node, notes: Notes): Node {
+  const { foreign } = node
+  const marks = unmountedBindsOf(foreign).flatMap((bind) => {
+    const { path, source, place } = bind
+    const others = node.files
+      .map((file) => file.bind?.path ?? file.path)
+      .filter((one) => one.startsWith(`${path}/`))
+    const own = [bindMark(bind), ...others.map(otherMark)]
+    const why = own.every(isEntityPath) ? whyCopy(node, bind) : 'its path is too long or not valid'
+    if (why === null) return own
+    notes.add(
+      place,
+      'files',
+      `${path.slice(0, 200)} of ${foreign.name} is a copy of ${source.slice(0, 200)}: ${why}`
+    )
+    return []
+  })
+  const empty = { mode: 0o644, data: new Uint8Array(), place: foreign.place }
+  return { ...node, files: [...node.files, ...Array.from(new Set(marks), (path) => ({ ...empty, path }))] }
+}
+
+/** Returns why a folder cannot follow the lab's folder; null: it can. */
+function whyCopy(node: Node, { path, source, files }: BoundFolder): string | null {
+  const remedy = 'fetch its changes with `violin cp`'
+  if (!takesChanges(source)) return `that folder is hidden or outside the lab; ${remedy}`
+  if (node.foreign.disk !== undefined) return 'the node boots its own disk'
+  if (systemFolders.test(path)) return 'VIOLIN writes its own files there; bind another folder'
+  const unchanged = new Set(node.files)
+  const isWhole = files.every((file) => unchanged.has(file))
+  if (node.frr !== null && (path === frrFolder || !isWhole))
+    return "VIOLIN converts it for its own FRR; get the node's image"
+  return isWhole ? null : 'it is read-only in `netns`; use --driver uml'
+}
+
+function unmountedBindsOf(node: ForeignNode): BoundFolder[] {
+  return bindsOf(node).filter((bind) => node.shared?.some(({ path }) => path === bind.path) !== true)
 }
 
 function bindsOf({ files: all }: ForeignNode): BoundFolder[] {
@@ -76,18 +107,22 @@ function bindsOf({ files: all }: ForeignNode): BoundFolder[] {
   })
 }
 
-/** Returns a test for the folders that are bound more than once. */
+/** Returns a test for the folders that are bound for writing more than once. */
 function findCommon(nodes: readonly ForeignNode[]): (bind: BoundFolder) => boolean {
-  const users = Map.groupBy(nodes.flatMap(bindsOf), ({ source }) => source)
-  return ({ source }) => (users.get(source)?.length ?? 0) > 1
+  const users = Map.groupBy(
+    nodes.flatMap(bindsOf).filter(({ isReadOnly }) => !isReadOnly),
+    ({ source }) => source
+  )
+  return ({ source, isReadOnly }) => !isReadOnly && (users.get(source)?.length ?? 0) > 1
 }
 
 function isMountable(
   node: ForeignNode,
-  { path, files, count }: BoundFolder,
+  { path, files, count, isReadOnly }: BoundFolder,
   others: readonly ForeignFolder[]
 ): boolean {
   return (
+    !isReadOnly &&
     isEntityPath(path) &&
     !systemFolders.test(path) &&
     // Services read their configuration before the folder is mounted.

@@ -61,7 +61,8 @@ export function readNode(
   const kept = keepsFiles
     ? files
         .filter((file) => image !== null || conf === null || !isGeneratedFrrFile(file))
-        .map(withoutComments)
+        // A bound file can return to the lab's folder.
+        .map((file) => (file.bind === undefined || reader === linePatterns ? withoutComments(file) : file))
     : rest
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
   const lines = [...withInterfaces(foreign, reader, isFormer), ...(foreign.implied ?? [])]

@@ -12,7 +12,7 @@ import { isToolbox } from '../container.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
 import { diskWords } from '../disk.ts'
 import { type ForeignLab, type LabTool, Notes, type Place } from '../foreign.ts'
-import { noteSharedFolders, withOwnBinds } from '../formats/shared-folders.ts'
+import { noteSharedFolders, withBindMarks, withOwnBinds } from '../formats/shared-folders.ts'
 import { chooseGateway } from '../former/gateways.ts'
 import { lineNeedsRouterImage, linePatterns, neededRouterImage } from '../former/line-patterns.ts'
 import { formerScript } from '../former/script.ts'
@@ -131,8 +131,10 @@ function writeDraft(
   const tool = toolOf(lab, options)
   // Copies of a lab get neither its folders nor its host, and neither did labs of earlier releases.
   const isLive = options.isInSync === true && tool !== null && options.reader !== linePatterns
-  const bound = isLive ? withOwnBinds(lab.nodes, options.driver, notes) : lab.nodes
-  const nodes = bound.map((node) => readNode(node, tool, naming, notes, options))
+  const bound = isLive ? withOwnBinds(lab.nodes, options.driver) : lab.nodes
+  const nodes = bound
+    .map((node) => readNode(node, tool, naming, notes, options))
+    .map((node) => (isLive ? withBindMarks(node, notes) : node))
   const lanNames = nameLans(nodes, naming)
   const { outside = [] } = lab
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))

@@ -77,10 +77,9 @@ function readBind(lab: ContainerlabFile, folder: Folder, bind: Bind): ForeignFil
   const isEmpty = children.length === 0 && folder.folders?.includes(local) === true
   if (inside === '' || (!isFile && !isEmpty && children.length === 0))
     return skip(text, whyMissing(folder, local))
-  const isWritable = !isFile && !isReadOnly
-  const bound = isWritable
-    ? { bind: { path: inside, source: local, count: Math.max(1, children.length) } }
-    : {}
+  const bound = isFile
+    ? {}
+    : { bind: { path: inside, source: local, isReadOnly, count: Math.max(1, children.length) } }
   if (isEmpty)
     return [{ path: `${inside}/${placeholderFile}`, place, ...bound, data: new Uint8Array(), mode: 0o644 }]
   const read = (source: string, target: string): ForeignFile[] => {

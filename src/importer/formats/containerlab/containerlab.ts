@@ -135,8 +135,7 @@ function readExpanded(
     title: `the containerlab file of ${name}`,
     tool: 'containerlab',
     nodes: withSharedBinds(
-      nodes.map((node) => withToolVariables(lab, name, node, links.get(node.name)?.nics.length ?? 0)),
-      notes
+      nodes.map((node) => withToolVariables(lab, name, node, links.get(node.name)?.nics.length ?? 0))
     ),
     outside,
     inventory: inventoryOf(lab, name, machines),

@@ -1,0 +1,54 @@
+/** Chooses the files with which a machine starts in its bound folders (core/files/lab-binds.ts). */
+import { bindMark, isInBind, type MachineBind } from '#core/files/lab-binds.ts'
+import { labBindsOf } from '#core/files/lab-paths.ts'
+import { filesMemory } from '#core/spec/memory.ts'
+import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
+import { isEntityPath } from '#core/spec/stored-files.ts'
+import { folderVersion, isBlocked, isOwnFile } from './entries.ts'
+import { LocalFolder } from './local-folder.ts'
+
+/** Returns the files of a bound folder, with their paths in it. */
+export function filesIn({ files }: TopologyEntity, bind: MachineBind): EntityFile[] {
+  return files.flatMap((file) =>
+    isInBind(bind, file.path) ? { ...file, path: file.path.slice(bind.path.length) } : []
+  )
+}
+
+/** Replaces the files of bound folders. All files are sorted, because another order restarts a machine. */
+export function withBoundFiles(
+  entity: TopologyEntity,
+  binds: readonly MachineBind[],
+  filesOf: (bind: MachineBind) => readonly EntityFile[]
+): TopologyEntity {
+  if (binds.length === 0) return entity
+  const rest = entity.files.filter(({ path }) => !binds.some((bind) => isInBind(bind, path)))
+  const bound = binds.flatMap((bind) => filesOf(bind).map((one) => ({ ...one, path: bind.path + one.path })))
+  const files = [...rest, ...bound.filter(({ path }) => isEntityPath(path))]
+  return { ...entity, files: files.toSorted((a, b) => (a.path < b.path ? -1 : 1)) }
+}
+
+/** Returns `next` with the bound files of its running machine, and without the change of memory that their size causes. */
+export function withRunningFiles(next: TopologyEntity, running: TopologyEntity): TopologyEntity {
+  const marks = new Set(labBindsOf(running).map(bindMark))
+  const binds = labBindsOf(next).filter((bind) => marks.has(bindMark(bind)))
+  if (binds.length === 0) return next
+  const isForFiles =
+    Math.abs(next.memoryMiB - running.memoryMiB) <= Math.max(filesMemory(next), filesMemory(running))
+  const { memoryMiB } = isForFiles ? running : next
+  return { ...withBoundFiles(next, binds, (bind) => filesIn(running, bind)), memoryMiB }
+}
+
+/** Returns the files that a bound folder has now. Throws the system's errors. */
+export function currentFiles(lab: string, entity: TopologyEntity, bind: MachineBind): EntityFile[] {
+  const local = new LocalFolder(lab, bind.source, bind.path)
+  const { entries } = local.read()
+  const current = [...entries].flatMap(([path, { version, mode }]) =>
+    version === null || version === folderVersion || !isInBind(bind, bind.path + path)
+      ? []
+      : { path, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, data: local.contentOf(path) }
+  )
+  return [
+    ...filesIn(entity, bind).filter(({ path }) => isOwnFile(path) || isBlocked(entries, path)),
+    ...current
+  ]
+}
