@@ -103,6 +103,7 @@ test('folders with `ro`, below /etc and with another bind follow the lab, also t
   await apply('own', nodes())
   assert.equal(await run('cat /tmp/first /fixed/one /etc/app/inner'), '13t')
   assert.equal(await inside(home, 'own/b', 'cat', '/root/.ssh/main'), '2')
+  assert.match(await inside(home, 'own/b', 'ls', '-l', '/root/.ssh/inner'), /^-rw-------/)
   await home.violin('restart', 'own/a')
   await run('touch /tmp/mark')
   write('conf/main', '4')

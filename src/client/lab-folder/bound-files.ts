@@ -23,8 +23,13 @@ export function withBoundFiles(
   if (binds.length === 0) return entity
   const rest = entity.files.filter(({ path }) => !binds.some((bind) => isInBind(bind, path)))
   const bound = binds.flatMap((bind) => filesOf(bind).map((one) => ({ ...one, path: bind.path + one.path })))
-  const files = [...rest, ...bound.filter(({ path }) => isEntityPath(path))]
+  const files = [...rest, ...bound.filter(({ path }) => isEntityPath(path)).map(withPrivateMode)]
   return { ...entity, files: files.toSorted((a, b) => (a.path < b.path ? -1 : 1)) }
+}
+
+/** The files of a topology are readable for all, and ssh rejects such a key. */
+function withPrivateMode(file: EntityFile): EntityFile {
+  return file.path.startsWith('/root/.ssh/') ? { ...file, mode: file.mode & 0o700 } : file
 }
 
 /** Returns `next` with the bound files of its running machine, and without the change of memory that their size causes. */

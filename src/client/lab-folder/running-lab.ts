@@ -164,8 +164,7 @@ export class RunningLab {
       )
     })
     // A machine that starts again anyway begins with the current files.
-    for (const { kind, name } of (await plan(kept())).steps)
-      if (kind === 'restart' || kind === 'move') staying.delete(name)
+    for (const { kind, name } of (await plan(kept())).steps) if (kind === 'restart') staying.delete(name)
     return kept()
   }
 
