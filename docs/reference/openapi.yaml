@@ -3294,6 +3294,8 @@ paths:
                         maxLength: 256
                 on:
                   type: boolean
+                filesOf:
+                  $ref: "#/components/schemas/Topology"
                 reset:
                   type: boolean
                 trash:

@@ -7,7 +7,7 @@ import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
 
 export async function power(host: Host, body: unknown): ReturnType<Service['power']> {
-  const { on, ...request } = requests.power.safeParse(body).data ?? rejectRequest()
+  const { on, filesOf: _, ...request } = requests.power.safeParse(body).data ?? rejectRequest()
   const warnings: string[] = []
   const lifecycle = new Lifecycle({ ...host, notify: (text) => warnings.push(text) })
   return { version: await lifecycle[on ? 'start' : 'stop'](request), warnings }
