@@ -50,7 +50,7 @@ export function withOwnBinds(
   nodes: readonly ForeignNode[],
   driver: MachineDriver | undefined
 ): ForeignNode[] {
-  return nodes.map((node) => {
+  return nodes.map(withoutSharedKeys).map((node) => {
     // A `qemu` machine with a shared folder can have no checkpoint.
     if (driver === 'qemu' || node.disk !== undefined) return node
     const shared = [...(node.shared ?? [])]
@@ -59,6 +59,12 @@ export function withOwnBinds(
         shared.push({ ...asShared(bind), isOwn: true })
     return shared.length === 0 ? node : { ...node, shared }
   })
+}
+
+/** Keys need their owner and mode more than a common copy. */
+function withoutSharedKeys(node: ForeignNode): ForeignNode {
+  const shared = node.shared?.filter(({ path, source }) => !path.endsWith('/.ssh') || !takesChanges(source))
+  return shared === undefined ? node : { ...node, shared }
 }
 
 /** Marks all other bound folders of a node, so that they follow the lab's folder where they are. */
