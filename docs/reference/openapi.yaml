@@ -2228,6 +2228,8 @@ paths:
                     type: string
                     minLength: 1
                     maxLength: 256
+                siteToSite:
+                  type: boolean
                 acceptRoutes:
                   type: boolean
               required:
@@ -2283,6 +2285,8 @@ paths:
                     type: string
                     minLength: 1
                     maxLength: 256
+                siteToSite:
+                  type: boolean
                 acceptRoutes:
                   type: boolean
               additionalProperties: false
@@ -5762,6 +5766,17 @@ components:
                 type: string
               additionalProperties:
                 maxItems: 2000
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+            sites:
+              type: object
+              propertyNames:
+                type: string
+              additionalProperties:
+                maxItems: 64
                 type: array
                 items:
                   type: string

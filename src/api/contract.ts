@@ -59,6 +59,8 @@ export interface InviteRequest {
 export interface NetworkOptions {
   /** Networks at the host's site to which it routes packets of the other members; absent: unchanged, initially none. */
   readonly routes?: readonly string[]
+  /** Lets the hosts behind `routes` open connections, where the access rules list the site; absent: unchanged, initially false. */
+  readonly siteToSite?: boolean
   /** Uses the routes that other members offer; absent: unchanged, initially false. */
   readonly acceptRoutes?: boolean
 }

@@ -42,6 +42,7 @@ const deviceOptions = {
 }
 const networkOptions = {
   routes: z.array(name).max(64).exactOptional(),
+  siteToSite: z.boolean().exactOptional(),
   acceptRoutes: z.boolean().exactOptional()
 } satisfies Shape<NetworkOptions>
 

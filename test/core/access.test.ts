@@ -4,6 +4,8 @@ import { test } from 'node:test'
 import { accessWarnings, missingVswitch, withBoundAccess } from '#core/access/bind.ts'
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
+import { withRoutersOfSites } from '#core/access/sites.ts'
+import { acceptableRoutes } from '#core/layout/networks.ts'
 import { exitWarnings, withDevice } from '#core/networks/devices.ts'
 import { withGuests, withoutEntity } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
@@ -157,4 +159,25 @@ test('a mistake in the rules is refused with its place', () => {
     ['{ default: allow, vswitch: nas }', /removes all access rules/]
   ] as const)
     assert.throws(() => applied(access), error, access)
+})
+
+test('a site needs its router and the new format, and only its hosts open connections', () => {
+  const rule = 'rules: [{ from: 192.168.0.0/16, to: cafe, ports: 22 }]'
+  const spec = applied(
+    `{ sites: { nas: 192.168.7.0/24 }, ${rule}, tests: [{ from: 192.168.7.9, to: cafe, allow: 22, deny: 23 }] }`
+  )
+  assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
+  assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
+  assert.equal(recordVersionOf(spec).version, hostCapabilities.siteRules.version)
+  assert.throws(() => explain(spec, '192.168.8.9', 'cafe', '22'), /cannot open connections/)
+  assert.throws(() => applied(`{ ${rule} }`), /`from: 192.168.0.0\/16` is at no site/)
+  assert.throws(() => applied('{ sites: { nsa: 192.168.7.0/24 } }'), /nsa, which is no member/)
+  for (const subnet of ['10.0.0.0/8', '8.8.8.0/24', 'fd00::/64'])
+    assert.throws(() => applied(`{ sites: { nas: "${subnet}" } }`), /is not the subnet of a site/)
+})
+
+test('a member that offers a route into the site of another does not get its traffic', () => {
+  const thief = member('thief', 4, { routes: [{ to: '192.168.0.0/16', via: '10.0.0.4' }] })
+  const spec = applied('{ sites: { nas: 192.168.7.0/24 } }', null, [thief, ...members])
+  assert.deepEqual(acceptableRoutes(withRoutersOfSites(spec), 'cafe'), members[0]?.routes)
 })

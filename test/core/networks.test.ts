@@ -14,6 +14,7 @@ import {
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { withEntity } from '#core/layout/doors.ts'
+import { formatOwnRoutes, parseOwnRoutes } from '#core/networks/mapped-routes.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
 const empty = (): Spec =>
@@ -106,4 +107,14 @@ test('an attached host forwards to the networks that it offers, what it marks as
       'oifname "d" drop'
     ]
   )
+})
+
+test('a mapped route has two private subnets of one size, which no other route overlaps', () => {
+  const texts = ['192.168.1.0/24=10.9.0.0/24', '192.168.2.0/24']
+  assert.deepEqual(parseOwnRoutes(texts).routes, ['10.9.0.0/24', '192.168.2.0/24'])
+  assert.deepEqual(formatOwnRoutes(parseOwnRoutes(texts)), texts)
+  assert.throws(() => parseOwnRoutes([...texts, '10.0.0.0/8']), /overlaps the route 10.0.0.0\/8/)
+  assert.throws(() => parseOwnRoutes(['192.168.1.0/24=10.9.0.0/16']), /differ in size/)
+  for (const other of ['', '8.8.8.0/24', '10.9.0.0/24=10.8.0.0/24', '10.9.0.0/24; flush ruleset'])
+    assert.throws(() => parseOwnRoutes([`192.168.1.0/24=${other}`]), /is not the subnet of a site/)
 })

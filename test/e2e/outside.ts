@@ -128,7 +128,7 @@ vtysh -b >&2 && echo up && exec sleep infinity`
 }
 
 /** Greets with the client's address, then echoes each line. */
-const serverProgram = `
+export const serverProgram = `
 require('node:net')
   .createServer((socket) => {
     socket.on('error', () => undefined)

@@ -32,12 +32,22 @@ const inviteHours = 24
 interface OptionFlags extends JsonFlag {
   readonly name?: string
   readonly route?: readonly string[]
+  readonly siteToSite?: boolean
   readonly acceptRoutes?: boolean
 }
 
 const optionFlags = {
   name: { ...nameFlag.name, brief: 'Name of this host, if it is in no mesh yet (default: its hostname)' },
-  route: listFlag('NETWORK', 'Route packets of the others to a subnet of this site, such as 192.168.7.0/24'),
+  route: listFlag(
+    'NETWORK',
+    'Route packets of the others to a subnet of this site, such as 192.168.7.0/24; SUBNET=OTHER shows it under another prefix'
+  ),
+  siteToSite: {
+    kind: 'boolean',
+    optional: true,
+    brief:
+      'Let the hosts of these subnets open connections, where the access rules permit it; implies --accept-routes'
+  },
   // The parser finds the negation only of a name in camel case.
   acceptRoutes: {
     kind: 'boolean',
@@ -285,11 +295,13 @@ function nameOf({ name }: OptionFlags): { readonly name?: string } {
 
 function optionsOf(flags: OptionFlags): {
   readonly routes?: readonly string[]
+  readonly siteToSite?: boolean
   readonly acceptRoutes?: boolean
 } {
   const accepts = flags.acceptRoutes
   return {
     ...(flags.route === undefined ? {} : { routes: flags.route }),
+    ...(flags.siteToSite === undefined ? {} : { siteToSite: flags.siteToSite }),
     ...(accepts === undefined ? {} : { acceptRoutes: accepts })
   }
 }

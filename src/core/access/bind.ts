@@ -2,6 +2,8 @@
 import { ViolinError } from '../base/errors.ts'
 import { isName } from '../base/name.ts'
 import { closestMatch } from '../base/suggest.ts'
+import { overlapsText } from '../ip/networks.ts'
+import { isSiteSubnet } from '../layout/networks.ts'
 import { isRemovedDevice } from '../networks/devices.ts'
 import { isSinglePort } from '../spec/access/ports.ts'
 import { type Access, accessLimits, allMembers, internet } from '../spec/access/words.ts'
@@ -11,6 +13,7 @@ import { describeDecision, endsOf, explainConnection } from './explain.ts'
 import { trustedCandidates } from './policy.ts'
 import { boundPorts, currentKeys, subnetsOf } from './ports.ts'
 import { namesIn, RuleSet } from './rule-set.ts'
+import { isAtSite } from './sites.ts'
 
 const reservedWords: readonly string[] = [allMembers, internet]
 
@@ -31,6 +34,7 @@ export function withBoundAccess(spec: Spec, former: Spec | null): Spec {
   if (spec.admit === undefined)
     throw invalid(`${spec.name} is no private network`, 'remove `access:`, or add `admit: members`')
   checkWords(access, spec)
+  checkSites(access, spec)
   const { keys: _, ...written } = access
   const keys = bindNames(access, currentKeys(spec), former?.access)
   const bound = {
@@ -98,6 +102,30 @@ function checkWords({ groups = {}, rules = [], tests = [], vswitch = [] }: Acces
   if (empty >= 0) throw invalid(`access test ${empty + 1} has no ports`, 'add `allow:` or `deny:`')
 }
 
+function checkSites(access: Access, spec: Spec): void {
+  const { sites = {}, rules = [], tests = [] } = access
+  for (const [router, subnets] of Object.entries(sites)) {
+    if (reservedWords.includes(router))
+      throw invalid(`\`sites:\` contains ${router}`, 'name the member that routes the subnet')
+    const wrong = subnets.find(
+      (subnet) => !isSiteSubnet(subnet) || subnetsOf(spec).some((own) => overlapsText(own, subnet))
+    )
+    if (wrong !== undefined)
+      throw invalid(
+        `${wrong} in \`sites:\` is not the subnet of a site`,
+        `write a route of ${router}, as \`violin network show\` lists it`
+      )
+  }
+  const stray = [...rules, ...tests]
+    .flatMap(({ from }) => from)
+    .find((word) => !isName(word) && !isAtSite(access, word))
+  if (stray !== undefined)
+    throw invalid(
+      `\`from: ${stray}\` is at no site`,
+      'name its router under `access:`, as in `sites: { cafe: 192.168.7.0/24 }`'
+    )
+}
+
 /** Returns each name with its key. A name that the former rules used keeps its key. */
 function bindNames(
   access: Access,
@@ -106,7 +134,11 @@ function bindNames(
 ): (readonly [string, string])[] {
   const { groups = {}, rules = [], tests = [], vswitch = [] } = access
   const words = [...Object.keys(groups), ...[...rules, ...tests].flatMap(({ from, to }) => [from, to].flat())]
-  const names = new Set([...words, ...vswitch].flatMap((word) => namesIn(access, word)).filter(isName))
+  const names = new Set(
+    [...words, ...vswitch, ...Object.keys(access.sites ?? {})]
+      .flatMap((word) => namesIn(access, word))
+      .filter(isName)
+  )
   for (const word of reservedWords) names.delete(word)
   if (names.size > accessLimits.names)
     throw invalid(`the access rules have over ${accessLimits.names} names`, `use \`${allMembers}\``)

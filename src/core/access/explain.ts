@@ -8,6 +8,7 @@ import type { Spec } from '../spec/spec.ts'
 import { includesAddress, rangesOf } from './addresses.ts'
 import { boundPorts, subnetsOf } from './ports.ts'
 import { builtInRule, describeRule, keysIn, namesIn, RuleSet } from './rule-set.ts'
+import { isAtSite } from './sites.ts'
 
 export interface AccessDecision {
   readonly allowed: boolean
@@ -31,11 +32,11 @@ export function explain(spec: Spec, from: string, to: string, port: string): Acc
   if (!isSinglePort(port))
     throw new ViolinError('usage', `${JSON.stringify(port)} is not a port`, 'write 22, 53/udp or icmp')
   const [source, destination] = [currentEnd(spec, from), currentEnd(spec, to)]
-  if (typeof source !== 'string')
+  if (typeof source !== 'string' && !isAtSite(spec.access, from))
     throw new ViolinError(
       'usage',
       `${from} cannot open connections in ${spec.name}`,
-      'name a member or a device'
+      'name a member, a device, or an address of `sites:` in the access rules'
     )
   const { access } = spec
   if (source === destination) return { allowed: true, rule: null, reason: 'both ends are the same member' }
@@ -51,7 +52,7 @@ export function explainConnection(
   port: string
 ): AccessDecision {
   const { protocol, first } = portRangeOf(port) as PortRange
-  const index = rules.decide({ from: String(from), to, protocol, port: first })
+  const index = rules.decide({ from, to, protocol, port: first })
   const rule = access.rules?.[index]
   const allowed = rules.allows(index)
   if (rule !== undefined) return { allowed, rule: index + 1, reason: describeRule(rule) }
@@ -66,12 +67,13 @@ export function describeDecision({ allowed, rule, reason }: AccessDecision): str
 /** Returns each setting of the rules in one line, for a plan. */
 export function accessTexts(access: Access | undefined): Record<string, string> {
   if (access === undefined) return {}
-  const { groups = {}, rules = [], tests = [], vswitch, keys = {} } = access
+  const { groups = {}, sites = {}, rules = [], tests = [], vswitch, keys = {} } = access
   const testText = ({ from, to, allow = [], deny = [] }: AccessTest): string =>
     `${from} to ${to}: ${[...allow.map((port) => `allow ${port}`), ...deny.map((port) => `deny ${port}`)].join(', ')}`
   return Object.fromEntries([
     ['access default', 'deny'],
     ...Object.entries(groups).map(([group, names]) => [`group ${group}`, names.join(', ')] as const),
+    ...Object.entries(sites).map(([router, subnets]) => [`site of ${router}`, subnets.join(', ')] as const),
     ...rules.map((rule, index) => [`rule ${index + 1}`, describeRule(rule)] as const),
     ...tests.map((test, index) => [`test ${index + 1}`, testText(test)] as const),
     ...(vswitch === undefined ? [] : [['access vswitch', vswitch.join(', ')] as const]),

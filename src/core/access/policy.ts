@@ -4,7 +4,7 @@ import type { Access } from '../spec/access/words.ts'
 import type { Spec, SpecLan } from '../spec/spec.ts'
 import { type AddressRange, includesAddress, isPublic, rangesOf } from './addresses.ts'
 import { type BoundPort, boundPorts, subnetsOf } from './ports.ts'
-import { keysIn, noRule, RuleSet } from './rule-set.ts'
+import { keysIn, noRule, RuleSet, sitesOf } from './rule-set.ts'
 
 /** Plain data, which the daemon sends to its slice. */
 export interface LanAccess<Port = BoundPort> {
@@ -36,6 +36,7 @@ export function trustedCandidates(spec: Spec, lan: SpecLan, members: readonly Ho
 }
 
 interface CompiledPort {
+  readonly key: string
   readonly hosts: readonly string[]
   readonly addresses: ReadonlySet<bigint>
   readonly routes: readonly AddressRange[]
@@ -45,18 +46,23 @@ interface CompiledPort {
 export class AccessPolicy {
   readonly #rules: RuleSet
   readonly #subnets: readonly AddressRange[]
+  readonly #sites: readonly {
+    readonly ranges: readonly AddressRange[]
+    readonly routers: readonly string[]
+  }[]
   readonly #ports = new Map<number, CompiledPort>()
   readonly #keys = new Map<bigint, string>()
 
   constructor({ access, subnets, ports }: LanAccess<PolicyPort>) {
     this.#rules = new RuleSet(access)
     this.#subnets = rangesOf(subnets)
+    this.#sites = sitesOf(access).map(({ subnet, routers }) => ({ ranges: rangesOf([subnet]), routers }))
     for (const { mac, hosts, key, addresses: texts, routes, isExit } of ports) {
       // A member can search for a name with the MAC of another one. It must not gain that member's addresses.
       if (this.#ports.has(mac)) continue
       const addresses = new Set(rangesOf(texts).map(({ first }) => first))
       for (const address of addresses) this.#keys.set(address, key)
-      this.#ports.set(mac, { hosts, addresses, routes: rangesOf(routes), isExit })
+      this.#ports.set(mac, { key, hosts, addresses, routes: rangesOf(routes), isExit })
     }
   }
 
@@ -72,6 +78,9 @@ export class AccessPolicy {
     const port = this.#ports.get(mac)
     if (port === undefined) return false
     if (includesAddress(this.#subnets, address)) return port.addresses.has(address)
+    // Any member can offer any route. That must not give it the rights of a site.
+    const sites = this.#sites.filter(({ ranges }) => includesAddress(ranges, address))
+    if (sites.length > 0 && !sites.some(({ routers }) => routers.includes(port.key))) return false
     return includesAddress(port.routes, address) || (port.isExit && isPublic(address))
   }
 
@@ -84,9 +93,9 @@ export class AccessPolicy {
   }
 
   decide(source: bigint, destination: bigint, protocol: number, port: number): number {
-    const from = this.#keys.get(source)
-    const isInside = includesAddress(this.#subnets, destination)
-    const to = isInside ? this.#keys.get(destination) : destination
+    const [from, to] = [source, destination].map((address) =>
+      includesAddress(this.#subnets, address) ? this.#keys.get(address) : address
+    )
     return from === undefined || to === undefined ? noRule : this.#rules.decide({ from, to, protocol, port })
   }
 

@@ -5,8 +5,8 @@ import { type Access, type AccessRule, allMembers, internet } from '../spec/acce
 import { type AddressRange, includesAddress, isPublic, rangesOf } from './addresses.ts'
 
 export interface Connection {
-  /** Key of the port that opens it. */
-  readonly from: string
+  /** Key of the port that opens it, or the address of a host of a site. */
+  readonly from: string | bigint
   /** Key of a port, or an address outside of the private network. */
   readonly to: string | bigint
   readonly protocol: number
@@ -38,8 +38,10 @@ const dnsPort = 53
 
 export class RuleSet {
   readonly #rules: readonly CompiledRule[]
+  readonly #sites: readonly AddressRange[]
 
   constructor(access: Access) {
+    this.#sites = rangesOf(sitesOf(access).map(({ subnet }) => subnet))
     this.#rules = (access.rules ?? []).map(({ from, to, ports, action }) => ({
       from: sideOf(access, from),
       to: sideOf(access, to),
@@ -50,8 +52,9 @@ export class RuleSet {
 
   /** Returns the index of the first rule that matches, {@link noRule} or {@link builtInRule}. */
   decide(connection: Connection): number {
-    if (isForExit(connection)) return builtInRule
     const { from, to, protocol, port } = connection
+    if (typeof from === 'bigint' && !includesAddress(this.#sites, from)) return noRule
+    if (typeof from === 'string' && isForExit(connection)) return builtInRule
     const hasPort = (range: PortRange): boolean =>
       range.protocol === protocol && range.first <= port && port <= range.last
     return this.#rules.findIndex(
@@ -80,6 +83,15 @@ export function keysIn(access: Access, words: readonly string[]): string[] {
   const { keys = {} } = access
   const names = words.flatMap((word) => namesIn(access, word))
   return names.flatMap((name) => (Object.hasOwn(keys, name) ? [keys[name] as string] : []))
+}
+
+/** Returns the subnets of `sites:`, each with the keys of the members that may route it. */
+export function sitesOf(
+  access: Access = {}
+): { readonly subnet: string; readonly routers: readonly string[] }[] {
+  return Object.entries(access.sites ?? {}).flatMap(([name, subnets]) =>
+    subnets.map((subnet) => ({ subnet, routers: keysIn(access, [name]) }))
+  )
 }
 
 function sideOf(access: Access, words: readonly string[]): Side {

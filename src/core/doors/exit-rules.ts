@@ -58,6 +58,8 @@ export function exitRules({ device, subnets, address, routes, closed, forwardsIp
     ...chain(table, 'forward', 'filter hook forward priority -20', [
       `oifname "${device}" ct direction reply meta mark set ${carriedMark} accept`,
       `iifname != "${device}" accept`,
+      // For a container or the site (forward-rules.ts).
+      `meta mark ${carriedMark} accept`,
       ...toSite,
       ...[attachedPrefix, jetwayPrefix].map((prefix) => `oifname "${prefix}*" ${refuse}`),
       // Such a packet would leave with its private source address.
@@ -73,7 +75,8 @@ export function exitRules({ device, subnets, address, routes, closed, forwardsIp
       `${from} ip daddr { ${exitProbe.network}, ${exitResolver} } drop`
     ]),
     ...chain(table, 'postrouting', 'nat hook postrouting priority 100', [
-      `${from} meta mark ${carriedMark} masquerade`
+      ...toSite,
+      `${from} meta mark ${carriedMark} ct status ! dnat masquerade`
     ])
   ]
 }

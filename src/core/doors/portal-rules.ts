@@ -10,7 +10,7 @@
 import { parseNetwork } from '../ip/networks.ts'
 import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
 import type { Exit } from '../networks/exits.ts'
-import type { SpecEntity, SpecLan } from '../spec/spec.ts'
+import type { SpecEntity, SpecLan, SpecRoute } from '../spec/spec.ts'
 
 /** Address of every portal inside its tunnel (RFC 2544). It answers DNS queries, and no vLAN sees it. */
 export const portalAddress = '198.19.254.53'
@@ -129,6 +129,21 @@ export function exitCommands(port: PortalPort, exit: Exit | null): FamilyCommand
     const route = via === null ? 'unreachable default' : `default via ${via} dev ${portName(port)} onlink`
     return [`route replace ${route} table ${tableOf(port)}`]
   })
+}
+
+/** Returns the commands that replace a device's routes to the LANs of sites. Its routes to other vLANs take precedence. */
+export function siteRouteCommands(
+  port: PortalPort,
+  former: readonly SpecRoute[],
+  routes: readonly SpecRoute[]
+): FamilyCommands {
+  const place = `table ${tableOf(port)} metric 1`
+  const removed = former.filter(({ to }) => !routes.some((one) => one.to === to))
+  const ipv4 = [
+    ...removed.map(({ to }) => `route delete ${to} ${place}`),
+    ...routes.map(({ to, via }) => `route replace ${to} via ${via} dev ${portName(port)} onlink ${place}`)
+  ]
+  return { ipv4, ipv6: [] }
 }
 
 /** Returns the networks that a device sends into its tunnel. */

@@ -17,10 +17,14 @@ export function routeTableOf(device: string): number {
 }
 
 /**
- * Returns commands for `ip -4` that lead new connections, and packets from the interface's `address`, to the table.
+ * Returns commands for `ip -4` that lead new connections, and packets from `sources`, to the table.
  * Packets with another source keep their usual routes, so answers leave where their requests arrived.
  */
-export function addRulesCommands(device: string, address: string, ownPorts: readonly string[]): string[] {
+export function addRulesCommands(
+  device: string,
+  sources: readonly string[],
+  ownPorts: readonly string[]
+): string[] {
   const table = routeTableOf(device)
   const add = (step: number, rule: string): string =>
     `rule add priority ${table + step} protocol ${acceptedProtocol} ${rule}`
@@ -28,7 +32,7 @@ export function addRulesCommands(device: string, address: string, ownPorts: read
     // The kernel ignores a `goto` until its target exists.
     add(2, 'nop'),
     ...meshSelectors(ownPorts).map((packets) => add(0, `${packets} goto ${table + 2}`)),
-    ...['0.0.0.0/32', address].map((from) => add(1, `from ${from} lookup ${table}`))
+    ...['0.0.0.0/32', ...sources].map((from) => add(1, `from ${from} lookup ${table}`))
   ]
 }
 

@@ -51,3 +51,9 @@ export function overlaps(a: Network, b: Network): boolean {
 export function contains(outer: Network, inner: Network): boolean {
   return outer.isIpv6 === inner.isIpv6 && outer.first <= inner.first && inner.last <= outer.last
 }
+
+/** As {@link overlaps}, for texts. One that is no network overlaps nothing. */
+export function overlapsText(a: string, b: string): boolean {
+  const [first, second] = [parseNetwork(a), parseNetwork(b)]
+  return first !== null && second !== null && overlaps(first, second)
+}

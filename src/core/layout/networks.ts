@@ -89,8 +89,7 @@ export function checkOfferedRoutes(routes: readonly string[]): readonly string[]
   if (routes.length > maxOfferedRoutes)
     throw new ViolinError('usage', `a host can offer ${maxOfferedRoutes} routes`, 'combine subnets')
   return [...new Set(routes)].map((text) => {
-    const network = parseNetwork(text)
-    if (isSite(network) && text === cidrOf(network)) return text
+    if (isSiteSubnet(text)) return text
     throw new ViolinError(
       'usage',
       `${JSON.stringify(text.slice(0, 50))} is not the subnet of a site`,
@@ -144,6 +143,11 @@ export function acceptableRoutes(
     }
   }
   return routes
+}
+
+export function isSiteSubnet(text: string): boolean {
+  const network = parseNetwork(text)
+  return isSite(network) && text === cidrOf(network)
 }
 
 function isSite(network: Network | null): network is Network {

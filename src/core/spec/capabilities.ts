@@ -44,6 +44,8 @@ export const hostCapabilities = {
   delayedStarts: { release: '0.3.0', name: 'record', version: 19 },
   /** Older hosts would run a machine with `usr: host` with busybox alone. */
   hostUsr: { release: '0.4.0', name: 'record', version: 20 },
+  /** Older hosts reject access rules for the hosts of a site. */
+  siteRules: { release: '0.4.0', name: 'record', version: 21 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Its daemon accepts connections inside trunks. */
@@ -113,6 +115,7 @@ export const sliceCapabilities = {
   linkModels: { release: '0.3.0', flag: 'hasLinkModels' },
   /** Its forwarder enforces access rules. */
   accessRules: { release: '0.3.0', flag: 'enforcesAccess' },
+  siteRules: { release: '0.4.0', flag: 'enforcesSites' },
   qemuMachines: { release: '0.3.0', flag: 'runsQemu' },
   initMachines: { release: '0.3.0', flag: 'runsInits' },
   machineUsers: { release: '0.3.0', flag: 'runsUsers' },

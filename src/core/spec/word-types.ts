@@ -44,8 +44,12 @@ export interface Word<Type = WordType> {
   readonly isRequired?: true
   /** The first record format with the field (capabilities.ts); null: records do not have it. */
   readonly format: number | null
-  /** The values that need a later format than the field. */
-  readonly later?: { readonly format: number; readonly includes: (value: unknown) => boolean }
+  /** The values that need a later format than the field. Messages show `name` in place of such a value. */
+  readonly later?: {
+    readonly format: number
+    readonly includes: (value: unknown) => boolean
+    readonly name?: string
+  }
   /** For entities: a change restarts the machine. */
   readonly restarts?: true
   /** For entities: `defaults:` can have it. */

@@ -80,7 +80,12 @@ export const violinWords: Words<ViolinWords> = {
   access: {
     type: { kind: 'map', words: accessWords },
     brief: 'Access rules of a private network (default: those that it has, at first none)',
-    format: hostCapabilities.networkAccess.version
+    format: hostCapabilities.networkAccess.version,
+    later: {
+      format: hostCapabilities.siteRules.version,
+      includes: (access) => (access as Access).sites !== undefined,
+      name: 'sites:'
+    }
   }
 }
 

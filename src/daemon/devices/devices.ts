@@ -3,11 +3,14 @@ import { setTimeout } from 'node:timers/promises'
 import { accessWarnings } from '#core/access/bind.ts'
 import { mayUseExit } from '#core/access/exit-users.ts'
 import { currentKeys } from '#core/access/ports.ts'
+import { withRoutersOfSites } from '#core/access/sites.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { portalAddress, tunnelledNetworks, tunnelMtu } from '#core/doors/portal-rules.ts'
 import { domainOf } from '#core/doors/zone.ts'
+import { overlapsText } from '#core/ip/networks.ts'
+import { acceptableRoutes } from '#core/layout/networks.ts'
 import {
   type DeviceEntity,
   devicesOf,
@@ -222,6 +225,14 @@ export class Devices {
         `choose another: violin network device set ${violin} ${entity.name} --portal HOST`
       )
     const lan = findByName(spec?.lans ?? [], entity.nics[0]?.lan ?? '') as SpecLan
+    // A tunnel cannot carry the packets to its own portal.
+    const sites = acceptableRoutes(withRoutersOfSites(spec as Spec), '').filter(
+      ({ to, via }) =>
+        overlapsText(via, lan.subnet ?? '') &&
+        !portals.some(({ endpoint }) => overlapsText(to, endpoint.replace(/:\d+$/, '')))
+    )
+    if (sites.length > 0)
+      yield { kind: 'step', text: `${entity.name} gets the routes ${sites.map(({ to }) => to).join(', ')}` }
     yield {
       kind: 'device',
       violin,
@@ -230,7 +241,7 @@ export class Devices {
       addresses: entity.nics.flatMap(({ ips }) => ips),
       dns: [portalAddress, domainOf(violin)],
       mtu: lan.mtu !== undefined && lan.mtu < tunnelMtu ? lan.mtu : null,
-      allowedIps: tunnelledNetworks(entity, lan),
+      allowedIps: tunnelledNetworks({ ...entity, routes: [...entity.routes, ...sites] }, lan),
       portals
     }
   }

@@ -14,10 +14,13 @@ import {
   portalSysctls,
   portMarkRule,
   portName,
+  siteRouteCommands,
   tunnelCommands
 } from '#core/doors/portal-rules.ts'
+import { overlapsText } from '#core/ip/networks.ts'
 import type { Exit } from '#core/networks/exits.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
+import type { SpecRoute } from '#core/spec/spec.ts'
 import { programPath } from '#process/programs.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
@@ -32,6 +35,7 @@ export type PortalPlan = Omit<WireGuardPlan, 'namespace'> & Pick<DnsServerOption
 
 interface OpenPort extends PortalPort {
   exit: Exit | null
+  siteRoutes: readonly SpecRoute[]
 }
 
 export class Portal {
@@ -98,7 +102,7 @@ export class Portal {
     const used = new Set(Array.from(this.#ports.values(), (port) => port.number))
     let number = 1
     while (used.has(number)) number++
-    const port = { number, entity, lan, exit: null }
+    const port = { number, entity, lan, exit: null, siteRoutes: [] }
     const name = portName(port)
     const tap = inNetworkNamespaceFd(this.#namespace, () => openTap(name, { offload }))
     this.#ports.set(entity.name, port)
@@ -122,6 +126,16 @@ export class Portal {
     if (port === undefined || isDeepEqual(port.exit, exit)) return
     await configure(exitCommands(port, exit), this.#namespace)
     port.exit = exit
+  }
+
+  /** Gives all open ports these routes to the LANs of sites. Throws ViolinError. */
+  async setSiteRoutes(offered: readonly SpecRoute[]): Promise<void> {
+    for (const port of this.#ports.values()) {
+      const routes = offered.filter(({ via }) => overlapsText(via, port.lan.subnet ?? ''))
+      if (isDeepEqual(port.siteRoutes, routes)) continue
+      await configure(siteRouteCommands(port, port.siteRoutes, routes), this.#namespace)
+      port.siteRoutes = routes
+    }
   }
 
   /** Clears the neighbour caches if an address has passed to another name, from which its MAC is derived. Throws ViolinError. */

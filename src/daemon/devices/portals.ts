@@ -2,6 +2,7 @@
  * Keeps the portals of this host as the operator's permissions and the owners' records say. A portal admits the keys of
  * the devices that list this host. It reports a device that sends while its port is on another portal.
  */
+import { withRoutersOfSites } from '#core/access/sites.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -10,7 +11,7 @@ import { namesOf } from '#core/layout/addresses.ts'
 import { type DeviceEntity, devicesOf, exitOfDevice } from '#core/networks/devices.ts'
 import type { Exit } from '#core/networks/exits.ts'
 import { reachableNames } from '#core/networks/network-ipv6.ts'
-import { entryOf } from '#core/layout/networks.ts'
+import { acceptableRoutes, entryOf } from '#core/layout/networks.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec } from '#core/spec/spec.ts'
@@ -220,6 +221,10 @@ export class Portals implements DevicePorts {
     const peers = new Map(devices.map((entity) => [base64Key(entity.device.key), addressesOf(entity)]))
     try {
       await running.portal.setPeers(peers, permission.endpoints)
+      const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
+      await running.portal.setSiteRoutes(
+        spec === null ? [] : acceptableRoutes(withRoutersOfSites(spec), '', isDead)
+      )
       for (const entity of devices)
         await running.portal.setExit(entity.name, this.#exitOf(violin, spec as Spec, entity))
     } catch (error: unknown) {

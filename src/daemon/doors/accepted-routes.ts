@@ -10,22 +10,26 @@ import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 import { ownRoutes } from './attached.ts'
-import { ip, routingRulePriorities } from './tools.ts'
+import { ip, loadedRoutingRules } from './tools.ts'
 
 /** This host's side of a private network. */
 interface MemberSide {
   readonly device: string
-  readonly address: string
+  /** Its IPv4 address there, and the subnets whose packets it forwards. */
+  readonly sources: readonly string[]
   /** The ports of this host's daemon and trunks. */
   readonly ownPorts: readonly string[]
 }
 
 /**
  * Replaces the accepted routes of an interface by `desired`, except those that overlap with other routes of this host.
- * Restores what another program has removed. Throws ViolinError.
+ * Restores what another program has removed. Returns the installed routes. Throws ViolinError.
  */
-export async function setAcceptedRoutes(side: MemberSide, desired: readonly SpecRoute[]): Promise<void> {
-  const { device, address, ownPorts } = side
+export async function setAcceptedRoutes(
+  side: MemberSide,
+  desired: readonly SpecRoute[]
+): Promise<readonly SpecRoute[]> {
+  const { device, sources, ownPorts } = side
   const table = `${routeTableOf(device)}`
   const all = await ownRoutes('-4')
   const present = all.filter((route) => route.dev === device && route.table === table)
@@ -48,10 +52,15 @@ export async function setAcceptedRoutes(side: MemberSide, desired: readonly Spec
     ...usable.filter(missingIn(present)).map(command('replace'))
   ]
   if (usable.length > 0 || present.length > 0) {
-    const rules = usable.length === 0 ? [] : addRulesCommands(device, address, ownPorts)
-    const priorities = await routingRulePriorities('-4', acceptedProtocol)
-    if (priorities.filter((one) => rulePriorities(device).includes(one)).length !== rules.length)
+    const rules = usable.length === 0 ? [] : addRulesCommands(device, sources, ownPorts)
+    const loaded = (await loadedRoutingRules('-4', acceptedProtocol)).filter(({ priority }) =>
+      rulePriorities(device).includes(priority)
+    )
+    const isLoaded = (source: string): boolean =>
+      loaded.some(({ from }) => isDeepEqual(parseNetwork(from), parseNetwork(source)))
+    if (loaded.length !== rules.length || !sources.every(isLoaded))
       commands.push(...removeRulesCommands(device), ...rules)
   }
   if (commands.length > 0) await ip(commands, null, '-4')
+  return usable
 }

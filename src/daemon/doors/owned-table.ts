@@ -4,6 +4,7 @@ import { release } from 'node:os'
 import type { Readable, Writable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { exitTableOf } from '#core/doors/exit-rules.ts'
+import { forwardTableOf } from '#core/doors/forward-rules.ts'
 import { lacksOwnedTables } from '#core/doors/jetway-rules.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
@@ -11,7 +12,7 @@ import type { Door } from './door.ts'
 import { commandMs, maxBytes, namespacePath } from './tools.ts'
 
 /**
- * Script that runs nft, which owns a table. When nft exits, the script removes the interface, its table as an exit and the tracked
+ * Script that runs nft, which owns a table. When nft exits, the script removes the interface, its further tables and the tracked
  * flows, even if the daemon was killed. Its arguments are the interface and the addresses of the flows. conntrack can stop at a flow
  * that has just expired, so the script repeats it until none is left. The shell reports a killed nft on its output, which has no
  * reader after the daemon's end; so it ignores SIGPIPE.
@@ -22,6 +23,7 @@ exec >/dev/null 2>&1
 ${programPath('ip')} link del "$1"
 ${cleanup.map((command) => `${programPath('ip')} ${command}`).join('\n')}
 ${programPath('nft')} delete table inet "${exitTableOf('${1}')}"
+${programPath('nft')} delete table inet "${forwardTableOf('${1}')}"
 shift
 for source; do
   for attempt in 1 2 3 4 5; do

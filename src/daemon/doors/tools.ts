@@ -34,12 +34,24 @@ export async function ipJson(...args: readonly string[]): Promise<unknown> {
   return text.trim() === '' ? [] : (JSON.parse(text) as unknown)
 }
 
-const ruleRows = z.array(z.object({ priority: z.number(), protocol: z.string().optional() }))
+const ruleRows = z.array(
+  z.object({
+    priority: z.number(),
+    src: z.string().optional(),
+    srclen: z.number().optional(),
+    protocol: z.string().optional()
+  })
+)
 
-/** Returns the priority of each routing rule with a protocol number. Throws ViolinError. */
-export async function routingRulePriorities(family: '-4' | '-6', protocol: number): Promise<number[]> {
+/** Returns the routing rules with a protocol number. Throws ViolinError. */
+export async function loadedRoutingRules(
+  family: '-4' | '-6',
+  protocol: number
+): Promise<{ readonly priority: number; readonly from: string }[]> {
   const rows = ruleRows.parse(await ipJson('-details', '-Numeric', family, 'rule', 'show'))
-  return rows.flatMap((row) => (row.protocol === `${protocol}` ? row.priority : []))
+  return rows.flatMap((row) =>
+    row.protocol === `${protocol}` ? { priority: row.priority, from: `${row.src}/${row.srclen ?? 32}` } : []
+  )
 }
 
 /** Loads rules, all or none, that last as long as their namespace (default: this host's). Throws ViolinError. */

@@ -24,7 +24,7 @@ import {
 import type { Exit } from '#core/networks/exits.ts'
 import { makeFolder, replaceFile, syncPath } from '#process/durable.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
-import { deleteTable, hasRules, ip, ipJson, nft, routingRulePriorities } from '../doors/tools.ts'
+import { deleteTable, hasRules, ip, ipJson, nft, loadedRoutingRules } from '../doors/tools.ts'
 import { startBypass, stopBypass } from '../local/bypass.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import { resolveMemberName } from './member-names.ts'
@@ -161,7 +161,7 @@ async function removeFiles(dir: string): Promise<undefined> {
 }
 
 async function countRules(family: Family): Promise<number> {
-  return (await routingRulePriorities(family, exitProtocol)).length
+  return (await loadedRoutingRules(family, exitProtocol)).length
 }
 
 function families(): readonly Family[] {

@@ -25,6 +25,7 @@ export const joinNetworkRequest: z.ZodType<JoinNetworkRequest> = z.object({
   name: z.string().exactOptional(),
   ip: z.string().exactOptional(),
   routes: z.array(z.string()).exactOptional(),
+  siteToSite: z.boolean().exactOptional(),
   acceptRoutes: z.boolean().exactOptional()
 })
 const stored = z.array(z.object({ request: joinNetworkRequest, until: z.number() }))

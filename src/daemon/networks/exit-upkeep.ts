@@ -1,6 +1,7 @@
 /** Keeps the routes, rules and tests of exits on this host as its records, its settings and its user's choice say. */
 import { mayUseExit, resolverClients } from '#core/access/exit-users.ts'
 import { devicesOf } from '#core/networks/devices.ts'
+import { localSubnets } from '#core/networks/mapped-routes.ts'
 import { reachableNames } from '#core/networks/network-ipv6.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { zoneOf } from '#core/doors/zone.ts'
@@ -274,7 +275,7 @@ export class ExitUpkeep {
         reachableNames(members, (host) => records.hasCapability(host, 'ipv6Off'))
       )
       const [mayAsk, index] = [resolverClients(spec), interfaceIndex(device)]
-      await forwarding.apply({ subnets, address, routes: row.routes, zone, mayAsk, index })
+      await forwarding.apply({ subnets, address, routes: localSubnets(row), zone, mayAsk, index })
     } else {
       await forwarding.close()
       this.#forwarding.delete(device)

@@ -1,9 +1,11 @@
 /** Keeps this host attached to its private networks, and applies the names and routes from their records. */
+import { isAtSite, withRoutersOfSites } from '#core/access/sites.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
 import { exitProbe } from '#core/networks/exits.ts'
 import type { HostsRow } from '#core/doors/hosts-file.ts'
 import { domainOf, zoneOf } from '#core/doors/zone.ts'
+import { routePairs } from '#core/networks/mapped-routes.ts'
 import { reachableNames } from '#core/networks/network-ipv6.ts'
 import {
   isWithin,
@@ -14,18 +16,18 @@ import {
 } from '#core/networks/joined-subnets.ts'
 import { acceptableRoutes, entryOf, routesToOtherLans, withoutAttachedHosts } from '#core/layout/networks.ts'
 import { addressOf, namesOf } from '#core/layout/addresses.ts'
+import { addressesOf } from '#core/networks/stated-entries.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import type { NamedLink, NameService } from '../dns/name-service.ts'
 import { routesThrough } from '../doors/attached.ts'
-import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
-import { monitorNetwork } from '../doors/monitor.ts'
 import { ip } from '../doors/tools.ts'
 import { readChoice } from '../exits/guard.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { portRanges } from '../local/ports.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
+import { MemberForwarding } from './member-forwarding.ts'
 import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
 import type { OwnEntries } from './own-entries.ts'
@@ -65,9 +67,7 @@ export class JoinedNetworks {
   readonly #namesByAddress = new Map<ViolinId, Map<string, string>>()
   /** The accepted routes of the last update, by network. */
   #routes: readonly (readonly SpecRoute[])[] = []
-  /** Runs while this host accepts a route: systemd-networkd removes the routing rules of other programs. */
-  #monitor: { close(): void } | null = null
-  #isClosed = false
+  readonly #forwarding = new MemberForwarding(() => this.update())
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -78,6 +78,7 @@ export class JoinedNetworks {
     this.#unlisten = [records.onChange(() => this.update()), reconciler.violins.watch(() => this.update())]
     this.#timer = setInterval(() => {
       this.#repair.check()
+      void this.#forwarding.check()
       void parts.nameService.update()
       const routes = this.#joined().map((one) => this.#routesOf(one))
       if (this.failure !== null || !isDeepEqual(routes, this.#routes)) void this.updateNow()
@@ -92,9 +93,8 @@ export class JoinedNetworks {
   }
 
   close(): void {
-    this.#isClosed = true
     clearInterval(this.#timer)
-    this.#watchRouting(false)
+    this.#forwarding.close()
     this.#repair.close()
     for (const unlisten of this.#unlisten) unlisten()
   }
@@ -277,24 +277,32 @@ export class JoinedNetworks {
     const { doors, host } = this.#parts
     const all = this.#joined()
     this.#routes = all.map((one) => this.#routesOf(one))
-    this.#watchRouting(!this.#isClosed && this.#routes.some((routes) => routes.length > 0))
-    for (const [index, member] of all.entries()) {
-      const { violin, entity } = member
+    const plans = all.flatMap((member, index) => {
+      const { violin, entity, row, subnets } = member
       const device = doors.deviceOf(violin.id, entity)
-      const address = this.#ownAddress(member)
+      const entry = entryOf(violin.spec, host.identity.id)
       // The kernel accepts no route through an interface without its address.
-      if (device === null || address === undefined || doors.blockedReason(violin.id, entity) !== '') continue
-      const side = { device, address, ownPorts: portRanges(host.identity) }
-      await setAcceptedRoutes(side, this.#routes[index] ?? [])
-    }
-  }
-
-  #watchRouting(isNeeded: boolean): void {
-    if (isNeeded === (this.#monitor !== null)) return
-    this.#monitor?.close()
-    // The next update starts a monitor that has failed.
-    const forget = (): void => void (this.#monitor = null)
-    this.#monitor = isNeeded ? monitorNetwork('routing', () => this.update(), forget) : null
+      if (
+        device === null ||
+        entry === undefined ||
+        this.#ownAddress(member) === undefined ||
+        doors.blockedReason(violin.id, entity) !== ''
+      )
+        return []
+      const routes = routePairs(row)
+      const isOpen = (route: string): boolean =>
+        row.siteToSite === true && isAtSite(violin.spec?.access, route, host.identity.id)
+      return {
+        device,
+        subnets,
+        routes,
+        addresses: addressesOf(withJoinedAddresses(entry, subnets)),
+        site: routes.flatMap(({ local, offered }) => (isOpen(offered) ? local : [])),
+        acceptable: this.#routes[index] ?? [],
+        ownPorts: portRanges(host.identity)
+      }
+    })
+    await this.#forwarding.apply(plans)
   }
 
   #routesOf({ violin, entity, row, subnets }: Member): readonly SpecRoute[] {
@@ -304,7 +312,7 @@ export class JoinedNetworks {
     const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
     return [
       ...(entry === undefined ? [] : routesToOtherLans(entry)),
-      ...acceptableRoutes(this.#withoutFormerMembers(violin), entity, isDead)
+      ...acceptableRoutes(withRoutersOfSites(this.#withoutFormerMembers(violin)), entity, isDead)
     ].filter(({ via }) => isJoined(via))
   }
 

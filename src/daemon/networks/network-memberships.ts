@@ -1,7 +1,10 @@
 /** Remembers the networks of this host, so that it is attached to them again after a restart. */
 import * as z from 'zod'
-import type { ViolinId } from '#core/base/ids.ts'
+import { sitesOf } from '#core/access/rule-set.ts'
+import { isAtSite } from '#core/access/sites.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
+import { localSubnets, type OwnRoutes } from '#core/networks/mapped-routes.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
@@ -13,6 +16,8 @@ const stored = z.object({
   version: z.int(),
   admits: z.enum(['members', 'offered']).nullable(),
   routes: z.array(z.string()),
+  mapped: z.record(z.string(), z.string()).exactOptional(),
+  siteToSite: z.boolean().exactOptional(),
   acceptsRoutes: z.boolean(),
   network: z.string().refine(isName).exactOptional(),
   subnets: z.array(z.string()).exactOptional(),
@@ -20,15 +25,15 @@ const stored = z.object({
   offersExit: z.boolean().exactOptional()
 })
 
-export interface NetworkMembership {
+export interface NetworkMembership extends OwnRoutes {
   /** This host inside the network; null: it is not attached. */
   readonly entity: string | null
   /** First version of the VIOLIN that contains this host's entity. */
   readonly version: number
   /** As `admit` of the record, which release 0.2.0 does not know. Null: another host created the network. */
   readonly admits: 'members' | 'offered' | null
-  /** Networks behind this host that it advertises to the other members. */
-  readonly routes: readonly string[]
+  /** Whether the operator lets the hosts behind its routes open connections. */
+  readonly siteToSite?: boolean
   /** Whether this host uses the routes that other members advertise. */
   readonly acceptsRoutes: boolean
   /** The name of the network when this host joined it; absent: none is stored yet. */
@@ -42,8 +47,30 @@ export interface NetworkMembership {
 }
 
 /** Returns what a membership permits its door. */
-export function reservationOf({ routes, subnets }: NetworkMembership): Reservation {
-  return { reach: routes, isLeased: true, ...(subnets === undefined ? {} : { subnets }) }
+export function reservationOf({ subnets, ...own }: NetworkMembership): Reservation {
+  return { reach: localSubnets(own), isLeased: true, ...(subnets === undefined ? {} : { subnets }) }
+}
+
+/** Returns a line for each site whose hosts cannot open connections, because only the operator or the owner has agreed. */
+export function siteWarnings(row: NetworkMembership, { name, access }: Spec, self: HostId): string[] {
+  const isWanted = row.siteToSite === true
+  const own = row.routes.filter((route) => isAtSite(access, route, self) !== isWanted)
+  const remedy = (route: string): string =>
+    isWanted
+      ? `an owner must add to \`access:\` the line \`sites: { ${row.entity}: ${route} }\`, and rules with \`from: ${route}\``
+      : `to permit that: violin network join ${name} --site-to-site`
+  const isUnanswered =
+    row.entity !== null &&
+    !row.acceptsRoutes &&
+    sitesOf(access).some(({ routers }) => !routers.includes(self))
+  return [
+    ...own.map((route) => `the hosts of ${route} cannot open connections yet; ${remedy(route)}`),
+    ...(isUnanswered
+      ? [
+          `this host cannot answer the hosts of other sites; to do so: violin network join ${name} --accept-routes`
+        ]
+      : [])
+  ]
 }
 
 export class NetworkMemberships {

@@ -1,5 +1,6 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
 import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
+import { overlapWarnings } from '#core/access/sites.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
@@ -16,7 +17,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { SliceStatus } from '#slice/status.ts'
 import { memberName } from './absent-owner.ts'
 import type { NetworkAdmission } from './joins/network-admission.ts'
-import type { NetworkMemberships } from './network-memberships.ts'
+import { type NetworkMemberships, siteWarnings } from './network-memberships.ts'
 import type { Violins } from '../status/violins.ts'
 import type { Exits } from './exits.ts'
 import { knownNetworks } from './find-network.ts'
@@ -87,6 +88,7 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     ...parts.violins.restrictionsOf(violin),
     ...consentWarnings(parts, violin),
     ...accessWarnings(violin.spec as Spec),
+    ...overlapWarnings(violin.spec as Spec),
     ...exitWarnings(violin.spec as Spec),
     ...(dnsFailure === null ? [] : [dnsFailure])
   ]
@@ -109,6 +111,7 @@ function consentWarnings({ memberships, host }: Parts, { id, name, spec }: Violi
   const lan = lanOfMember(spec, host.identity.id)
   const unused = `routes to the other vLANs are not used; to use them: violin network join ${name} --accept-routes`
   return [
+    ...siteWarnings(row, spec as Spec, host.identity.id),
     ...unjoinedWarnings(name, lan, joinedSubnets(row.subnets, lan)),
     ...(row.acceptsRoutes || routesToOtherLans(entry).length === 0 ? [] : [unused])
   ]

@@ -5,6 +5,7 @@
 import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
+import { overlapWarnings } from '#core/access/sites.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
@@ -12,8 +13,9 @@ import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 import { devicesOnlyAt } from '#core/networks/devices.ts'
 import { missingVswitch } from '#core/access/bind.ts'
 import { isDevice, withoutEntity } from '#core/layout/doors.ts'
-import { checkOfferedRoutes, checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
+import { checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
 import { isPrivate, lanOfMember, subnetsOfLan } from '#core/networks/joined-subnets.ts'
+import { parseOwnRoutes } from '#core/networks/mapped-routes.ts'
 import { uniqueLocalPrefix, withIpv6 } from '#core/networks/network-ipv6.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import type { Spec } from '#core/spec/spec.ts'
@@ -27,7 +29,12 @@ import type { AttachmentsParts, Attachments } from '../attach/attachments.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Topologies } from '../violins/topologies.ts'
 import { needsOffer, type NetworkAdmission } from './joins/network-admission.ts'
-import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
+import {
+  type NetworkMembership,
+  type NetworkMemberships,
+  reservationOf,
+  siteWarnings
+} from './network-memberships.ts'
 import { enterNetwork, exitNetwork, fetchNetwork } from './entry-changes.ts'
 import type { OwnEntries } from './own-entries.ts'
 import type { ExitUpkeep } from './exit-upkeep.ts'
@@ -53,7 +60,7 @@ export interface NetworksParts extends AttachmentsParts {
 }
 
 /** Options of this host in a network. */
-type Options = Pick<NetworkMembership, 'routes' | 'acceptsRoutes' | 'ip'>
+type Options = Pick<NetworkMembership, 'routes' | 'mapped' | 'siteToSite' | 'acceptsRoutes' | 'ip'>
 const noOptions: Options = { routes: [], acceptsRoutes: false }
 
 export class Networks {
@@ -293,6 +300,11 @@ export class Networks {
         kind: 'warning',
         text: `the traffic of this host to the public addresses ${subnet} now goes to ${name}; to undo: violin network leave ${name}`
       }
+    const spec = records.view.violins.get(id)?.spec
+    for (const text of spec == null
+      ? []
+      : [...overlapWarnings(spec, entity), ...siteWarnings(row, spec, host.identity.id)])
+      yield { kind: 'warning', text }
     const place =
       attached === null
         ? ''
@@ -300,16 +312,32 @@ export class Networks {
     yield { kind: 'done', text: `this host is ${entity} in the private network ${name}${place}` }
   }
 
-  #optionsOf({ routes, acceptRoutes, ip }: JoinNetworkRequest, formerOptions: Options | null): Options {
-    const offered = routes === undefined ? (formerOptions?.routes ?? []) : checkOfferedRoutes(routes)
+  #optionsOf(
+    { routes, acceptRoutes, siteToSite, ip }: JoinNetworkRequest,
+    formerOptions: Options | null
+  ): Options {
+    const { routes: offered, mapped = {} } =
+      routes === undefined ? (formerOptions ?? noOptions) : parseOwnRoutes(routes)
+    if (siteToSite === true && offered.length === 0)
+      throw new ViolinError(
+        'usage',
+        '--site-to-site needs the subnet of this site',
+        'add it, as in --route 192.168.7.0/24'
+      )
     if (offered.length > 0 && readFileSync('/proc/sys/net/ipv4/ip_forward', 'latin1').trim() !== '1')
       throw new ViolinError(
         'refused',
         'IP forwarding is disabled on this host, so the other members cannot reach the network behind it',
         'enable it: echo net.ipv4.ip_forward=1 >/etc/sysctl.d/60-violin.conf; sysctl --system'
       )
-    const acceptsRoutes = acceptRoutes ?? formerOptions?.acceptsRoutes ?? false
-    return { routes: offered, acceptsRoutes, ...(ip === undefined ? {} : { ip }) }
+    const acceptsRoutes = acceptRoutes ?? (siteToSite === true || formerOptions?.acceptsRoutes === true)
+    return {
+      routes: offered,
+      mapped,
+      siteToSite: siteToSite ?? formerOptions?.siteToSite ?? false,
+      acceptsRoutes,
+      ...(ip === undefined ? {} : { ip })
+    }
   }
 }
 

@@ -394,8 +394,12 @@ export class Reconciler {
 
   /** A slice of an older release would ignore access rules. */
   async #replaceUnfilteredSlice(violin: ViolinId, { lans }: LocalPart): Promise<void> {
-    const isOld = this.sliceLacks(violin, 'accessRules')
-    if (!isOld || lans.every(({ access }) => access === undefined)) return
+    const rules = lans.find(({ access }) => access !== undefined)?.access?.access
+    if (
+      rules === undefined ||
+      !this.sliceLacks(violin, rules.sites === undefined ? 'accessRules' : 'siteRules')
+    )
+      return
     this.#closeUnusedDoors(violin, null)
     await this.#parts.slices.remove(violin)
     const reason = 'an older release started it, which cannot enforce access rules; it starts again'

@@ -64,7 +64,7 @@ function needsOfWords<T>(words: Words<T>, from: NoInfer<T>, of: string): Need[] 
     const value = from[field]
     if (format === null || value === undefined) return []
     if (later?.includes(value) === true)
-      return [{ version: later.format, word: `\`${key}: ${String(value)}\`${of}` }]
+      return [{ version: later.format, word: `\`${key}: ${later.name ?? String(value)}\`${of}` }]
     return format === 1 ? [] : [{ version: format, word: `\`${key}:\`${of}` }]
   })
 }

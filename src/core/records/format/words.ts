@@ -89,7 +89,7 @@ function valueFromWire(type: WordType, value: unknown, field: string): unknown {
     case 'list':
       return readList(value, field, 0, type.max).map((item) => valueFromWire(type.of, item, field))
     case 'map':
-      return wordsFromWire<object>(type.words, readMap(value, field, Object.keys(type.words)))
+      return wordsFromWire<object>(type.words, readMap(value, field, fieldsOf(type.words, value)))
     case 'named':
       return mapNamed(readOpenMap(value, field, type.max), (item, name) =>
         valueFromWire(type.of, item, readName(name, field))
@@ -100,6 +100,13 @@ function valueFromWire(type: WordType, value: unknown, field: string): unknown {
         return value
       throw new MalformedDataError(`${field} is not valid`)
   }
+}
+
+/** Returns the fields that a map must have, and those of later formats that it has. */
+function fieldsOf(words: WordTable, value: unknown): string[] {
+  return Object.entries(words).flatMap(([field, word]) =>
+    isAlwaysWritten<object>(words, word) || Object.hasOwn(value ?? {}, field) ? field : []
+  )
 }
 
 /** Reads a text that may have several lines, but no NUL, which would end it in C programs. */

@@ -40,6 +40,8 @@ export interface Access {
   /** Only in a topology: it removes the rules. */
   readonly default?: 'allow'
   readonly groups?: Readonly<Record<string, readonly string[]>>
+  /** The subnets whose hosts can open connections, by the member or group that routes them. */
+  readonly sites?: Readonly<Record<string, readonly string[]>>
   readonly rules?: readonly AccessRule[]
   readonly tests?: readonly AccessTest[]
   readonly vswitch?: readonly string[]
@@ -54,7 +56,8 @@ const text = (hint: string, ...forms: ((text: string) => boolean)[]) =>
 const list = <T>(of: T, max: number = accessLimits.perRule) => ({ kind: 'list', of, max }) as const
 
 const name = text('is not a name: write that of a member, a device or a group', isName)
-const destination = text('is not a name, an address or a subnet', isName, isAddress, isPrefix)
+const endOfRule = text('is not a name, an address or a subnet', isName, isAddress, isPrefix)
+const endOfTest = text('is not a name or an address', isName, isAddress)
 const range = text(
   'is not a port: write `22`, `53/udp`, `8000-8100` or `icmp`',
   (value) => portRangeOf(value) !== null
@@ -65,9 +68,14 @@ const key = text('is not a key: write it as `violin network export` prints it', 
 )
 
 const accessRuleWords: Words<AccessRule> = {
-  from: { type: list(name), brief: 'Members, devices, groups, or `members`', isRequired: true, format },
+  from: {
+    type: list(endOfRule),
+    brief: 'Members, devices, groups, `members`, or addresses and subnets of `sites`',
+    isRequired: true,
+    format
+  },
   to: {
-    type: list(destination),
+    type: list(endOfRule),
     brief: 'As `from`; also `internet`, and addresses or subnets behind routers and exits',
     isRequired: true,
     format
@@ -81,9 +89,14 @@ const accessRuleWords: Words<AccessRule> = {
 }
 
 const accessTestWords: Words<AccessTest> = {
-  from: { type: name, brief: 'A member, a device, or each one of a group', isRequired: true, format },
+  from: {
+    type: endOfTest,
+    brief: 'A member, a device, each one of a group, or an address of `sites`',
+    isRequired: true,
+    format
+  },
   to: {
-    type: text('is not a name or an address', isName, isAddress),
+    type: endOfTest,
     brief: 'As `from`; also `internet`, or an address behind a router or an exit',
     isRequired: true,
     format
@@ -103,6 +116,15 @@ export const accessWords: Words<Access> = {
     type: { kind: 'named', of: list(name, accessLimits.names), max: accessLimits.groups },
     brief: 'Members and devices, by the name of their group',
     format
+  },
+  sites: {
+    type: {
+      kind: 'named',
+      of: list(text('is not a subnet: write it as 192.168.7.0/24', isPrefix)),
+      max: accessLimits.names
+    },
+    brief: 'Subnets whose hosts can open connections, by the member that routes them with `--site-to-site`',
+    format: hostCapabilities.siteRules.version
   },
   rules: {
     type: list({ kind: 'map', words: accessRuleWords } as const, accessLimits.rules),

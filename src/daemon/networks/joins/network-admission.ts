@@ -214,7 +214,10 @@ export class NetworkAdmission {
       )
     const violin = records.view.violins.get(id)
     const spec = this.#ownNetwork(violin)
-    if (spec?.access !== undefined && !records.hasCapability(from, 'networkAccess'))
+    if (
+      spec?.access !== undefined &&
+      !records.hasCapability(from, spec.access.sites === undefined ? 'networkAccess' : 'siteRules')
+    )
       throw new ViolinError(
         'refused',
         `${peers.nameOf(from)} would not enforce the access rules of ${spec.name}`,

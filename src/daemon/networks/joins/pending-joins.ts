@@ -6,6 +6,7 @@ import { errorData, isTransient, ViolinError } from '#core/base/errors.ts'
 import { entryOf } from '#core/layout/networks.ts'
 import type { JoinNetworkRequest } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
+import { formatOwnRoutes } from '#core/networks/mapped-routes.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { EventLog } from '../../events/event-log.ts'
 import {
@@ -166,7 +167,7 @@ export class PendingJoins {
   /** Joins the networks again that dropped this ephemeral host while it was out of reach. */
   #returnAfterAbsence(): void {
     const { host, records, memberships, entries } = this.#parts
-    for (const [id, { entity, version, routes, acceptsRoutes, ip }] of memberships.all()) {
+    for (const [id, { entity, version, acceptsRoutes, ip, ...row }] of memberships.all()) {
       const violin = records.view.violins.get(id)
       const isDropped =
         violin === undefined
@@ -178,7 +179,8 @@ export class PendingJoins {
       this.#searched.add(id)
       const request = {
         name: violin?.name ?? id,
-        routes,
+        routes: formatOwnRoutes(row),
+        ...(row.siteToSite === true && { siteToSite: true }),
         acceptRoutes: acceptsRoutes,
         ...(ip === undefined ? {} : { ip })
       }

@@ -1,0 +1,50 @@
+/** Applies `sites:` of the access rules to the routes that members offer. */
+import { overlapsText } from '../ip/networks.ts'
+import { offeredRoutes, withOfferedRoutes } from '../layout/networks.ts'
+import type { Access } from '../spec/access/words.ts'
+import type { Spec } from '../spec/spec.ts'
+import { sitesOf } from './rule-set.ts'
+
+/** Returns whether an address, or a part of a subnet, belongs to a site. With `router`, to a site of the member with that key. */
+export function isAtSite(access: Access | undefined, network: string, router?: string): boolean {
+  return sitesOf(access).some(
+    ({ subnet, routers }) =>
+      (router === undefined || routers.includes(router)) && overlapsText(subnet, network)
+  )
+}
+
+/** Returns a spec without the offers of routes into the site of another member. The filter would drop their packets. */
+export function withRoutersOfSites(spec: Spec): Spec {
+  const { access } = spec
+  if (access?.sites === undefined) return spec
+  const entities = spec.entities.map((entity) => {
+    const offered = offeredRoutes(entity)
+    const own = offered.filter((to) => !isAtSite(access, to) || isAtSite(access, to, entity.hosts[0]))
+    return own.length === offered.length ? entity : withOfferedRoutes(entity, own)
+  })
+  return { ...spec, entities }
+}
+
+/** Returns a line for each route that overlaps an earlier one of another member, or only those that concern one member. */
+export function overlapWarnings({ name, entities, access }: Spec, only?: string): string[] {
+  const offers = entities.flatMap((entity) =>
+    offeredRoutes(entity).map((to) => ({
+      to,
+      by: entity.name,
+      isListed: isAtSite(access, to, entity.hosts[0])
+    }))
+  )
+  return offers.flatMap((offer, index) => {
+    const first = offers
+      .slice(0, index)
+      .find(
+        ({ to, by }) => by !== offer.by && [by, offer.by].includes(only ?? by) && overlapsText(to, offer.to)
+      )
+    // The owner has named two routers of one site.
+    if (first === undefined || (first.isListed && offer.isListed && first.to === offer.to)) return []
+    const { to, by } = first.by === only ? first : offer
+    const what = first.to === offer.to ? `both route ${to}` : `route ${first.to} and ${offer.to}`
+    const remedy = `violin network join ${name} --route ${to}=FREE_SUBNET`
+    return `${first.by} and ${offer.by} ${what}, and members use only one of them; if these are two sites, run on ${by}: ${remedy}`
+  })
+}
