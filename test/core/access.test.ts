@@ -144,7 +144,7 @@ test('a mistake in the rules is refused with its place', () => {
     ['{ rules: [{ from: cafe, to: nas, ports: 70000 }] }', /home.yaml:3:\d+.*is not a port/],
     ['{ rules: [{ from: cafe, to: nas, ports: [22, 90-80] }] }', /home.yaml:3:\d+.*is not a port/],
     ['{ rules: [{ from: cafe, to: nas, port: 22 }] }', /home.yaml:3:\d+.*port/],
-    ['{ rules: [{ from: 10.0.0.2, to: nas }] }', /is not a name/],
+    ['{ rules: [{ from: 10.0.0.2, to: nas }] }', /10.0.0.2 is inside home/],
     ['{ rules: [{ from: internet, to: nas }] }', /rule 1: only members and devices open/],
     ['{ rules: [{ from: cafe, to: 10.0.0.1 }] }', /rule 1: 10.0.0.1 is inside home/],
     ['{ groups: { Admins: nas } }', /home.yaml:3:\d+.*"Admins" is not a valid name/],

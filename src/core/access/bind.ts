@@ -85,7 +85,7 @@ function checkWords({ groups = {}, rules = [], tests = [], vswitch = [] }: Acces
         `${place}: only members and devices open connections`,
         `remove ${internet} from \`from:\``
       )
-    const inside = to.find(isInside)
+    const inside = [...from, ...to].find(isInside)
     if (inside !== undefined)
       throw invalid(
         `${place}: ${inside} is inside ${spec.name}, where addresses can pass to other hosts`,
