@@ -85,7 +85,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        `site-to-site access-devices access-rules attach exits jetway join-storm joins joins-tutorial network-dns network-faults network-restart
+        `member-containers site-to-site access-devices access-rules attach exits jetway join-storm joins joins-tutorial network-dns network-faults network-restart
       network-subnets network-without-owner offer private-network quiet`
       ),
       'daemon/wireguard.test.ts'
