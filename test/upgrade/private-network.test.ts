@@ -114,39 +114,43 @@ test('a member of release 0.2.0 makes a join and a new name depend on the owner'
   await reachesOwner(h2)
 })
 
-test('access rules refuse a member of release 0.2.0, and replace its slice after the upgrade', async () => {
-  using release = unpackRelease('0.2.0')
-  await using lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
-  h2.program = h3.program = release.program
-  for (const { folder } of lab.hosts) {
-    mkdirSync(folder, { recursive: true, mode: 0o700 })
-    writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
-  }
-  const created = await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
-  const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
-  const joins = (host: LabHost): Promise<Outcome> =>
-    host.runViolin(['network', 'join', token, '--name', host.name, '--via', h1.address])
-  succeeded(await joins(h2))
-  const input = `${await h1.violin('network', 'export', 'home')}access: { rules: [{ from: h2, to: h1 }] }\n`
-  refused(await h1.runViolin(['apply', '-'], { input }), /h2 would not understand `access:`/)
-  await h2.stopDaemon()
-  h2.program = violinProgram()
-  await h2.startDaemon()
-  await reachesOwner(h2)
-  const reachesMember = async (): Promise<boolean> =>
-    (await h1.run(['ping', '-c', '2', '-W', '2', '10.84.3.2'])).status === 0
-  assert.ok(await reachesMember())
-  await until(
-    'the rules',
-    () => h1.runViolin(['apply', '-'], { input }),
-    ({ status }) => status === 0
-  )
-  await reachesOwner(h2)
-  assert.ok(!(await reachesMember()))
-  assert.match(await h2.violin('events'), /cannot enforce access rules/)
-  refused(await joins(h3), /h3 would not enforce the access rules of home/)
-})
+for (const [version, word, sites] of [
+  ['0.2.0', 'access:', ''],
+  ['0.3.0', 'access: sites:', 'sites: { h2: 192.168.7.0/24 },']
+] as const)
+  test(`access rules refuse a member of release ${version}, and replace its slice after the upgrade: ${word}`, async () => {
+    using release = unpackRelease(version)
+    await using lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
+    const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+    h2.program = h3.program = release.program
+    for (const { folder } of lab.hosts) {
+      mkdirSync(folder, { recursive: true, mode: 0o700 })
+      writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
+    }
+    const created = await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
+    const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
+    const joins = (host: LabHost): Promise<Outcome> =>
+      host.runViolin(['network', 'join', token, '--name', host.name, '--via', h1.address])
+    succeeded(await joins(h2))
+    const input = `${await h1.violin('network', 'export', 'home')}access: { ${sites} rules: [{ from: h2, to: h1 }] }\n`
+    refused(await h1.runViolin(['apply', '-'], { input }), new RegExp(`h2 would not understand .${word}`))
+    await h2.stopDaemon()
+    h2.program = violinProgram()
+    await h2.startDaemon()
+    await reachesOwner(h2)
+    const reachesMember = async (): Promise<boolean> =>
+      (await h1.run(['ping', '-c', '2', '-W', '2', '10.84.3.2'])).status === 0
+    assert.ok(await reachesMember())
+    await until(
+      'the rules',
+      () => h1.runViolin(['apply', '-'], { input }),
+      ({ status }) => status === 0
+    )
+    await reachesOwner(h2)
+    assert.ok(!(await reachesMember()))
+    assert.match(await h2.violin('events'), /cannot enforce access rules/)
+    refused(await joins(h3), /h3 would not enforce the access rules of home/)
+  })
 
 test('a member of release 0.3.0 loses the routes that it never accepted, and keeps its subnet', async () => {
   using release = unpackRelease('0.3.0')
