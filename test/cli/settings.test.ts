@@ -42,6 +42,8 @@ test('reads values as users type them', () => {
     ['publicImages', 'router, course', ['router', 'course']],
     ['publicImages', '123456789012', ['123456789012']],
     ['publicImages', '["a"]', ['a']],
+    ['dnsServers', '127.0.0.1', ['127.0.0.1']],
+    ['allow', 'a,b', ['a', 'b']],
     ['allow', 'null', null]
   ] as const
   for (const [name, text, value] of cases) assert.deepEqual(settingFromText(name, text), value)

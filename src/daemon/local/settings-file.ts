@@ -230,7 +230,8 @@ export function settingsProblem(name: string, value: unknown): string | null {
 export function settingFromText(name: string, text: string): unknown {
   const isJson = describeJsonMistake(text) === null
   const json: unknown = isJson ? JSON.parse(text) : text
-  if (settingsProblem(name, []) !== null || (isJson && typeof json === 'object')) return json
+  const isList = settingsProblem(name, '') === `${name}: must be ${typeNames['array']}`
+  if (!isList || (isJson && typeof json === 'object')) return json
   return text.split(/[\s,]+/).filter((word) => word !== '')
 }
 
@@ -238,6 +239,7 @@ function describeIssue(issue: z.core.$ZodRawIssue): string {
   const isList = Array.isArray(issue.input)
   if (issue.code === 'invalid_type') return `must be ${typeNames[issue.expected] ?? issue.expected}`
   if (issue.code === 'unrecognized_keys') return describeUnknown(issue.keys[0] ?? '')
+  if (issue.code === 'too_small' && isList) return 'must not be empty'
   if (issue.code === 'too_small') return `must be at least ${issue.minimum}`
   if (issue.code === 'invalid_format') return 'must be an absolute path'
   if (issue.code !== 'too_big') return 'is not valid'
