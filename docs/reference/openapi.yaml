@@ -2221,6 +2221,12 @@ paths:
                   type: boolean
                 ipv6:
                   type: boolean
+                acceptDomains:
+                  maxItems: 1024
+                  type: array
+                  items:
+                    type: string
+                    maxLength: 1024
                 routes:
                   maxItems: 64
                   type: array
@@ -2278,6 +2284,12 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                acceptDomains:
+                  maxItems: 1024
+                  type: array
+                  items:
+                    type: string
+                    maxLength: 1024
                 routes:
                   maxItems: 64
                   type: array
@@ -5856,6 +5868,40 @@ components:
                 type: string
                 minLength: 1
                 maxLength: 256
+            keys:
+              type: object
+              propertyNames:
+                type: string
+              additionalProperties:
+                type: string
+                minLength: 1
+                maxLength: 256
+          additionalProperties: false
+        dns:
+          type: object
+          properties:
+            records:
+              type: object
+              propertyNames:
+                type: string
+              additionalProperties:
+                maxItems: 4
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+            servers:
+              type: object
+              propertyNames:
+                type: string
+              additionalProperties:
+                maxItems: 4
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
             keys:
               type: object
               propertyNames:

@@ -57,6 +57,8 @@ export interface InviteRequest {
 
 /** Options of a host in a private network. */
 export interface NetworkOptions {
+  /** Further domains in which the host uses the owner's names; absent: unchanged, initially none. */
+  readonly acceptDomains?: readonly string[]
   /** Networks at the host's site to which it routes packets of the other members; absent: unchanged, initially none. */
   readonly routes?: readonly string[]
   /** Lets the hosts behind `routes` open connections, where the access rules list the site; absent: unchanged, initially false. */

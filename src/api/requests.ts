@@ -41,6 +41,7 @@ const deviceOptions = {
   exit: name.nullable().exactOptional()
 }
 const networkOptions = {
+  acceptDomains: z.array(z.string().max(1_024)).max(1_024).exactOptional(),
   routes: z.array(name).max(64).exactOptional(),
   siteToSite: z.boolean().exactOptional(),
   acceptRoutes: z.boolean().exactOptional()

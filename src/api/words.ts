@@ -33,7 +33,7 @@ function schemaOf(type: WordType): z.ZodType {
     case 'list':
       return z.array(schemaOf(type.of)).max(type.max)
     case 'named':
-      return z.record(z.string().refine(isName), schemaOf(type.of))
+      return z.record(z.string().refine(type.names?.isValid ?? isName), schemaOf(type.of))
     case 'map':
       return z.strictObject(wordSchemas<object>(type.words))
   }

@@ -83,7 +83,13 @@ export function connectParts(
   const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
   cleanup.adopt(new HolderConnections({ self, records, peers, log }), (one) => one.close())
   const portals: Portals = cleanup.adopt(
-    new Portals({ ...open, peers, reconciler, exits: () => networks.exits.upkeep }),
+    new Portals({
+      ...open,
+      peers,
+      reconciler,
+      exits: () => networks.exits.upkeep,
+      withOwnerNames: (...args) => networks.joined.withOwnerNames(...args)
+    }),
     (one) => one.close()
   )
   const networks: HostNetworks = createNetworks({ ...open, ...plane, mesh, doors, portals }, plane, cleanup)

@@ -1,12 +1,12 @@
 /** Reads the words of core/spec/words.ts from a topology file. */
 import * as z from 'zod'
 import { formatDuration, parseDurationMs } from '#core/base/duration.ts'
-import { isName } from '#core/base/name.ts'
 import { splitWords } from '#core/base/shell.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import {
   collectWords,
   mapNamed,
+  plainNames,
   type Word,
   wordList,
   type Words,
@@ -85,9 +85,10 @@ function readValue(source: Source, path: Path, type: WordType, value: unknown): 
   if (type.kind === 'map') return readWords<object>(source, path, type.words, value as object)
   if (type.kind === 'named')
     return mapNamed(value, (item, name) => {
-      if (isName(name)) return readValue(source, [...path, name], type.of, item)
+      const { isValid, remedy } = type.names ?? plainNames
+      if (isValid(name)) return readValue(source, [...path, name], type.of, item)
       const problem = `${JSON.stringify(name)} is not a valid name`
-      throw source.errorAt([...path, name], problem, 'use letters a-z, digits and hyphens', 'key')
+      throw source.errorAt([...path, name], problem, remedy, 'key')
     })
   if (type.kind === 'command' && typeof value === 'string') return splitWords(value)
   if (type.kind !== 'seconds') return value

@@ -167,6 +167,19 @@ test('reports a failure if no name server responds', async () => {
   }
 })
 
+test('asks the next server after SERVFAIL, NOTIMP and REFUSED, but not after NXDOMAIN', async (t) => {
+  let flags = 0
+  const forward: Forward = (query) =>
+    Promise.resolve(dns.encode({ ...dns.decode(query), type: 'response', flags }))
+  const first = { address: loopback(8), port }
+  const server = await startDnsServer({ ...first, sourcesFor: () => ({ zone: noNames, forward }) })
+  t.after(() => server.close())
+  const ask = new Forwarder(() => Promise.resolve([first, { address: upstream, port }])).forClient(device)
+  const codes = []
+  for (flags of [2, 4, 5, 3]) codes.push(((await ask(queryFor('1.example'), 'udp'))?.[3] ?? 0xf) & 0xf)
+  assert.deepEqual(codes, [0, 0, 0, 3])
+})
+
 test('accepts only the response with the id and the question of the query', async () => {
   const query = queryFor('1.example')
   const response = (await answerExample(query, 'udp')) as Buffer

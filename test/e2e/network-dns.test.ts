@@ -29,7 +29,8 @@ for (const host of lab.hosts) {
 }
 const lanServer = await startExampleServer(h1, '0.0.0.0', '192.0.2.1')
 const exitServer = await startExampleServer(h4, h4.address, '192.0.2.2')
-after(() => [lanServer, exitServer].forEach((server) => server.close()))
+const corpServer = await startExampleServer(h3, '0.0.0.0', '192.0.2.3')
+after(() => [lanServer, exitServer, corpServer].forEach((server) => server.close()))
 const system = await ResolvedHost.create(h2, h1.address)
 await system.startResolved()
 
@@ -142,6 +143,28 @@ test('the hosts file has the names while the daemon restarts; a busy port is rep
   await system.startDaemon()
 })
 
+test("members use the owner's records, and other domains only if they have named them", async () => {
+  const file = join(h1.folder, 'home.yaml')
+  const names = `dns:
+  records: { "*.h1.home.violin": h1, git.home.violin: 10.84.3.3, shop.example: h3 }
+  servers: { corp.example: h3, bank.example: h3, site.example: 192.168.77.4 }`
+  writeFileSync(file, `${await h1.violin('network', 'export', 'home')}\n${names}`)
+  assert.match(await h1.violin('plan', file), /record git\.home\.violin.*10\.84\.3\.3/)
+  await h1.violin('up', file)
+  writeFileSync(file, await h1.violin('network', 'export', 'home'))
+  assert.doesNotMatch(await h1.violin('plan', file), /dns/)
+  await finds('app.h1.home.violin', both(1))
+  assert.match(readFileSync(hostsFile, 'utf8'), /^10\.84\.3\.3 git\.home\.violin git$/m)
+  assert.deepEqual(await system.addressesOf('shop.example'), ['192.0.2.1'])
+  assert.match(await h2.violin('network', 'show', 'home', '--json'), /--accept-domain corp\.example/)
+  await system.violin(
+    ...'network join home --accept-domain corp.example --accept-domain shop.example'.split(' ')
+  )
+  const answers = await system.sh('dig +short a.corp.example shop.example www.shop.example bank.example')
+  assert.equal(answers, '192.0.2.3\n10.84.3.3\n192.0.2.1\n192.0.2.1')
+  assert.match(await sh(h3, 'dig -p 253 @10.84.3.2 a.corp.example'), /status: REFUSED/)
+})
+
 test('a host with an exit sends no query to its LAN, also without a daemon', async () => {
   await sh(h3, `sysctl -qw net.ipv4.ip_forward=1; ip route add default via ${h4.address}`)
   await h3.violin('network', 'exit', 'offer', 'home')
@@ -151,6 +174,8 @@ test('a host with an exit sends no query to its LAN, also without a daemon', asy
   await system.violin('network', 'exit', 'use', 'home')
   const before = lanServer.asked.length
   await finds('first.example', ['192.0.2.2'])
+  await finds('b.corp.example', ['192.0.2.3'])
+  assert.equal(await sh(h2, `dig +short @${h1.address} app.h1.home.violin`), '10.84.3.1')
   assert.equal(await sh(h2, `dig +short @${h1.address} direct.example`), '192.0.2.2')
   assert.equal(await sh(h2, 'dig +short +tcp -p 253 @10.84.3.2 own.example'), '192.0.2.2')
   assert.match(await sh(h3, 'dig -p 253 @10.84.3.2 other.example'), /status: REFUSED/)
@@ -164,7 +189,7 @@ test('a host with an exit sends no query to its LAN, also without a daemon', asy
   await system.sh('resolvectl revert eth0')
 })
 
-test('members and devices find each other, and a portal or an exit resolves other names', async () => {
+test('members and devices find each other, and a portal or an exit resolves other names', async (t) => {
   await using phone = new Device(h4)
   await phone.up(await h1.violin('network', 'device', 'add', 'home', 'phone'))
   const answers = (words: string, expected: string): Promise<unknown> =>
@@ -178,6 +203,21 @@ test('members and devices find each other, and a portal or an exit resolves othe
   await answers('h3.home.violin ANY', '10.84.3.3')
   await answers('-x 10.84.3.4', 'phone.home.violin.')
   await answers('www.example', '192.0.2.1')
+  await answers('app.h1.home.violin', '10.84.3.1')
+  await answers('a.corp.example', '192.0.2.1')
+  await sh(
+    h1,
+    'sysctl -qw net.ipv4.ip_forward=1; ip link add site type veth; ip address add 192.168.77.4/24 dev site; ip link set site up'
+  )
+  t.after(() => sh(h1, 'ip link del site'))
+  await h1.violin(...'network join home --accept-domain example --route 192.168.77.0/24'.split(' '))
+  for (const transport of ['+notcp', '+tcp']) {
+    await answers(`${transport} a.corp.example`, '192.0.2.3')
+    assert.match((await phone.run('dig', transport, 'device.site.example')).stdout, /SERVFAIL/)
+  }
+  // The portal asks a server of its site only for itself.
+  assert.equal(await sh(h1, 'dig +short -p 253 @10.84.3.1 own.site.example'), '192.0.2.1')
+  assert.ok(!lanServer.asked.includes('device.site.example'))
   await finds('phone', both(4))
   assert.equal(await sh(h3, 'dig +short -p 253 @10.84.3.3 phone.home.violin'), '10.84.3.4')
   await h1.violin('network', 'device', 'set', 'home', 'phone', '--exit', 'h3')

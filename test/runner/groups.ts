@@ -81,12 +81,12 @@ export const groups: Readonly<Record<string, Group>> = {
   networks: {
     sources:
       src(`core/access/ core/doors/ core/ip/ core/networks/ daemon/networks/ daemon/attach/ daemon/doors/ daemon/exits/ daemon/devices/
-      daemon/dns/ cli/verbs/network cli/verbs/attach.ts`),
+      daemon/dns/ core/names/ cli/verbs/network cli/verbs/attach.ts`),
     tests: [
       ...tests(
         'e2e',
         `member-containers site-to-site access-devices access-rules attach exits jetway join-storm joins joins-tutorial network-dns network-faults network-restart
-      network-subnets network-without-owner offer private-network quiet`
+      network-subnets network-without-owner offer private-network quiet container-names`
       ),
       'daemon/wireguard.test.ts'
     ]

@@ -24,19 +24,20 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     networks: ['base', 'ip', 'spec', 'layout'],
     doors: ['base', 'ip', 'spec', 'layout', 'networks'],
     access: ['base', 'ip', 'spec', 'layout', 'networks'],
+    names: ['base', 'ip', 'spec', 'layout', 'networks', 'doors', 'access'],
     records: ['base', 'ip', 'spec', 'admission', 'layout', 'networks'],
     run: ['base', 'spec', 'layout', 'routing', 'access', 'records'],
     status: ['base', 'spec', 'layout', 'access', 'records', 'run'],
     files: ['base', 'spec', 'routing', 'records', 'run', 'status'],
-    plan: ['base', 'spec', 'layout', 'access', 'records', 'run']
+    plan: ['base', 'spec', 'layout', 'access', 'names', 'records', 'run']
   },
   daemon: {
     slices: [],
     local: [],
     events: ['local'],
     records: ['local', 'events'],
-    dns: ['local'],
     doors: ['local', 'events', 'records'],
+    dns: ['local', 'doors'],
     exits: ['local', 'events', 'dns', 'doors'],
     peers: ['slices', 'local', 'events', 'records'],
     membership: ['local', 'events', 'records', 'peers'],

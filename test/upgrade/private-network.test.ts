@@ -166,6 +166,7 @@ test('a member of release 0.3.0 loses the routes that it never accepted, and kee
   await h2.violin('network', 'join', token, '--name', 'h2', '--via', h1.address)
   const fileWith = (subnet: string): string => `name: home
 lans: { lan: { subnet: ${subnet} }, public: { subnet: 198.51.100.0/24 } }
+dns: { records: { git.home.violin: h1 } }
 routers: { gate: { driver: netns, on: h1, nics: [lan, public] } }`
   const routes = async (): Promise<string> => (await h2.run(['ip', 'route'])).stdout
   const restart = async (program: string): Promise<void> => {
@@ -177,6 +178,11 @@ routers: { gate: { driver: netns, on: h1, nics: [lan, public] } }`
   await apply(h1, fileWith('10.84.3.0/24'))
   await until('the public route', routes, (text) => text.includes('198.51.100.0/24'))
   await restart(violinProgram())
+  await until(
+    'the record that the older release has kept',
+    () => h2.run('dig +short +tries=1 -p 253 @10.84.3.2 git.home.violin'.split(' ')),
+    ({ stdout }) => stdout === '10.84.3.1\n'
+  )
   assert.doesNotMatch(await routes(), /198\.51\.100/)
   await apply(h1, fileWith('10.84.0.0/16'))
   await reachesOwner(h2)

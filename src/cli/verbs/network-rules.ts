@@ -61,7 +61,7 @@ export const explain: Command<Context> = buildCommand<
 
 export const exportNetwork: Command<Context> = buildCommand<Record<never, never>, [name: string], Context>({
   docs: {
-    brief: 'Print the file of a private network, to edit its access rules',
+    brief: 'Print the file of a private network, to edit its rules and names',
     fullDescription:
       'The file lists no members and no devices: `violin up FILE` keeps them, with their addresses and routes.'
   },

@@ -2,6 +2,7 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import type { NetworkMember, NetworkRow, NetworkShow, Progress } from '#api/results.ts'
 import { tokenPrefix } from '#core/admission/text.ts'
 import { errorData } from '#core/base/errors.ts'
+import { checkAcceptedDomains } from '#core/names/owner-names.ts'
 import { line, print, printJson, printLine, reportLine, styled, type Styled } from '#terminal/print.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
@@ -31,6 +32,7 @@ const inviteHours = 24
 
 interface OptionFlags extends JsonFlag {
   readonly name?: string
+  readonly acceptDomain?: readonly string[]
   readonly route?: readonly string[]
   readonly siteToSite?: boolean
   readonly acceptRoutes?: boolean
@@ -48,6 +50,10 @@ const optionFlags = {
     brief:
       'Let the hosts of these subnets open connections, where the access rules permit it; implies --accept-routes'
   },
+  acceptDomain: listFlag(
+    'DOMAIN',
+    "Use the owner's names in this domain, too; name all domains, or `none` (default: only names below NAME.violin)"
+  ),
   // The parser finds the negation only of a name in camel case.
   acceptRoutes: {
     kind: 'boolean',
@@ -295,11 +301,15 @@ function nameOf({ name }: OptionFlags): { readonly name?: string } {
 
 function optionsOf(flags: OptionFlags): {
   readonly routes?: readonly string[]
+  readonly acceptDomains?: readonly string[]
   readonly siteToSite?: boolean
   readonly acceptRoutes?: boolean
 } {
   const accepts = flags.acceptRoutes
   return {
+    ...(flags.acceptDomain && {
+      acceptDomains: checkAcceptedDomains(flags.acceptDomain.filter((one) => one !== 'none'))
+    }),
     ...(flags.route === undefined ? {} : { routes: flags.route }),
     ...(flags.siteToSite === undefined ? {} : { siteToSite: flags.siteToSite }),
     ...(accepts === undefined ? {} : { acceptRoutes: accepts })

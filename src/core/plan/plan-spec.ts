@@ -1,5 +1,6 @@
 /** Places a topology, and returns its specification with the changes that lead there. Input and result are plain data. */
 import { withBoundAccess } from '../access/bind.ts'
+import { withBoundDns } from '../names/bind.ts'
 import { ascii, hex } from '../base/derive.ts'
 import type { Crypto, HostId } from '../base/ids.ts'
 import { withContainerUsers } from '../layout/container-users.ts'
@@ -63,7 +64,8 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
     return withMoveSources(safe, former, runs, (host) => request.gone.has(host))
   }
   const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
-  const loaded = withBoundAccess(resolveTopology(wanted, placement, former, request.images), former)
+  const resolved = resolveTopology(wanted, placement, former, request.images)
+  const loaded = withBoundDns(withBoundAccess(resolved, former), former)
   const changes = planChanges(former, loaded, placement, runnerOf, keeperOf, request.inOlderSlices)
   // A machine that restarts anyway gets the current values.
   const started = startedBy(changes)

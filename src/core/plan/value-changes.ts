@@ -1,5 +1,6 @@
 /** Lists the old and new values of the settings that an `apply` changes, with the terms of the topology file. */
 import { accessTexts } from '../access/explain.ts'
+import { dnsTexts } from '../names/bind.ts'
 import { formatLinkSettings, linkDirections } from '../spec/link.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { sizeOfFile } from '../spec/stored-files.ts'
@@ -27,8 +28,8 @@ type Values = Readonly<Record<string, Value>>
 const maxText = 60
 
 export function violinValueChanges(before: Spec, after: Spec): ValueChange[] {
-  const values = ({ access, ...spec }: Spec): Values =>
-    texts({ ...wordTexts(violinWords, spec), ...accessTexts(access) })
+  const values = ({ access, dns, ...spec }: Spec): Values =>
+    texts({ ...wordTexts(violinWords, spec), ...accessTexts(access), ...dnsTexts(dns) })
   return differences(after.name, values(before), values(after))
 }
 

@@ -1,5 +1,6 @@
 /** The form in which words.ts declares a word of topology files. */
 import { formatDuration } from '../base/duration.ts'
+import { isName } from '../base/name.ts'
 
 type Range = { readonly min: number; readonly max: number }
 type Choice<T> = { readonly kind: 'choice'; readonly choices: readonly T[] }
@@ -7,6 +8,11 @@ type Choice<T> = { readonly kind: 'choice'; readonly choices: readonly T[] }
 type Text = { readonly kind: 'text'; readonly isValid: (text: string) => boolean; readonly hint?: string }
 /** A file can have one text in place of a list of texts. `maxWritten` limits the list in a file. */
 type List<T> = { readonly kind: 'list'; readonly of: T; readonly max: number; readonly maxWritten?: number }
+/** Values by names that the file chooses. `names` replaces {@link plainNames}. */
+type Named<T> = { readonly kind: 'named'; readonly of: T; readonly max: number; readonly names?: NameRule }
+type NameRule = { readonly isValid: (name: string) => boolean; readonly remedy: string }
+
+export const plainNames: NameRule = { isValid: isName, remedy: 'use letters a-z, digits and hyphens' }
 
 export type WordType =
   | ({ readonly kind: 'integer' | 'seconds' } & Range)
@@ -17,8 +23,7 @@ export type WordType =
   | Text
   | { readonly kind: 'list'; readonly of: WordType; readonly max: number; readonly maxWritten?: number }
   | { readonly kind: 'map'; readonly words: WordTable }
-  /** Values by names that the file chooses. */
-  | { readonly kind: 'named'; readonly of: WordType; readonly max: number }
+  | { readonly kind: 'named'; readonly of: WordType; readonly max: number; readonly names?: NameRule }
 
 /** The types of words whose value is a T. */
 type TypeOf<T> = [T] extends [number]
@@ -30,7 +35,7 @@ type TypeOf<T> = [T] extends [number]
       : [T] extends [readonly (infer Item)[]]
         ? List<TypeOf<Item>> | { readonly kind: 'command' }
         : string extends keyof T
-          ? { readonly kind: 'named'; readonly of: TypeOf<T[keyof T]>; readonly max: number }
+          ? Named<TypeOf<T[keyof T]>>
           : { readonly kind: 'map'; readonly words: Words<T> }
 
 export interface Word<Type = WordType> {

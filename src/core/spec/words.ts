@@ -8,6 +8,7 @@ import { isAddress, isPrefix } from '../ip/address.ts'
 import { isAlias, isName } from '../base/name.ts'
 import { type Access, accessWords } from './access/words.ts'
 import { hostCapabilities } from './capabilities.ts'
+import { type Dns, dnsWords } from './dns/words.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import type { Words } from './word-types.ts'
 
@@ -53,6 +54,7 @@ export interface ViolinWords {
   readonly admit?: 'members' | 'approved'
   /** Absent in a topology: the former rules stay. Absent in a record: everything passes. */
   readonly access?: Access
+  readonly dns?: Dns
 }
 
 export const violinWords: Words<ViolinWords> = {
@@ -86,6 +88,12 @@ export const violinWords: Words<ViolinWords> = {
       includes: (access) => (access as Access).sites !== undefined,
       name: 'sites:'
     }
+  },
+  dns: {
+    type: { kind: 'map', words: dnsWords },
+    brief: 'Further names of a private network, and name servers for other domains',
+    // Hosts of release 0.3.0 ignore it, and resolve only members.
+    format: 2
   }
 }
 

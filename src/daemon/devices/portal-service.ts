@@ -58,7 +58,7 @@ const answer = z.object({
 })
 const protocol = jsonProtocol('portal', z.strictObject({ violin: z.string().regex(hex256) }), answer)
 
-export interface PortalServiceParts extends Omit<PortalsParts, 'exits'> {
+export interface PortalServiceParts extends Omit<PortalsParts, 'exits' | 'withOwnerNames'> {
   readonly mesh: Mesh
   readonly violins: Violins
   readonly portals: Portals

@@ -37,6 +37,7 @@ export interface PortalsParts extends HostParts<
   'host' | 'records' | 'store' | 'settings' | 'peers' | 'eventLog'
 > {
   readonly reconciler: Reconciler
+  readonly withOwnerNames: (violin: ViolinId, client: string, sources: Sources) => Sources
   readonly exits: () => {
     hasFailed(violin: ViolinId, exit: HostId): boolean
     forwardAt(violin: ViolinId, exit: HostId, client: string): Forward
@@ -307,7 +308,10 @@ export class Portals implements DevicePorts {
     const hasIpv6Off = (host: HostId): boolean => this.#parts.records.hasCapability(host, 'ipv6Off')
     const zone = this.#zones.get(violin) ?? zoneOf(spec, reachableNames(spec, hasIpv6Off))
     this.#zones.set(violin, zone)
-    return { zone, forward: this.#forwarder.forClient(client, via) }
+    return this.#parts.withOwnerNames(violin, client, {
+      zone,
+      forward: this.#forwarder.forClient(client, via)
+    })
   }
 
   #log(violin: ViolinId, kind: EventKind, text: string): void {

@@ -1,6 +1,6 @@
 /** Answers DNS messages (RFC 1035, with EDNS of RFC 6891) from a zone, and passes other questions to a forwarder. */
 import * as dns from 'dns-packet'
-import { type Lookup, lookUp, type Zone } from '#core/doors/zone.ts'
+import { type Lookup, lookUp, ownerEntry, type Zone } from '#core/doors/zone.ts'
 
 /** Time for which resolvers keep an answer, also a negative one. Short, because members join and change their names. */
 const ttlSeconds = 10
@@ -28,6 +28,10 @@ export interface Sources {
   readonly zone: Zone
   /** Null: questions outside the zone are refused. */
   readonly forward: Forward | null
+  /** Returns the way to the name servers that an owner has chosen for a domain; absent: such questions are refused. */
+  readonly forwardTo?: (servers: readonly string[]) => Forward
+  /** The zones of further networks, for a client that belongs to this host. */
+  readonly further?: readonly Zone[]
 }
 
 interface Query {
@@ -44,11 +48,12 @@ type Content = Pick<dns.Packet, 'flags' | 'answers' | 'authorities'>
 export async function respond(
   message: Buffer,
   transport: Transport,
-  { zone, forward }: Sources
+  sources: Sources
 ): Promise<Buffer | null> {
   if (message.length < headerBytes || isResponse(message)) return null
   const query = readQuery(message)
   const { question, edns } = query
+  const { zone, forward } = sourcesOfName(sources, question?.name.toLowerCase() ?? '')
   const reply = (code: number, { flags = 0, ...content }: Content = {}): Buffer =>
     encodeResponse(query, code, {
       ...content,
@@ -68,6 +73,20 @@ export async function respond(
   const maxBytes = Math.max(udpBytes.plain, Math.min(edns?.udpPayloadSize ?? 0, udpBytes.extended))
   const fits = transport === 'tcp' || response.length <= maxBytes
   return fits ? response : reply(codes.ok, { flags: dns.TRUNCATED_RESPONSE })
+}
+
+function sourcesOfName({ zone: first, further = [], forward, forwardTo }: Sources, name: string): Sources {
+  const hasName = (one: Zone): boolean =>
+    ownerEntry(one.owner, name) !== null || lookUp(one, name, 'A')?.exists === true
+  const zone = further.length === 0 ? first : ([first, ...further].find(hasName) ?? first)
+  const entry = ownerEntry(zone.owner, name)
+  return { zone, forward: entry?.kind === 'servers' ? (forwardTo?.(entry.addresses) ?? null) : forward }
+}
+
+/** Returns whether a response reports a failure of its server, after which the C library asks the next one. */
+export function isServerFailure(response: Buffer): boolean {
+  const code = response.readUInt16BE(2) & 0xf
+  return code === codes.failed || code === codes.unsupported || code === codes.refused
 }
 
 /** Returns whether a message is the response to a query: it has its id, and its question unless it has none. */

@@ -2,10 +2,10 @@
 import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { readFile } from 'node:fs/promises'
-import { connect, isIP } from 'node:net'
+import { isIP, Socket } from 'node:net'
 import { isIpv6 } from '#core/layout/addresses.ts'
-import { openMarkedSocket } from '#syscalls/sockets/socket.ts'
-import { type Forward, isResponseTo, type Transport } from './answers.ts'
+import { openDeviceSocket, openMarkedSocket } from '#syscalls/sockets/socket.ts'
+import { type Forward, isResponseTo, isServerFailure, type Transport } from './answers.ts'
 import { onMessages, writeMessage } from './stream.ts'
 
 /** Queries that wait for a response at once, of all clients and of one. Further ones fail. */
@@ -15,13 +15,15 @@ export const maxClientForwarded = 64
 const forwardTimeoutMs = 2_000
 /** As in the C library (resolv.conf(5)). */
 const maxServers = 3
-const dnsPort = 53
+export const dnsPort = 53
 
 export interface Upstream {
   readonly address: string
   readonly port: number
   /** Firewall mark of queries over UDP. */
   readonly mark?: number
+  /** The only interface by which queries may leave. */
+  readonly device?: string
 }
 
 export class Forwarder {
@@ -29,8 +31,8 @@ export class Forwarder {
   /** The number of waiting queries of each client that has some. */
   readonly #waiting = new Map<string, number>()
   #allWaiting = 0
-  /** The server that responded last is asked first, so that a dead one delays few queries. */
-  #preferred = ''
+  /** Servers that did not respond to their last query are asked last, so that a dead one delays few queries. */
+  readonly #silent = new Set<string>()
 
   /** `upstreams` never rejects. */
   constructor(upstreams: () => Promise<readonly Upstream[]>) {
@@ -47,6 +49,11 @@ export class Forwarder {
     }
   }
 
+  /** As {@link forClient}, with other name servers. `upstreams` never rejects. */
+  toServers(client: string, upstreams: () => Promise<readonly Upstream[]>): Forward {
+    return this.forClient(client, (query, transport) => this.#ask(query, transport, upstreams))
+  }
+
   #count(client: string, change: number): void {
     const waiting = (this.#waiting.get(client) ?? 0) + change
     this.#allWaiting += change
@@ -54,19 +61,24 @@ export class Forwarder {
     else this.#waiting.set(client, waiting)
   }
 
-  async #ask(query: Buffer, transport: Transport): Promise<Buffer | null> {
-    const rank = ({ address }: Upstream): number => Number(address !== this.#preferred)
+  async #ask(query: Buffer, transport: Transport, upstreams = this.#upstreams): Promise<Buffer | null> {
+    const rank = ({ address }: Upstream): number => Number(this.#silent.has(address))
     // A random id and a new port for each query make a forged response unlikely (RFC 5452).
     const own = Buffer.from(query)
     own.writeUInt16BE(randomInt(0x10000), 0)
-    for (const upstream of (await this.#upstreams()).toSorted((a, b) => rank(a) - rank(b))) {
-      const response = await exchange(own, transport, upstream)
-      if (response === null) continue
-      this.#preferred = upstream.address
-      response.writeUInt16BE(query.readUInt16BE(0), 0)
-      return response
+    let last: Buffer | null = null
+    for (const upstream of (await upstreams()).toSorted((a, b) => rank(a) - rank(b))) {
+      const response = await exchange(own, transport, upstream).catch(() => null)
+      if (response === null) {
+        this.#silent.add(upstream.address)
+        continue
+      }
+      this.#silent.delete(upstream.address)
+      last = response
+      if (!isServerFailure(response)) break
     }
-    return null
+    last?.writeUInt16BE(query.readUInt16BE(0), 0)
+    return last
   }
 }
 
@@ -83,26 +95,29 @@ export function nameServersIn(text: string): readonly string[] {
   return valid.length === 0 ? ['127.0.0.1'] : valid.slice(0, maxServers)
 }
 
-/** Returns the response of one server; null: it is unreachable or too slow. */
+/** Returns the response of one server; null: it is unreachable or too slow. Throws SyscallError for a `mark` or a `device`. */
 export async function exchange(
   query: Buffer,
   transport: Transport,
   upstream: Upstream
 ): Promise<Buffer | null> {
-  const { address, port, mark } = upstream
+  const { address, port, mark, device } = upstream
+  const bound =
+    device === undefined ? undefined : { fd: openDeviceSocket(transport, isIpv6(address), device) }
   const { promise, resolve } = Promise.withResolvers<Buffer | null>()
   const fail = (): void => resolve(null)
   const accept = (message: Buffer): void => void (isResponseTo(query, message) && resolve(message))
   using _timer = setTimeout(fail, forwardTimeoutMs)
   if (transport === 'tcp') {
-    const socket = connect({ host: address, port }).on('error', fail).on('close', fail)
+    const socket = new Socket(bound).connect({ host: address, port }).on('error', fail).on('close', fail)
     onMessages(socket, accept)
     writeMessage(socket, query)
     return await promise.finally(() => socket.destroy())
   }
   const socket = createSocket(isIpv6(address) ? 'udp6' : 'udp4')
   socket.on('error', fail).on('message', accept)
-  if (mark !== undefined) socket.bind({ fd: openMarkedSocket('udp', isIpv6(address), mark) })
+  if (bound !== undefined) socket.bind(bound)
+  else if (mark !== undefined) socket.bind({ fd: openMarkedSocket('udp', isIpv6(address), mark) })
   socket.once('connect', () => socket.send(query, (error) => error !== null && fail()))
   socket.connect(port, address)
   return await promise.finally(() => socket.close())

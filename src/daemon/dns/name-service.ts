@@ -2,13 +2,22 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Zone } from '#core/doors/zone.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { otherDomains } from '#core/names/owner-names.ts'
 import { exitResolver } from '#core/networks/exits.ts'
 import { errno, SyscallError } from '#syscalls/libc.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { Sources } from './answers.ts'
-import { Forwarder, hostUpstreams } from './forwarder.ts'
-import { isResolvedHere, type LinkDns, resolvedStamp, revertLinkDns, setLinkDns } from './resolved.ts'
+import { ContainerNames } from './container-names.ts'
+import { dnsPort, Forwarder, hostUpstreams } from './forwarder.ts'
+import {
+  isResolvedHere,
+  type LinkDns,
+  resolvedStamp,
+  revertLinkDns,
+  serversBehindResolved,
+  setLinkDns
+} from './resolved.ts'
 import { type DnsServer, startDnsServer } from './server.ts'
 
 /**
@@ -29,6 +38,7 @@ export interface NamedLink {
 
 interface Parts {
   readonly usesResolved: () => boolean
+  readonly dnsServers: () => readonly string[] | null
   /** Called once for each new failure. */
   readonly onFailure: (message: string) => void
 }
@@ -46,7 +56,14 @@ export class NameService {
   readonly #parts: Parts
   readonly #served = new Map<string, Served>()
   #links: readonly NamedLink[] = []
-  readonly #loop = new ReconcileLoop<Served>(
+  readonly #forwarder = new Forwarder(() => hostUpstreams(null))
+  /** Has limits of its own, so that others cannot use up those of this host. */
+  readonly #forOthers = new Forwarder(() => hostUpstreams([]))
+  readonly #containers = new ContainerNames(
+    { port: memberDnsPort, sourcesFor: (client) => this.#sourcesOfContainer(client) },
+    () => void this.update()
+  )
+  readonly #loop = new ReconcileLoop<Served | 'containers'>(
     () => this.#updateNow(),
     (failure) => this.#parts.onFailure(failure)
   )
@@ -67,10 +84,46 @@ export class NameService {
     return served === undefined ? null : this.#loop.failureOf(served)
   }
 
+  /** Returns why containers have no names. */
+  async containerWarnings(): Promise<string[]> {
+    const failure = this.#loop.failureOf('containers')
+    return failure === null ? this.#containers.warnings() : [failure]
+  }
+
+  /**
+   * Returns how a portal or an exit asks an owner's name servers for a client. The queries leave only by the interface of
+   * the network, so no record leads them into the LAN of this host. Its usual name servers get such queries anyway.
+   */
+  forwardForOthers(device: string | null, client: string): NonNullable<Sources['forwardTo']> {
+    return (servers) =>
+      this.#forOthers.toServers(client, async () => {
+        const served = [...this.#served.values()].find(({ link }) => link.device === device)
+        if (served === undefined) return []
+        const { link, isInResolved } = served
+        const usual = await hostUpstreams(
+          this.#parts.dnsServers() ?? (isInResolved ? serversBehindResolved() : null)
+        )
+        const direct = new Set([link, ...usual].map(({ address }) => address))
+        return servers.map((address) => ({
+          address,
+          port: dnsPort,
+          ...(!direct.has(address) && { device: link.device })
+        }))
+      })
+  }
+
   /** Stops the servers. The settings of systemd-resolved stay for the next daemon. */
   async close(): Promise<void> {
     await this.#loop.close()
     for (const { server } of this.#served.values()) server?.close()
+    await this.#containers.close()
+  }
+
+  #sourcesOfContainer(client: string): Sources | null {
+    const [zone, ...further] = this.#links.map((link) => link.zone)
+    if (zone === undefined) return null
+    const forwardTo = forwardForHost(this.#forwarder, client)
+    return { zone, further, forward: this.#forwarder.forClient(client), forwardTo }
   }
 
   async #updateNow(): Promise<void> {
@@ -94,6 +147,12 @@ export class NameService {
       this.#served.set(key, served)
       await this.#serve(served)
     }
+    const failure = await (wanted.size === 0 ? this.#containers.close() : this.#containers.update()).then(
+      () => null,
+      (error: unknown) =>
+        `containers cannot look up members: ${errorData(error).message}; see whether the port is free: ss -tulp sport = ${memberDnsPort}`
+    )
+    this.#loop.setFailure('containers', failure)
   }
 
   async #serve(served: Served): Promise<void> {
@@ -115,6 +174,7 @@ export class NameService {
           // The exit also answers while this daemon is down.
           servers: [`${link.address}:${memberDnsPort}`, ...(link.usesExit ? [exitResolver] : [])],
           domain: link.zone.domain,
+          others: otherDomains(link.zone.owner),
           isForAllNames: link.usesExit
         }
       : null
@@ -133,14 +193,23 @@ export class NameService {
   }
 }
 
+function forwardForHost(forwarder: Forwarder, client: string): NonNullable<Sources['forwardTo']> {
+  return (servers) => forwarder.toServers(client, () => hostUpstreams(servers))
+}
+
 async function listen(served: Served): Promise<void> {
   const { address, device } = served.link
-  const toExit = new Forwarder(() => hostUpstreams([exitResolver])).forClient(address)
+  // systemd-resolved routes whole domains, so a record for example.com also brings the queries for www.example.com.
+  const forwarder = new Forwarder(() =>
+    hostUpstreams(served.link.usesExit ? [exitResolver] : serversBehindResolved())
+  )
   const sourcesFor = (client: string): Sources | null => {
     const { zone, usesExit } = served.link
     const from = parseNetwork(client)
     if (from === null || !zone.networks.some((network) => overlaps(network, from))) return null
-    return { zone, forward: usesExit && client === address ? toExit : null }
+    if (client !== address) return { zone, forward: null }
+    const forward = usesExit || served.isInResolved ? forwarder.forClient(client) : null
+    return { zone, forward, forwardTo: forwardForHost(forwarder, `${client} to the owner's servers`) }
   }
   try {
     served.server = await startDnsServer({ address, port: memberDnsPort, device, sourcesFor })

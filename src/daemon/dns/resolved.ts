@@ -4,8 +4,10 @@
  */
 import { readFileSync, statSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
+import { readOrEmpty } from '#process/files/read.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
+import { nameServersIn } from './forwarder.ts'
 
 const folder = '/run/systemd/resolve'
 /** Created at each start of systemd-resolved, and left behind at its end. */
@@ -19,6 +21,8 @@ export interface LinkDns {
   readonly servers: readonly string[]
   /** Also the search domain. */
   readonly domain: string
+  /** Further domains whose queries the servers get. */
+  readonly others: readonly string[]
   /** Whether the servers also get the queries for which no other interface has a domain. */
   readonly isForAllNames: boolean
 }
@@ -49,11 +53,21 @@ export function hasListener(table: string, path: string): boolean {
   return table.split('\n').some((row) => row.endsWith(` ${path}`) && row.split(' ')[3] === listeningFlags)
 }
 
+/** Returns the name servers that systemd-resolved asks for most names. */
+export function serversBehindResolved(): readonly string[] {
+  const text = readOrEmpty(`${folder}/resolv.conf`)
+  return /^nameserver/m.test(text) ? nameServersIn(text) : []
+}
+
 /** Throws ViolinError. */
-export async function setLinkDns(index: number, { servers, domain, isForAllNames }: LinkDns): Promise<void> {
+export async function setLinkDns(
+  index: number,
+  { servers, domain, others, isForAllNames }: LinkDns
+): Promise<void> {
   // The servers come last: until then, the interface would count as a default route for queries.
   await resolvectl('default-route', index, isForAllNames ? 'yes' : 'no')
-  await resolvectl('domain', index, domain, ...(isForAllNames ? ['~.'] : []))
+  const routed = [...others, ...(isForAllNames ? ['.'] : [])]
+  await resolvectl('domain', index, domain, ...routed.map((one) => `~${one}`))
   // The zone is not signed, its server has no TLS, and no member may answer for the names of this host's LAN.
   for (const feature of ['dnssec', 'dnsovertls', 'llmnr', 'mdns']) await resolvectl(feature, index, 'no')
   await resolvectl('dns', index, ...servers)

@@ -1,9 +1,8 @@
 /** Makes this host an exit on the interface of a private network: its packet filter, and its name server. */
 import { exitDnsPort, exitRules, type ExitSide, exitTableOf } from '#core/doors/exit-rules.ts'
 import { isDoorInterface } from '#core/doors/firewall-conflicts.ts'
-import type { Zone } from '#core/doors/zone.ts'
 import { readOrEmpty } from '#process/files/read.ts'
-import type { Forward } from '../dns/answers.ts'
+import type { Forward, Sources } from '../dns/answers.ts'
 import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'
 import { type DnsServer, startDnsServer } from '../dns/server.ts'
 import { ownRoutes } from '../doors/attached.ts'
@@ -16,7 +15,7 @@ const minSitePrefix = 8
 interface ForwardingPlan extends Pick<ExitSide, 'subnets' | 'address' | 'routes'> {
   /** The interface's number, which is new each time that it is opened. */
   readonly index: number
-  readonly zone: Zone
+  readonly sourcesOf: (client: string, forward: Forward) => Sources
   /** Returns whether an address can ask its name server. */
   readonly mayAsk: (address: string) => boolean
 }
@@ -50,8 +49,8 @@ export class Forwarding {
       port: exitDnsPort,
       device,
       sourcesFor: (client) => {
-        const { zone, mayAsk } = this.#plan ?? plan
-        return mayAsk(client) ? { zone, forward: this.forwardFor(client) } : null
+        const { sourcesOf, mayAsk } = this.#plan ?? plan
+        return mayAsk(client) ? sourcesOf(client, this.forwardFor(client)) : null
       }
     })
   }

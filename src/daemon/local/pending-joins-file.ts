@@ -24,6 +24,7 @@ export interface PendingJoin {
 export const joinNetworkRequest: z.ZodType<JoinNetworkRequest> = z.object({
   name: z.string().exactOptional(),
   ip: z.string().exactOptional(),
+  acceptDomains: z.array(z.string()).exactOptional(),
   routes: z.array(z.string()).exactOptional(),
   siteToSite: z.boolean().exactOptional(),
   acceptRoutes: z.boolean().exactOptional()

@@ -74,6 +74,7 @@ export function createNetworks(
   cleanup.defer(() => upkeep.close())
   const names = new NetworkNames(() => settings.hostsFile, dir)
   const nameService = new NameService({
+    dnsServers: () => settings.dnsServers,
     usesResolved: () => settings.systemdResolved,
     onFailure: (message) => eventLog.add('network-failed', null, message)
   })

@@ -12,7 +12,7 @@ import { addressesOf } from '#core/networks/stated-entries.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { ExitUse } from '#api/results.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
-import type { Forward } from '../dns/answers.ts'
+import type { Forward, Sources } from '../dns/answers.ts'
 import { exchange } from '../dns/forwarder.ts'
 import { type ChosenNetwork, ExitClient } from '../exits/client.ts'
 import { Forwarding, isForwarding } from '../exits/forwarding.ts'
@@ -32,7 +32,7 @@ export interface ExitParts extends Pick<
   readonly dir: string
   readonly settings: Settings
   readonly memberships: NetworkMemberships
-  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'update'>
+  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'update' | 'withOwnerNames'>
 }
 
 /** A private network of which this host is a member. */
@@ -275,7 +275,9 @@ export class ExitUpkeep {
         reachableNames(members, (host) => records.hasCapability(host, 'ipv6Off'))
       )
       const [mayAsk, index] = [resolverClients(spec), interfaceIndex(device)]
-      await forwarding.apply({ subnets, address, routes: localSubnets(row), zone, mayAsk, index })
+      const sourcesOf = (client: string, forward: Forward): Sources =>
+        this.#parts.joined.withOwnerNames(id, client, { zone, forward })
+      await forwarding.apply({ subnets, address, routes: localSubnets(row), sourcesOf, mayAsk, index })
     } else {
       await forwarding.close()
       this.#forwarding.delete(device)

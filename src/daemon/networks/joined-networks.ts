@@ -4,8 +4,9 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
 import { exitProbe } from '#core/networks/exits.ts'
 import type { HostsRow } from '#core/doors/hosts-file.ts'
-import { domainOf, zoneOf } from '#core/doors/zone.ts'
-import { routePairs } from '#core/networks/mapped-routes.ts'
+import { domainOf, type OwnerNames, zoneOf } from '#core/doors/zone.ts'
+import { hostsRows, usedNames } from '#core/names/owner-names.ts'
+import { localSubnets, routePairs } from '#core/networks/mapped-routes.ts'
 import { reachableNames } from '#core/networks/network-ipv6.ts'
 import {
   isWithin,
@@ -20,6 +21,7 @@ import { addressesOf } from '#core/networks/stated-entries.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
+import type { Sources } from '../dns/answers.ts'
 import type { NamedLink, NameService } from '../dns/name-service.ts'
 import { routesThrough } from '../doors/attached.ts'
 import { ip } from '../doors/tools.ts'
@@ -65,6 +67,8 @@ export class JoinedNetworks {
   readonly #repair: NetworkRepair
   /** The last name of each address, by network. */
   readonly #namesByAddress = new Map<ViolinId, Map<string, string>>()
+  /** The owner's names for the clients of this host's portal and exit, since the last update. */
+  readonly #sharedNames = new Map<ViolinId, OwnerNames>()
   /** The accepted routes of the last update, by network. */
   #routes: readonly (readonly SpecRoute[])[] = []
   readonly #forwarding = new MemberForwarding(() => this.update())
@@ -104,9 +108,28 @@ export class JoinedNetworks {
     return this.#repair.detachedReason(id, entity)
   }
 
-  /** Returns why this host cannot look up the members of a network by DNS; null: it can, or is not attached. */
-  dnsFailure(id: ViolinId, entity: string): string | null {
-    return this.#parts.nameService.failureOf(this.#parts.doors.deviceOf(id, entity) ?? '')
+  /** Returns which names of a network this host and its containers cannot look up, and why. */
+  async nameWarnings(id: ViolinId): Promise<string[]> {
+    const { nameService, doors } = this.#parts
+    const member = this.#joined().find(({ violin }) => violin.id === id)
+    if (member === undefined) return []
+    const failure = nameService.failureOf(doors.deviceOf(id, member.entity) ?? '')
+    const unused = this.#ownerNames(member).warnings
+    return [...(failure === null ? [] : [failure]), ...unused, ...(await nameService.containerWarnings())]
+  }
+
+  /** Adds the owner's names to what a client of this host's portal or exit can look up. */
+  withOwnerNames(id: ViolinId, client: string, sources: Sources): Sources {
+    const { nameService, doors } = this.#parts
+    const member = this.#joined().find(({ violin }) => violin.id === id)
+    if (member?.violin.spec?.dns === undefined) return sources
+    // A client can use routes that this host does not accept.
+    const owner =
+      this.#sharedNames.get(id) ??
+      this.#ownerNames(member, [...this.#routesOf(member), ...acceptableRoutes(member.violin.spec, '')]).names
+    this.#sharedNames.set(id, owner)
+    const forwardTo = nameService.forwardForOthers(doors.deviceOf(id, member.entity), client)
+    return { ...sources, zone: { ...sources.zone, owner }, forwardTo }
   }
 
   /** Returns the routes that lead into a network, as the kernel has them. Throws ViolinError. */
@@ -137,6 +160,7 @@ export class JoinedNetworks {
 
   /** As {@link update}; resolves when that is done. Never rejects. */
   updateNow(): Promise<void> {
+    this.#sharedNames.clear()
     return this.#loop.update()
   }
 
@@ -226,13 +250,22 @@ export class JoinedNetworks {
 
   #hostsRows(): readonly HostsRow[] {
     return this.#reachable().flatMap((member) =>
-      this.#namesOf(member).map(({ name, ip }) => ({
-        address: ip,
-        name: `${name}.${domainOf(member.network)}`,
-        // Do not redefine this host's own short name.
-        short: name === member.entity ? null : name
-      }))
+      hostsRows(
+        this.#namesOf(member),
+        this.#ownerNames(member).names,
+        domainOf(member.network),
+        member.entity
+      )
     )
+  }
+
+  #ownerNames(member: Member, routes = this.#routesOf(member)): ReturnType<typeof usedNames> {
+    const { violin, network, subnets, row } = member
+    // Only the others reach a site under a mapped prefix.
+    const site = localSubnets(row).filter((one) => row.routes.includes(one))
+    const routed = [...subnets, ...site, ...routes.map(({ to }) => to)]
+    const rows = violin.spec?.dns === undefined ? [] : this.#namesOf(member)
+    return usedNames(violin.spec as Spec, rows, { network, domains: row.domains ?? [], routed })
   }
 
   #namedLinks(): readonly NamedLink[] {
@@ -245,7 +278,10 @@ export class JoinedNetworks {
       return {
         device,
         address,
-        zone: zoneOf({ ...(violin.spec as Spec), name: member.network }, this.#namesOf(member)),
+        zone: {
+          ...zoneOf({ ...(violin.spec as Spec), name: member.network }, this.#namesOf(member)),
+          owner: this.#ownerNames(member).names
+        },
         usesExit: readChoice(this.#parts.dir)?.violin === violin.id
       }
     })

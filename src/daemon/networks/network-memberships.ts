@@ -22,6 +22,7 @@ const stored = z.object({
   network: z.string().refine(isName).exactOptional(),
   subnets: z.array(z.string()).exactOptional(),
   ip: z.string().exactOptional(),
+  domains: z.array(z.string()).exactOptional(),
   offersExit: z.boolean().exactOptional()
 })
 
@@ -42,6 +43,8 @@ export interface NetworkMembership extends OwnRoutes {
   readonly subnets?: readonly string[]
   /** The address that this host has asked for; absent: none. */
   readonly ip?: string
+  /** The domains in which this host uses the owner's names, besides that of the network; absent: none. */
+  readonly domains?: readonly string[]
   /** Whether this host offers to be an exit; absent: it does not. */
   readonly offersExit?: boolean
 }

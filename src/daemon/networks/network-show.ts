@@ -4,6 +4,7 @@ import { overlapWarnings } from '#core/access/sites.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
+import { dnsWarnings } from '#core/names/bind.ts'
 import { exitWarnings } from '#core/networks/devices.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import { joinedSubnets, lanOfMember, unjoinedWarnings } from '#core/networks/joined-subnets.ts'
@@ -35,7 +36,7 @@ interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slice
   readonly admission: NetworkAdmission
   readonly reconciler: Reconciler
   readonly frameContacts: FrameContacts
-  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'dnsFailure' | 'installedRoutes'>
+  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'nameWarnings' | 'installedRoutes'>
   readonly exits: Pick<Exits, 'show'>
 }
 
@@ -82,7 +83,6 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   const members = attached.map((entity) => memberOf(parts, violin, entity, ways))
   const exits = await parts.exits.show(violin, ways.silent)
   const ownName = memberships.get(violin.id)?.entity ?? ''
-  const dnsFailure = parts.joined.dnsFailure(violin.id, ownName)
   const warnings = [
     ...meshWarnings(parts, violin),
     ...parts.violins.restrictionsOf(violin),
@@ -90,7 +90,8 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     ...accessWarnings(violin.spec as Spec),
     ...overlapWarnings(violin.spec as Spec),
     ...exitWarnings(violin.spec as Spec),
-    ...(dnsFailure === null ? [] : [dnsFailure])
+    ...dnsWarnings(violin.spec as Spec),
+    ...(await parts.joined.nameWarnings(violin.id))
   ]
   const ipv6 = violin.spec?.lans[0]?.ipv6
   return {

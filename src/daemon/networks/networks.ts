@@ -17,6 +17,7 @@ import { checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/ne
 import { isPrivate, lanOfMember, subnetsOfLan } from '#core/networks/joined-subnets.ts'
 import { parseOwnRoutes } from '#core/networks/mapped-routes.ts'
 import { uniqueLocalPrefix, withIpv6 } from '#core/networks/network-ipv6.ts'
+import { checkAcceptedDomains } from '#core/names/owner-names.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -60,7 +61,10 @@ export interface NetworksParts extends AttachmentsParts {
 }
 
 /** Options of this host in a network. */
-type Options = Pick<NetworkMembership, 'routes' | 'mapped' | 'siteToSite' | 'acceptsRoutes' | 'ip'>
+type Options = Pick<
+  NetworkMembership,
+  'routes' | 'mapped' | 'siteToSite' | 'acceptsRoutes' | 'ip' | 'domains'
+>
 const noOptions: Options = { routes: [], acceptsRoutes: false }
 
 export class Networks {
@@ -313,7 +317,7 @@ export class Networks {
   }
 
   #optionsOf(
-    { routes, acceptRoutes, siteToSite, ip }: JoinNetworkRequest,
+    { routes, acceptRoutes, acceptDomains, siteToSite, ip }: JoinNetworkRequest,
     formerOptions: Options | null
   ): Options {
     const { routes: offered, mapped = {} } =
@@ -336,6 +340,7 @@ export class Networks {
       mapped,
       siteToSite: siteToSite ?? formerOptions?.siteToSite ?? false,
       acceptsRoutes,
+      domains: checkAcceptedDomains(acceptDomains ?? formerOptions?.domains ?? []),
       ...(ip === undefined ? {} : { ip })
     }
   }

@@ -1,5 +1,6 @@
 /** Turns a topology into the specification of a VIOLIN's next version, and into the steps that lead there. */
 import { accessWarnings } from '#core/access/bind.ts'
+import { dnsWarnings } from '#core/names/bind.ts'
 import { rootOnlyWarnings } from '#core/layout/container-users.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { findByName } from '#core/base/find-by-name.ts'
@@ -234,6 +235,7 @@ export class Planner {
     const warnings = [
       ...nameWarnings(topology),
       ...accessWarnings(spec),
+      ...dnsWarnings(spec),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))

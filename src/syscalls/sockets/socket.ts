@@ -51,6 +51,18 @@ export function bindToDevice(fd: number, device: string): void {
   check(optionCall(fd, SOL_SOCKET, SO_BINDTODEVICE, name, name.length) as number, 'setsockopt')
 }
 
+/** As {@link openSocket}, restricted to one interface. */
+export function openDeviceSocket(protocol: keyof typeof types, ipv6: boolean, device: string): number {
+  const fd = openSocket(protocol, ipv6)
+  try {
+    bindToDevice(fd, device)
+    return fd
+  } catch (error: unknown) {
+    close(fd)
+    throw error
+  }
+}
+
 /** As {@link openSocket}, with a firewall mark on all packets. */
 export function openMarkedSocket(protocol: keyof typeof types, ipv6: boolean, mark: number): number {
   const fd = openSocket(protocol, ipv6)

@@ -5,7 +5,6 @@ import {
   readInteger,
   readList,
   readMap,
-  readName,
   readOpenMap,
   readOneOf,
   readText,
@@ -15,6 +14,7 @@ import { specLimits } from '../../spec/limits.ts'
 import {
   collectWords,
   mapNamed,
+  plainNames,
   type Word,
   wordList,
   type Words,
@@ -91,9 +91,10 @@ function valueFromWire(type: WordType, value: unknown, field: string): unknown {
     case 'map':
       return wordsFromWire<object>(type.words, readMap(value, field, fieldsOf(type.words, value)))
     case 'named':
-      return mapNamed(readOpenMap(value, field, type.max), (item, name) =>
-        valueFromWire(type.of, item, readName(name, field))
-      )
+      return mapNamed(readOpenMap(value, field, type.max), (item, name) => {
+        if ((type.names ?? plainNames).isValid(name)) return valueFromWire(type.of, item, name)
+        throw new MalformedDataError(`${field} has an invalid name`)
+      })
     case 'flag':
     case 'text':
       if (type.kind === 'flag' ? value === true : type.isValid(readText(value, field, specLimits.path)))

@@ -182,6 +182,7 @@ export class PendingJoins {
         routes: formatOwnRoutes(row),
         ...(row.siteToSite === true && { siteToSite: true }),
         acceptRoutes: acceptsRoutes,
+        acceptDomains: memberships.get(id)?.domains ?? [],
         ...(ip === undefined ? {} : { ip })
       }
       if (this.#joins.has(request.name)) continue
