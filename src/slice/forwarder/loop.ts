@@ -255,8 +255,7 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#openPort(command.port, command.claim)
         return
       case 'port-link':
-        this.#ports.setLink(command.port, command.link, this.#now)
-        return
+        return this.#ports.setLink(command.port, command.link, this.#now)
       case 'port-interface':
         return this.#ports.setReportedState(command.port, command.up)
       case 'port-reader':
@@ -287,11 +286,9 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#trunks.renew(command.peer, command.authForMs)
         return
       case 'trunk-paths':
-        this.#trunks.addPaths(command)
-        return
+        return this.#trunks.addPaths(command)
       case 'trunk-rate':
-        this.#trunks.measureRate(command.peer)
-        return
+        return this.#trunks.measureRate(command.peer)
       case 'trunk-remove':
         this.#trunks.remove(command.peer)
         return
