@@ -114,6 +114,27 @@ test('folders with `ro`, below /etc and with another bind follow the lab, also t
   await home.violin('down', 'own')
 })
 
+test('a node that crashes does not replace newer files of a bound folder, and finds its empty folders', async () => {
+  mkdirSync(join(work, 'db/spool'), { recursive: true })
+  writeFileSync(join(work, 'db/log'), '')
+  await apply(
+    'crash',
+    `a: { binds: ["db:/var/lib/db"], exec: ["sh -c 'cd /var/lib/db/spool && echo start >>../log'"] }`
+  )
+  await inside(home, 'crash/a', 'sh', '-c', 'echo work >>/var/lib/db/log; : >/tmp/first')
+  await home.violin('save', 'crash')
+  assert.equal(read('db/log'), 'start\nwork\n')
+  await home.runViolin(['exec', 'crash/a', '--', 'poweroff'])
+  await until(
+    'a new start',
+    () => home.runViolin(['exec', 'crash/a', '--', 'test', '!', '-e', '/tmp/first']),
+    ({ status }) => status === 0
+  )
+  await home.violin('save', 'crash')
+  assert.equal(read('db/log'), 'start\nwork\n')
+  await home.violin('down', 'crash')
+})
+
 test('a script runs `docker exec` and `docker cp`', async () => {
   await apply('a-lab-whose-name-is-rather-long', 'First_Node: {}')
   const script = String.raw`PATH=$1:$PATH node=a-lab-whose-name-is-rather-long-First_Node

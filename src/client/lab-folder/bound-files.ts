@@ -1,6 +1,7 @@
 /** Chooses the files with which a machine starts in its bound folders (core/files/lab-binds.ts). */
+import { dirname } from 'node:path'
 import { bindMark, isInBind, type MachineBind } from '#core/files/lab-binds.ts'
-import { labBindsOf } from '#core/files/lab-paths.ts'
+import { labBindsOf, ownPrefix } from '#core/files/lab-paths.ts'
 import { filesMemory } from '#core/spec/memory.ts'
 import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { isEntityPath } from '#core/spec/stored-files.ts'
@@ -43,6 +44,19 @@ export function withRunningFiles(next: TopologyEntity, running: TopologyEntity):
   return { ...withBoundFiles(next, binds, (bind) => filesIn(running, bind)), memoryMiB }
 }
 
+const folderMark = `/${ownPrefix}folder`
+
+/** Returns a file for each empty folder, because a topology has only files. Throws the system's errors. */
+export function emptyFolders(lab: string, bind: MachineBind): EntityFile[] {
+  const { entries } = new LocalFolder(lab, bind.source, bind.path).read()
+  const parents = new Set(Array.from(entries.keys(), dirname))
+  return [...entries].flatMap(([path, { version }]) =>
+    version === folderVersion && !parents.has(path) && isInBind(bind, bind.path + path)
+      ? { path: path + folderMark, mode: 0o644, data: new Uint8Array() }
+      : []
+  )
+}
+
 /** Returns the files that a bound folder has now. Throws the system's errors. */
 export function currentFiles(lab: string, entity: TopologyEntity, bind: MachineBind): EntityFile[] {
   const local = new LocalFolder(lab, bind.source, bind.path)
@@ -53,7 +67,10 @@ export function currentFiles(lab: string, entity: TopologyEntity, bind: MachineB
       : { path, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, data: local.contentOf(path) }
   )
   return [
-    ...filesIn(entity, bind).filter(({ path }) => isOwnFile(path) || isBlocked(entries, path)),
+    ...filesIn(entity, bind).filter(
+      ({ path }) => (isOwnFile(path) && !path.endsWith(folderMark)) || isBlocked(entries, path)
+    ),
+    ...emptyFolders(lab, bind),
     ...current
   ]
 }

@@ -59,7 +59,9 @@ export class FolderSync {
     this.#idle.delete(guest)
     // A file that a machine removes or shortens during the transfer makes it fail.
     const state = await guest.read(first).catch(() => guest.read(first))
-    const merged = isReadOnly ? mergeReadOnly(local, state) : mergeFolder(local, state, this.#isFinal)
+    const merged = isReadOnly
+      ? mergeReadOnly(local, state)
+      : mergeFolder(local, state, this.#isFinal, copy.bind !== undefined && !state.hasBase)
     const unsent = await send(merged, state, local, guest)
     const { base, changed, conflicts, failures } = merged
     if (

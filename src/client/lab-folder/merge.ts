@@ -21,12 +21,14 @@ export interface Merged {
 
 /**
  * As in a mounted folder, the later change stays. `isFinal`: the copy may end after this pass, so a file that cannot take
- * its place is stored aside. Throws the system's errors if the lab's folder cannot be listed.
+ * its place is stored aside. `isOutdated`: the machine has begun with old files, so its changes win no conflict.
+ * Throws the system's errors if the lab's folder cannot be listed.
  */
 export function mergeFolder(
   local: LocalFolder,
   guest: Pick<GuestState, 'base' | 'entries' | 'contents'>,
-  isFinal: boolean
+  isFinal: boolean,
+  isOutdated = false
 ): Merged {
   const { entries, skipped } = local.read()
   const base = new Map(guest.base)
@@ -44,7 +46,7 @@ export function mergeFolder(
       return
     }
     if (ours?.version !== theirs?.version) {
-      if (theirs?.version === last || (isConflict && isLater(ours, theirs))) {
+      if (theirs?.version === last || (isConflict && isLater(ours, isOutdated ? undefined : theirs))) {
         if (isConflict) setAside()
         merged.outgoing.set(path, ours)
         // If the machines do not get the file now, the next pass finds no conflict.

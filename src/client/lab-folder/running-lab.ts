@@ -19,7 +19,7 @@ import { syncFileSystem } from '#process/durable.ts'
 import { spawn } from '#process/spawn.ts'
 import { appliedSourceOf, labBindsOf, labSourceOf } from '#core/files/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
-import { currentFiles, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
+import { currentFiles, emptyFolders, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
 import { FolderSync } from './folder-sync.ts'
 
 export interface SavedFolders {
@@ -45,10 +45,14 @@ interface LabFolder {
  * Adds an empty file to each folder that follows the lab's folder. Its name stays when that folder is moved. So a lab from
  * another folder begins with new copies, even if its files are the same, and gets nothing that the former lab wrote.
  */
-function withMark(topology: Topology, mark: string): Topology {
-  const file = { path: mark, mode: 0o644, data: new Uint8Array() }
+function withMark(topology: Topology, lab: string): Topology {
+  const file = { path: markOf(lab), mode: 0o644, data: new Uint8Array() }
   const entities = topology.entities.map((entity) =>
-    withBoundFiles(entity, labBindsOf(entity), (bind) => [file, ...filesIn(entity, bind)])
+    withBoundFiles(entity, labBindsOf(entity), (bind) => [
+      file,
+      ...emptyFolders(lab, bind),
+      ...filesIn(entity, bind)
+    ])
   )
   return withFolders({ ...topology, entities }, (folder, source) => ({
     path: folder.path,
@@ -89,7 +93,7 @@ export async function withRunningLab(
 ): Promise<Topology> {
   if (next.labFolder === undefined) return next
   const lab = await RunningLab.open(service, next.name)
-  return lab.withFoldersInUse(withMark(lab.withNetwork(next, source), markOf(next.labFolder)), plan)
+  return lab.withFoldersInUse(withMark(lab.withNetwork(next, source), next.labFolder), plan)
 }
 
 /** Returns the topology of a VIOLIN, with the folders that this host syncs. Throws ViolinError. */

@@ -97,7 +97,10 @@ export class Lifecycle {
   /** Runs no shutdown scripts, because the state of the machines is discarded. A checkpoint has no shared folders. */
   async rollback(request: Request<'rollback'>): Change {
     const lab = await this.labOf(request.violin)
-    if ((await lab.foldersInUse()).length > 0) await this.#save(lab)
+    const folders = await lab.foldersInUse()
+    if (folders.length > 0) await this.#save(lab)
+    if (folders.some(({ bind }) => bind !== undefined))
+      this.#notify('bound folders are not rolled back: they follow the folder of the lab')
     this.keepInSync(lab)
     return this.#service.rollback(request)
   }
