@@ -59,12 +59,14 @@ for (const driver of testedDrivers) {
     assert.match(failed?.reason ?? '', /`click:` keeps failing/)
   })
 
-  test(`a command that keeps failing fails its machine, and one that fails once does not: ${driver}`, async (t) => {
+  test(`a command that keeps failing fails its machine, and one that needs its run script does not: ${driver}`, async (t) => {
     removeAfter(t)
     const run = (script: string) =>
-      apply(`driver: ${driver}, image: "web:1", command: [/bin/busybox, sh, -c, "${script}"]`)
+      apply(
+        `driver: ${driver}, image: "web:1", run: sleep 5; touch /conf, command: [/bin/busybox, sh, -c, "${script}"]`
+      )
     refused(await run('sleep 0.5; echo no such option; exit 1'), /`command:`.* keeps failing.*no such option/)
-    succeeded(await run('mkdir /tmp/once || until [ -e /crash ]; do sleep 0.2; done; exit 1'))
+    succeeded(await run(`[ -e /conf ] && until [ -e /crash ]; do sleep 0.2; done; exec sh -c 'kill -9 0'`))
     await sh(': >/crash')
     const failed = await until('it fails', machine, (one) => one?.state === 'failed')
     assert.match(failed?.reason ?? '', /`command:`.* keeps failing/)

@@ -30,29 +30,47 @@ const phasePath = '/run/violin/program.phase'
 
 const launch = `${tools}/setsid ${tools}/start-stop-daemon -S -m -p ${pidPath} $2 -x "$0" -- launch`
 
-/** A user who ends the program by SIGINT, SIGKILL or SIGTERM keeps the machine. */
-const launchAgain = `  failures=0
+/**
+ * Failures count only after the start, because the program may need what `run:` prepares. A user who ends it by SIGINT or
+ * SIGTERM keeps the machine. SIGKILL may be the kernel's, for lack of memory.
+ */
+const launchAgain = `  failures=0 total=0
   while :; do
     began=$(${tools}/date +%s)
     ${launch}; status=$?
     read -r phase <${phasePath}
-    case $phase$status in 0 | proven0 | proven130 | proven137 | proven143 | stopped*) break ;; esac
+    case $status in 0 | 130 | 143) break ;; esac
+    [ "$phase" != stopped ] || break
+    echo $((total += 1)) >${failuresPath}
     [ $(($(${tools}/date +%s) - began)) -lt ${stableSeconds} ] || failures=0
-    echo $((failures += 1)) >${failuresPath}
-    if [ $failures -ge ${maxFailures} ]; then
-      [ -z "$phase" ] || ${failMachine(programFailures.command)}
+    if [ -n "$phase" ] && [ $((failures += 1)) -ge ${maxFailures} ]; then
+      ${failMachine(programFailures.command)}
       break
     fi
     ${tools}/sleep 1
   done
   echo $status >${statusPath}`
 
-const awaitProof = `seen=
-while ${tools}/sleep $((${provenSeconds} + (seen > 0))) && read -r now <${failuresPath} && [ "$now" != "$seen" ]; do
-  seen=$now
-  [ $seen -lt ${maxFailures} ] || { echo '${programFailures.command.reason}'; ${tools}/tail -n 2 ${logPath}; exit 1; }
+function isNamed({ entrypoint, command }: ContainerSettings = {}): boolean {
+  return (entrypoint ?? command) !== undefined
+}
+
+/** Returns the script that runs last in a start, and fails if a program of the topology keeps failing; empty: it names none. */
+export function commandCheck(program: ImageProgram | null, settings?: ContainerSettings): string {
+  if (program === null || program.argv.length === 0 || !isNamed(settings) || settings?.boot === 'init')
+    return ''
+  return `tries=0
+while [ $((tries += 1)) -le ${maxFailures} ]; do
+  read -r before <${failuresPath}
+  ${tools}/sleep $((${provenSeconds} + (before > 0)))
+  read -r after <${failuresPath}
+  [ "$before" != "$after" ] || { echo proven >${phasePath}; exit 0; }
 done
-echo proven >${phasePath}`
+echo '${programFailures.command.reason}'
+${tools}/tail -n 2 ${logPath}
+exit 1
+`
+}
 
 /**
  * Returns a shell script: without an argument it starts the program, and prints a warning if the program fails at once
@@ -64,7 +82,6 @@ export function programScript(
   hasUsers: boolean,
   settings: ContainerSettings = {}
 ): string {
-  const isNamed = (settings.entrypoint ?? settings.command) !== undefined
   const lines = [
     `#!${tools}/sh`,
     'case $1 in',
@@ -75,7 +92,7 @@ export function programScript(
     `  exec ${program.argv.map(quote).join(' ')}`,
     '  ;;',
     'watch)',
-    isNamed ? launchAgain : `  ${launch}; echo $? >${statusPath}`,
+    isNamed(settings) ? launchAgain : `  ${launch}; echo $? >${statusPath}`,
     '  exit',
     '  ;;',
     'stop)',
@@ -97,7 +114,7 @@ export function programScript(
     `: >${pidPath}; : >${statusPath}; : >${phasePath}; : >${failuresPath}`,
     `${tools}/start-stop-daemon -S -b -p ${pidPath} -x "$0" -- watch "$VIOLIN_USER" || exit`,
     `until [ -s ${pidPath} ] || [ -s ${statusPath} ]; do ${tools}/usleep 10000; done`,
-    isNamed ? awaitProof : `${tools}/usleep ${earlyEndMs * 1_000}`,
+    `${tools}/usleep ${earlyEndMs * 1_000}`,
     `read -r id <${pidPath}`,
     `if read -r status <${statusPath}; then`,
     `  output=$(${tools}/tail -n 3 ${logPath})`,

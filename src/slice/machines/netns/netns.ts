@@ -43,7 +43,7 @@ import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { hostFolders, storedFilesScript } from '../stored-files.ts'
-import { programScript, programStopMs } from '../program-script.ts'
+import { commandCheck, programScript, programStopMs } from '../program-script.ts'
 import { installScripts } from '../release-0.3/unpack-scripts.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
@@ -259,6 +259,7 @@ class NetnsMachine implements Machine {
       program === null || program.argv.length === 0 ? '' : programScript(program, hasUsers, entity.container)
     const programWarnings = await this.#runScript(jail, 'program', script)
     const output = await this.#runScript(jail, 'run', runScriptOf(entity))
+    await this.#runScript(jail, 'command', commandCheck(program, entity.container))
     const runWarnings = Array.from(output.matchAll(/^violin: (.*)/gm), ([, text]) => text)
     return warningsFrom([problem, ownersWarning(jail), warnings, programWarnings, ...runWarnings].join('\n'))
   }
@@ -320,7 +321,7 @@ class NetnsMachine implements Machine {
   }
 
   /** Runs a script in its own session, to which its background programs belong. Returns its output. */
-  async #runScript(jail: Jail, name: 'start' | 'program' | 'run', text: string): Promise<string> {
+  async #runScript(jail: Jail, name: 'start' | 'program' | 'run' | 'command', text: string): Promise<string> {
     if (text === '') return ''
     const script = { path: `/run/violin/${name}`, mode: 0o755, data: Buffer.from(text) }
     await writeFile(jail, script)

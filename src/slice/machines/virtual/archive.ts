@@ -19,7 +19,7 @@ import { environmentOf, networkScript, runScriptOf } from '../guest-setup.ts'
 import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
-import { programScript, programStopMs } from '../program-script.ts'
+import { commandCheck, programScript, programStopMs } from '../program-script.ts'
 import { installScripts } from '../release-0.3/unpack-scripts.ts'
 import { installScript } from '../install-script.ts'
 import type { IncomingCopy } from '../contract.ts'
@@ -68,6 +68,8 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (input.program !== null && input.program.argv.length > 0)
     scripts.push(programEntry(entity, input.program))
+  const check = commandCheck(input.program, entity.container)
+  if (check !== '') scripts.push(text('violin/command', check))
   if (input.moved !== null) {
     const [prepare, unpack] = installScripts(input)
     scripts.push(text('violin/prepare', prepare), text('violin/unpack', unpack))
