@@ -84,6 +84,11 @@ test('a member forwards nothing else, even without the filters of Docker and the
   assert.equal(await arrives(nas, home, atHome), true)
 })
 
+test('a port that a router publishes on its LAN is part of the route', async () => {
+  await nas.violin('network', 'join', 'net', '--route', '192.168.2.0/24')
+  await becomes(() => fetched('192.168.2.1:8083'), atHome)
+})
+
 test('containers also pass on an exit', async () => {
   await sh(nas, 'ip route replace default via 192.168.2.9')
   await nas.violin('network', 'exit', 'offer', 'net')

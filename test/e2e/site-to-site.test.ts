@@ -100,6 +100,10 @@ test('no other host, LAN or member can pose as a host of the site, or as its rou
 })
 
 test('two sites with one subnet reach each other under other prefixes', async () => {
+  await assert.rejects(
+    enter(office, '--route', '192.168.1.0/24=10.84.3.0/24'),
+    /overlaps the private network/
+  )
   assert.doesNotMatch(
     await enter(office, '--route', '192.168.1.0/24=10.202.0.0/24', '--site-to-site'),
     /both route/
@@ -117,8 +121,14 @@ test('two sites with one subnet reach each other under other prefixes', async ()
 })
 
 test('a device reaches a routed LAN, and its hosts reach the device', async () => {
+  // Its own LAN has the subnet of a route, and keeps it.
+  await sh(
+    phone.host,
+    'ip link add own up type veth peer name other; ip link set other up; ip address add 10.201.0.77/24 dev own'
+  )
   await phone.up(await home.violin('network', 'device', 'add', 'net', 'phone'))
   await appears(phone.host, '10.202.0.9', '192.168.1.1')
+  assert.match(await sh(phone.host, 'ip route get 10.201.0.9'), /dev own/)
   await greet(phone.host)
   await appears(desk, '10.84.3.4', '10.202.0.9')
 })

@@ -2,6 +2,7 @@
  * Generates the packet filter for the containers and the site of a member, as commands for nft(8). As that of an exit, its
  * table only marks the packets that may pass, and the table of the door drops all others (jetway-rules.ts).
  */
+import { overlapsText } from '../ip/networks.ts'
 import type { RoutePair } from '../networks/mapped-routes.ts'
 import { carriedMark, chain, matching } from './exit-rules.ts'
 import { attachedPrefix, jetwayPrefix } from './firewall-conflicts.ts'
@@ -34,11 +35,24 @@ export function forwardRules(side: ForwardSide): string[] {
   if (bridges.length + routes.length === 0) return []
   const table = `inet ${forwardTableOf(device)}`
   const [from, to] = [`iifname "${device}"`, `oifname "${device}"`]
-  const mapped = routes.filter(({ local, offered }) => local !== offered)
+  const mapped = routes.filter(
+    ({ local, offered }) => local !== offered && !side.subnets.some((own) => overlapsText(own, offered))
+  )
   const containers = bridges.length === 0 ? [] : [`{ ${bridges.map((name) => `"${name}"`).join(', ')} }`]
   const [fromContainers, toContainers] = [all('iifname', containers), all('oifname', containers)]
   const toNetwork = matching('daddr', [...side.subnets, ...accepted])
   const isPublished = all('ct status dnat ct original', matching('daddr', addresses))
+  // A router's own address on its LAN is part of the route.
+  const isReached = [
+    ...isPublished,
+    ...all(
+      'ct status dnat ct original',
+      matching(
+        'daddr',
+        routes.map(({ local }) => local)
+      )
+    )
+  ]
   const fromSite = all(matching('saddr', side.site), ipv4Only(toNetwork))
   return [
     `add table ${table}`,
@@ -48,6 +62,7 @@ export function forwardRules(side: ForwardSide): string[] {
       // The uplink or a container must not pose as a host of the site.
       ...all('iifname != "lo"', fromSite, 'fib saddr . iif oif missing drop'),
       ...all(isPublished, 'accept'),
+      ...all('ct original', matching('daddr', side.site), 'accept'),
       // A container answers where the request arrived.
       ...all(
         fromContainers,
@@ -71,8 +86,8 @@ export function forwardRules(side: ForwardSide): string[] {
       'ct state invalid accept',
       ...all(to, fromSite, pass),
       ...all(from, matching('saddr', accepted), matching('daddr', side.site), pass),
-      ...all(from, toContainers, [...isPublished, 'ct direction reply'], pass),
-      ...all(to, fromContainers, [...isPublished, ...all('ct direction original', toNetwork)], pass),
+      ...all(from, toContainers, [...isReached, 'ct direction reply'], pass),
+      ...all(to, fromContainers, [...isReached, ...all('ct direction original', toNetwork)], pass),
       // The door passes established connections, also those of a site that has lost its permission.
       `${to} ct direction original drop`
     ]),

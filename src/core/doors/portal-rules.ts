@@ -149,11 +149,12 @@ export function siteRouteCommands(
 /** Returns the networks that a device sends into its tunnel. */
 export function tunnelledNetworks(
   { routes, device }: Pick<SpecEntity, 'routes' | 'device'>,
-  { subnet, ipv6 }: PortalPort['lan']
+  { subnet, ipv6 }: PortalPort['lan'],
+  sites: readonly string[] = []
 ): string[] {
   // Also without IPv6 on the vLAN, because that traffic would otherwise bypass the exit.
   if (device?.exit !== undefined) return ['0.0.0.0/0', '::/0']
-  const networks = [subnet ?? '', ipv6 ?? '', ...routes.map(({ to }) => to), `${portalAddress}/32`]
+  const networks = [subnet ?? '', ipv6 ?? '', ...routes.map(({ to }) => to), ...sites, `${portalAddress}/32`]
   return networks.filter((network) => parseNetwork(network) !== null)
 }
 

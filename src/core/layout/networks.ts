@@ -145,6 +145,12 @@ export function acceptableRoutes(
   return routes
 }
 
+/** Returns the private subnet of twice the size, over which a route to the subnet itself takes precedence; else the same. */
+export function doubledSubnet(text: string): string {
+  const doubled = parseNetwork(text.replace(/\d+$/, (length) => `${Number(length) - 1}`))
+  return isSite(doubled) && !text.endsWith('/32') ? cidrOf(doubled) : text
+}
+
 export function isSiteSubnet(text: string): boolean {
   const network = parseNetwork(text)
   return isSite(network) && text === cidrOf(network)

@@ -45,6 +45,8 @@ export function containerRules(port: number): string[] {
       'udp dport 53 fib daddr . iif type != local fib daddr . iif oif missing goto questions'
     ]),
     ...chain(table, 'input', 'filter hook input priority 2147483646', [
+      // An internal network of Docker reaches the address of its bridge, and must get no resolver there.
+      `iifname @bridges meta l4proto { tcp, udp } th dport ${port} ct status ! dnat drop`,
       `iifname @bridges meta l4proto { tcp, udp } th dport ${port} update @passed { iifname }`
     ]),
     // For containers in the network of the host.

@@ -3,8 +3,10 @@ import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import { isName, maxNameLength } from '../base/name.ts'
+import { overlapsText } from '../ip/networks.ts'
+import { doubledSubnet } from '../layout/networks.ts'
 import { specLimits } from '../spec/limits.ts'
-import type { Device, Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
+import type { Device, Spec, SpecEntity, SpecLan, SpecRoute } from '../spec/spec.ts'
 import { attachedEntity } from '../layout/attached-entity.ts'
 import { isDevice, withEntity, withoutEntity } from '../layout/doors.ts'
 import { anyExit, type Exit, exitsOf } from './exits.ts'
@@ -140,4 +142,16 @@ export function exitWarnings(spec: Spec): string[] {
       ({ name }) =>
         `the exit of ${name} is gone; choose another: violin network device set ${spec.name} ${name} --exit MEMBER`
     )
+}
+
+/**
+ * Returns the networks that a device tunnels for the routes of sites. They are wider than these, because the device may visit
+ * a LAN with the same subnet: wg-quick would fail there, or take that LAN over. A tunnel cannot carry the packets to its portal.
+ */
+export function tunnelledSites(routes: readonly SpecRoute[], endpoints: readonly string[]): string[] {
+  const hasPortal = (subnet: string): boolean =>
+    endpoints.some((one) => overlapsText(subnet, one.replace(/:\d+$/, '')))
+  return [
+    ...new Set(routes.flatMap(({ to }) => [doubledSubnet(to), to].find((one) => !hasPortal(one)) ?? []))
+  ]
 }

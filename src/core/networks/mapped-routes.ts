@@ -45,6 +45,17 @@ export function parseOwnRoutes(texts: readonly string[]): Required<OwnRoutes> {
   }
 }
 
+/** Throws ViolinError `usage` if a route is mapped into the subnet of the private network. */
+export function assertMappedOutside({ mapped = {} }: OwnRoutes, subnet = ''): void {
+  const inside = Object.keys(mapped).find((one) => overlapsText(one, subnet))
+  if (inside !== undefined)
+    throw new ViolinError(
+      'usage',
+      `${inside} overlaps the private network, ${subnet}`,
+      'map the route to a free subnet'
+    )
+}
+
 /** Reverses {@link parseOwnRoutes}. */
 export function formatOwnRoutes(own: OwnRoutes): string[] {
   return routePairs(own).map(({ local, offered }) => (local === offered ? local : `${local}=${offered}`))

@@ -16,6 +16,7 @@ import {
   devicesOf,
   findDevice,
   isRemovedDevice,
+  tunnelledSites,
   withChangedDevice,
   withDevice
 } from '#core/networks/devices.ts'
@@ -225,14 +226,15 @@ export class Devices {
         `choose another: violin network device set ${violin} ${entity.name} --portal HOST`
       )
     const lan = findByName(spec?.lans ?? [], entity.nics[0]?.lan ?? '') as SpecLan
-    // A tunnel cannot carry the packets to its own portal.
-    const sites = acceptableRoutes(withRoutersOfSites(spec as Spec), '').filter(
-      ({ to, via }) =>
-        overlapsText(via, lan.subnet ?? '') &&
-        !portals.some(({ endpoint }) => overlapsText(to, endpoint.replace(/:\d+$/, '')))
+    const routes = acceptableRoutes(withRoutersOfSites(spec as Spec), '').filter(({ via }) =>
+      overlapsText(via, lan.subnet ?? '')
+    )
+    const sites = tunnelledSites(
+      routes,
+      portals.map(({ endpoint }) => endpoint)
     )
     if (sites.length > 0)
-      yield { kind: 'step', text: `${entity.name} gets the routes ${sites.map(({ to }) => to).join(', ')}` }
+      yield { kind: 'step', text: `for the LANs of sites, ${entity.name} tunnels ${sites.join(', ')}` }
     yield {
       kind: 'device',
       violin,
@@ -241,7 +243,7 @@ export class Devices {
       addresses: entity.nics.flatMap(({ ips }) => ips),
       dns: [portalAddress, domainOf(violin)],
       mtu: lan.mtu !== undefined && lan.mtu < tunnelMtu ? lan.mtu : null,
-      allowedIps: tunnelledNetworks({ ...entity, routes: [...entity.routes, ...sites] }, lan),
+      allowedIps: tunnelledNetworks(entity, lan, sites),
       portals
     }
   }

@@ -15,7 +15,7 @@ import { missingVswitch } from '#core/access/bind.ts'
 import { isDevice, withoutEntity } from '#core/layout/doors.ts'
 import { checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
 import { isPrivate, lanOfMember, subnetsOfLan } from '#core/networks/joined-subnets.ts'
-import { parseOwnRoutes } from '#core/networks/mapped-routes.ts'
+import { assertMappedOutside, parseOwnRoutes } from '#core/networks/mapped-routes.ts'
 import { uniqueLocalPrefix, withIpv6 } from '#core/networks/network-ipv6.ts'
 import { checkAcceptedDomains } from '#core/names/owner-names.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
@@ -109,6 +109,7 @@ export class Networks {
         'choose another name'
       )
     const subnet = request.subnet === undefined ? await freeSubnet() : checkSubnet(request.subnet)
+    assertMappedOutside(options, subnet)
     await assertNoOverlap({ name, subnet }, true)
     const topology = networkTopology(
       name,
@@ -139,6 +140,7 @@ export class Networks {
     }
     const options = this.#optionsOf(request, null)
     const network = await findNetwork(this.#parts, request.name)
+    assertMappedOutside(options, network.subnet ?? undefined)
     if (!network.open) throw needsOffer(network.name, network.ownerName, host.identity.name)
     await assertNoOverlap(
       {
@@ -280,6 +282,7 @@ export class Networks {
   ): AsyncGenerator<Progress, void, void> {
     const { memberships, doors, reconciler, attachments, records, host } = this.#parts
     const formerMembership = memberships.get(id)
+    assertMappedOutside(options, records.view.violins.get(id)?.spec?.lans[0]?.subnet)
     const wanted = { routes: options.routes, ...(options.ip === undefined ? {} : { ip: options.ip }) }
     const { entity, version } = await enterNetwork(this.#parts, id, wanted, owners)
     const admits = formerMembership?.admits ?? null
