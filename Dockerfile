@@ -13,13 +13,15 @@ COPY . .
 RUN mkdir -p .git/objects .git/refs && node tools/bundle.ts && node tools/package.ts
 
 FROM debian:bookworm-slim
-RUN --mount=type=bind,from=build,source=/violin/packages,target=/packages apt-get update \
-  && apt-get install -y tini /packages/violin_*.deb \
-  && rm -rf /var/lib/apt/lists/*
+# A mount would save this layer, but needs BuildKit, which the Docker of Debian 12 does not use by default.
+COPY --from=build /violin/packages/violin_*.deb /packages/
+RUN apt-get update \
+  && apt-get install -y tini wireguard-tools wireguard-go /packages/violin_*.deb \
+  && rm -rf /var/lib/apt/lists/* /packages
+COPY bin/container-init /usr/local/bin/
 VOLUME /var/lib/violin
 # Mesh, and trunks of up to a hundred VIOLINs.
 EXPOSE 4780/tcp 4790-4889/udp
-# Until it has an identity it waits for one; after that it is the host. An init reaps what machines leave.
-ENTRYPOINT ["/usr/bin/tini", "--"]
-CMD ["sh", "-c", "until [ -e /var/lib/violin/identity/host.json ]; do sleep 1; done; exec violin daemon"]
+# An init reaps what machines leave.
+ENTRYPOINT ["/usr/bin/tini", "--", "container-init"]
 HEALTHCHECK --interval=30s --timeout=5s --start-period=30s CMD violin hosts > /dev/null

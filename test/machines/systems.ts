@@ -84,7 +84,7 @@ export async function umlFolder(): Promise<string> {
 const recursive = { recursive: true, dereference: true } as const
 
 /** Returns the packages on which the Debian package depends: the systems have no network. */
-function dependencies(): string[] {
+export function dependencies(): string[] {
   const control = readFileSync(join(import.meta.dirname, '../../config/debian/control'), 'utf8')
   const list = /^Depends: (.*)$/m.exec(control)?.[1] ?? ''
   return list.split(', ').map((entry) => entry.replace(/ .*/, ''))

@@ -129,6 +129,7 @@ export const groups: Readonly<Record<string, Group>> = {
       advisories: 'bin/run tools/advisories.ts',
       native: 'bin/run tools/native.ts --check',
       'package:npm': 'bin/test-packages --no-build npm',
+      'package:container': 'bin/test-packages --no-build container',
       'package:git': 'bin/test-packages --no-build git',
       'package:bookworm': 'bin/test-packages --no-build bookworm',
       'package:trixie': 'bin/test-packages --no-build trixie'

@@ -10,6 +10,7 @@ import { listeningProcess } from '#process/socket-owner.ts'
 import { reportLine } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { isStoreLocked, startInBackground, waitUntilServing } from '#client/base/background.ts'
+import { isStartedByContainer, startInContainer } from '#client/base/container.ts'
 import type { Context } from './context.ts'
 import { runDaemonTask, programCommand } from '#client/base/program.ts'
 import { isMember, isStartedBySystemd, startService, stopService, sudoHint } from '#client/base/systemd.ts'
@@ -76,6 +77,7 @@ export async function joinMesh(
 /** Starts the service of a host that `init` or `join` has created, if it has one. Throws ViolinError `not-running`. */
 export async function startNewHost(dir: string): Promise<void> {
   if (isStartedBySystemd(dir)) return startService(dir)
+  if (isStartedByContainer(dir)) return startInContainer(dir)
   const hint = sudoHint(dir)
   if (hint !== null) reportLine(`violin: this second host needs a port of its own (--listen); ${hint}`)
 }
@@ -114,6 +116,7 @@ export async function stopDaemon({ dir }: Context): Promise<boolean> {
 /** Starts the service of a host, or else its daemon in the background. Throws ViolinError `not-running`. */
 export async function startDaemon(dir: string): Promise<void> {
   if (isStartedBySystemd(dir)) return startService(dir)
+  if (isStartedByContainer(dir)) return startInContainer(dir)
   await withProgressLine(
     'starting the daemon',
     startInBackground(dir, programCommand('daemon', ['run', '--dir', dir]))

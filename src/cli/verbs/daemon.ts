@@ -3,6 +3,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { startInBackground } from '#client/base/background.ts'
+import { isStartedByContainer, startInContainer } from '#client/base/container.ts'
 import { replaceProcess, programCommand, runDaemonTask } from '#client/base/program.ts'
 import { findDaemon, stopDaemon } from '../base/setup.ts'
 import {
@@ -58,8 +59,13 @@ export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], C
     if (this.debug) args.push('--debug')
     const hint = isMember(this.dir) ? null : sudoHint(this.dir)
     if (hint !== null) throw new ViolinError('not-initialised', `there is no host in ${this.dir}`, hint)
+    const isPlainStart = detach && addresses.length === 0 && !this.debug
+    if (isPlainStart && isStartedByContainer(this.dir) && isMember(this.dir)) {
+      await startInContainer(this.dir)
+      return reportLine('the daemon runs; its log is that of the container')
+    }
     if (isStartedBySystemd(this.dir) && isMember(this.dir) && !isTheService()) {
-      if (detach && addresses.length === 0 && !this.debug) {
+      if (isPlainStart) {
         await startService(this.dir)
         return reportLine('the daemon runs as a service; its log: violin logs')
       }

@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
-import { isStartedBySystemd } from '#client/base/systemd.ts'
+import { isServing } from '#api/client.ts'
 import { startNewHost } from '../base/setup.ts'
 import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from '../base/flags.ts'
 
@@ -19,7 +19,7 @@ export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
     printLine(`created a mesh with its first host ${founded.name} (${founded.id})`)
     printLine('so that the mesh survives the loss of this host: violin backup FILE')
     await startNewHost(this.dir)
-    const start = isStartedBySystemd(this.dir) ? '' : '`violin daemon --detach` and '
+    const start = (await isServing(this.dir)) ? '' : '`violin daemon --detach` and '
     printLine(`next: \`violin up FILE\`, or ${start}\`violin invite\``)
   }
 })

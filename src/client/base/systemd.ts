@@ -11,7 +11,7 @@ import { withProgressLine } from '#terminal/progress-line.ts'
 import { waitUntilServing } from './background.ts'
 import type { ProgramCommand } from './program.ts'
 
-const systemDir = '/var/lib/violin'
+export const systemDir = '/var/lib/violin'
 const unit = 'violin.service'
 /** The daemon starts in a second, but may first ask other members to renew its membership. */
 const startTimeoutMs = 60_000

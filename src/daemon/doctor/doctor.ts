@@ -2,7 +2,7 @@
 import type { Check } from '#api/results.ts'
 import { canFetchQemuKernel, fetchQemuKernel, hasQemuKernel } from '#images/qemu-kernel.ts'
 import { findAcceleration } from '#process/qemu.ts'
-import { failedBy } from './check.ts'
+import { failedBy, limited } from './check.ts'
 import {
   checkClock,
   checkDoors,
@@ -20,6 +20,11 @@ import { allowsNetnsByDefault } from '../local/settings.ts'
 import { findMissingDrivers, withSettings } from '../peers/drivers.ts'
 
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const prerequisites: Readonly<Record<string, readonly string[]>> = {
+  networks: ['slice'],
+  jetways: ['slice'],
+  portals: ['slice', 'networks']
+}
 
 /** Runs every check. A signal ends the process only after the trial's slice is removed. */
 export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
@@ -43,7 +48,7 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
       : [await checkKernel(), await checkNeighbourTables(), checkUsers(), await checkFlowCache()]),
     ...(await checkOptionalFeatures())
   ]
-  return [
+  return withPrerequisites([
     ...checks,
     checkClock(),
     ...checkPrograms(),
@@ -52,7 +57,17 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
     ...trial,
     ...doors,
     ...optional
-  ]
+  ])
+}
+
+/** Replaces each passed check whose prerequisite has not passed. */
+function withPrerequisites(checks: readonly Check[]): Check[] {
+  const lacking = new Set(checks.flatMap((check) => (check.ok && check.limited !== true ? [] : check.name)))
+  return checks.map((check) => {
+    const cause = prerequisites[check.name]?.find((name) => lacking.has(name))
+    if (cause === undefined || lacking.has(check.name)) return check
+    return limited(check.name, `not available: see the check "${cause}"`)
+  })
 }
 
 /** Returns a check only if the download fails. */

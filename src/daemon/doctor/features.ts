@@ -11,6 +11,7 @@ import { CacheNamespace } from '#slice/flow-cache/namespace.ts'
 import { isResolvedHere } from '../dns/resolved.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/owned-table.ts'
+import { assertSysctlsWritable } from '../doors/tools.ts'
 import { probeKernel } from '../peers/kernel-probe.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { failed, limited, passed } from './check.ts'
@@ -113,6 +114,7 @@ async function networks(): Promise<Check> {
   const device = `doctor${process.pid}`
   const table = `violin_${device}`
   try {
+    assertSysctlsWritable()
     const rules = attachedRules({ table, device, reach: [], subnet: null, ownPorts: ['4780'] })
     await (await OwnedTable.open({ table: `inet ${table}`, rules, device, sources: [] })).close()
     return passed('networks', 'the kernel accepts the firewall rules of an attached host')

@@ -1,5 +1,5 @@
 /** Runs programs that set up interfaces and packet filters: iproute2, nftables, conntrack. */
-import { existsSync, writeFileSync } from 'node:fs'
+import { accessSync, constants, existsSync, writeFileSync } from 'node:fs'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
@@ -104,11 +104,26 @@ export async function traceNft(onOutput: (text: string) => void, signal: AbortSi
   signal.removeEventListener('abort', end)
 }
 
+/** Throws ViolinError `refused` if the parameters of network stacks are read-only. No door is safe without its own. */
+export function assertSysctlsWritable(): void {
+  try {
+    accessSync('/proc/sys/net/ipv4/ip_forward', constants.W_OK)
+  } catch (error: unknown) {
+    if ((error as NodeJS.ErrnoException).code !== 'EROFS') return
+    throw new ViolinError(
+      'refused',
+      'cannot configure interfaces, because /proc/sys/net is read-only',
+      'run `mount --bind /proc/sys/net /proc/sys/net && mount -o remount,bind,rw /proc/sys/net`, in a container with the options in docs/install.md'
+    )
+  }
+}
+
 /**
- * Sets a parameter of a network stack, such as `ipv4/ip_forward`. Ignores missing stacks; throws other errors of
- * open(2).
+ * Sets a parameter of a network stack, such as `ipv4/ip_forward`. Ignores missing stacks; throws ViolinError, and
+ * errors of open(2).
  */
 export function setSysctl(name: string, value: string, namespace: number | null = null): void {
+  assertSysctlsWritable()
   // /proc/sys/net contains the parameters of the calling process's own network namespace.
   const write = (): void => {
     if (existsSync(`/proc/sys/net/${name.split('/')[0]}`)) writeFileSync(`/proc/sys/net/${name}`, value)
