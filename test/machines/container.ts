@@ -10,7 +10,7 @@ import type { Check } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { ServerRoot } from '../e2e/server-root.ts'
-import { nearMs, until } from '../e2e/world.ts'
+import { nearMs, succeeded, until } from '../e2e/world.ts'
 import { Device } from '../net/nat/device.ts'
 import { execute } from './execute.ts'
 import { commandsUnder } from './install-page.ts'
@@ -48,8 +48,9 @@ async function succeedsSoon(host: Pick<LabHost, 'run'>, script: string): Promise
 }
 
 /** Returns the interfaces, firewall tables and routing rules of the server. */
-function traces(): Promise<string> {
-  return root.sh('ls /sys/class/net; nft list tables | grep violin || true; ip rule')
+async function traces(): Promise<string> {
+  const tables = succeeded(await server.run(['nft', 'list', 'tables'])).stdout.match(/violin.*/g) ?? []
+  return [...tables, await root.sh('ls /sys/class/net; ip rule')].join('\n')
 }
 
 await root.startDocker()
@@ -130,7 +131,8 @@ test('a private network has names, a route and a device, also after a restart', 
   await assertWorks()
   await root.sh('docker stop violin')
   assert.equal(await root.sh('docker wait violin'), '0')
-  assert.equal(await traces(), untouched)
+  // The table of forwarding outlives the daemon, until `leave`.
+  assert.equal((await traces()).replace('violin_violin0_fwd\n', ''), untouched)
   await root.sh('docker start violin')
   await assertWorks()
 })
@@ -158,6 +160,8 @@ test('`leave` removes every trace, and the container can then create a network',
   await until('a clean server', traces, (found) => found === untouched)
   assert.doesNotMatch(await root.sh('docker exec violin cat /etc/hosts'), /violin/)
   await violin('network create second')
+  await violin('network leave second')
+  await violin('network join second')
   await violin('daemon --stop')
   await violin('daemon --detach')
   assert.match(await violin('network list'), /^second /m)
