@@ -156,12 +156,14 @@ test('the service of the Compose file is a member, also after `down` and `up`', 
 
 test('`leave` removes every trace, and the container can then create a network', async () => {
   await violin('delete lab --yes')
+  await violin('network leave home')
+  await until('no private network', traces, (found) => found === untouched)
+  await violin('network join home')
+  await succeedsSoon(root, 'docker run --rm --network host busybox ping -c1 -W1 10.84.3.2')
   await violin('leave --yes')
   await until('a clean server', traces, (found) => found === untouched)
   assert.doesNotMatch(await root.sh('docker exec violin cat /etc/hosts'), /violin/)
   await violin('network create second')
-  await violin('network leave second')
-  await violin('network join second')
   await violin('daemon --stop')
   await violin('daemon --detach')
   assert.match(await violin('network list'), /^second /m)
