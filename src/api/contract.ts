@@ -298,6 +298,8 @@ export interface Service extends DeviceService, TrashService {
   leaveNetwork(request: { readonly name: string }): AsyncIterable<Progress>
   /** Gives the members of a network without IPv6 addresses of a random unique local /64. Needs its owner. */
   enableNetworkIpv6(request: { readonly name: string }): AsyncIterable<Progress>
+  /** Probes the doors of this host and the DNS of its exit. Returns what a firewall drops, each as `problem; remedy`. */
+  firewalls(request: Record<string, never>): Promise<{ readonly warnings: readonly string[] }>
   /** Returns the exit through which this host reaches the Internet. */
   exit(request: Record<string, never>): Promise<{ readonly use: ExitUse | null }>
   /** Sends the Internet traffic of this host through the first of these exits that works. Default: any exit. */

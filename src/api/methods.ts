@@ -85,6 +85,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   devices: 'value',
   openPortal: 'stream',
   closePortal: 'stream',
+  firewalls: 'value',
   exit: 'value',
   useExit: 'stream',
   stopExit: 'stream',

@@ -328,6 +328,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     announce: z.string().max(300).exactOptional()
   } satisfies Shape<Request<'openPortal'>>),
   closePortal: z.strictObject({ violin: name } satisfies Shape<Request<'closePortal'>>),
+  firewalls: noFields,
   exit: noFields,
   useExit: z.strictObject({ name, exits: z.array(name).max(64).exactOptional() } satisfies Shape<
     Request<'useExit'>

@@ -87,6 +87,7 @@ export function connectParts(
       ...open,
       peers,
       reconciler,
+      firewalls: doors.firewalls,
       exits: () => networks.exits.upkeep,
       withOwnerNames: (...args) => networks.joined.withOwnerNames(...args)
     }),
@@ -99,7 +100,7 @@ export function connectParts(
     ...plane,
     ...networks,
     ...{ mesh, doors, slices, pathRates },
-    deviceService: createDeviceService({ ...open, ...plane, mesh, portals }),
+    deviceService: createDeviceService({ ...open, ...plane, mesh, portals, firewalls: doors.firewalls }),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
     departure,

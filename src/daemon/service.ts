@@ -147,6 +147,9 @@ function networkReports(
 ): Pick<Service, 'networks' | 'network' | 'networkRules' | 'explainAccess'> {
   return {
     networks: () => listNetworks(parts),
+    firewalls: async () => ({
+      warnings: (await Promise.all([parts.doors.firewalls.warnings(), parts.exits.nameWarnings()])).flat()
+    }),
     network: ({ name }) => showNetwork(parts, name),
     networkRules: ({ name }) => showRules(parts, name),
     explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question))

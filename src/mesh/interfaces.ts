@@ -9,7 +9,7 @@ import {
   rankAddresses
 } from '#core/admission/local-addresses.ts'
 import { ignoring } from '#core/base/errors.ts'
-import { isDoorInterface } from '#core/doors/firewall-conflicts.ts'
+import { isDoorInterface } from '#core/doors/interface-names.ts'
 
 /** A machine with a full BGP table has a million routes. The kernel lists the default routes first. */
 const maxTableBytes = 16 * 1024

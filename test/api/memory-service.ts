@@ -306,6 +306,7 @@ export function createMemoryService(): MemoryService {
     async *closePortal({ violin }) {
       yield { kind: 'done', text: `this host is no longer a portal of ${violin}` } satisfies Progress
     },
+    firewalls: () => Promise.resolve({ warnings: [] }),
     exit: () => Promise.resolve({ use: null }),
     async *useExit({ name }) {
       yield { kind: 'done', text: `this host uses an exit of ${name}` } satisfies Progress

@@ -20,6 +20,7 @@ export async function daemonChecks(context: Context, rows: readonly HostRow[]): 
     ...meshChecks(rows),
     ...(await networkKeyChecks(context, rows)),
     ...(await privateNetworkChecks(context)),
+    ...(await firewallChecks(context)),
     ...(await exitChecks(context))
   ]
 }
@@ -92,6 +93,15 @@ async function privateNetworkChecks({ service }: Context): Promise<readonly Chec
         remedy: `remove the cause, and see \`violin network show ${name}\``
       }
     ]
+  })
+}
+
+/** Returns limitations, because the operator may want a firewall to drop that traffic. */
+async function firewallChecks({ service }: Context): Promise<readonly Check[]> {
+  const { warnings } = await service.firewalls({}).catch(() => ({ warnings: [] }))
+  return warnings.map((warning) => {
+    const [detail = '', ...remedy] = warning.split('; ')
+    return { name: 'firewall', ok: true, limited: true, detail, remedy: remedy.join('; ') }
   })
 }
 

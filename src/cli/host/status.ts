@@ -87,10 +87,13 @@ async function readFolder({ dir, service }: Context, hasDaemon: boolean): Promis
   return state?.dir === dir ? state : runDaemonTask('folder', dir, {})
 }
 
-/** Returns failed checks, and the limitations that can end a membership or a mesh. */
+/** Returns failed checks, traffic that a firewall drops, and the limitations that can end a membership or a mesh. */
 function problemsOf(checks: readonly Check[]): Problem[] {
   return checks
-    .filter(({ name, ok, limited }) => !ok || (limited === true && ['identity', 'admins'].includes(name)))
+    .filter(
+      ({ name, ok, limited }) =>
+        !ok || (limited === true && ['identity', 'admins', 'firewall'].includes(name))
+    )
     .map(({ name, detail, remedy }) => ({ name, detail, remedy }))
 }
 

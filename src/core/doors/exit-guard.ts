@@ -6,7 +6,7 @@
 import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
 import { exitProbe, exitResolver, notInternet } from '../networks/exits.ts'
 import { chain, matching } from './exit-rules.ts'
-import { attachedPrefix } from './firewall-conflicts.ts'
+import { attachedPrefix } from './interface-names.ts'
 import { bypassMark, meshSelectors } from './mesh-bypass.ts'
 
 export const guardTable = 'violin_exit'

@@ -4,7 +4,7 @@
  */
 import { isIpv6 } from '../layout/addresses.ts'
 import { exitProbe, exitResolver, notInternet } from '../networks/exits.ts'
-import { attachedPrefix, jetwayPrefix } from './firewall-conflicts.ts'
+import { attachedPrefix, jetwayPrefix } from './interface-names.ts'
 
 /** Firewall mark of the packets that an exit carries. Tailscale, Kubernetes and Cilium use only higher bits. */
 export const carriedMark = 0x77

@@ -5,7 +5,7 @@
 import { overlapsText } from '../ip/networks.ts'
 import type { RoutePair } from '../networks/mapped-routes.ts'
 import { carriedMark, chain, matching } from './exit-rules.ts'
-import { attachedPrefix, jetwayPrefix } from './firewall-conflicts.ts'
+import { attachedPrefix, jetwayPrefix } from './interface-names.ts'
 import { bypassMark } from './mesh-bypass.ts'
 
 export interface ForwardSide {

@@ -2,7 +2,7 @@
  * Generates the routing rules for the routes that a member accepts. These routes have a table of their own, which the mesh
  * skips: the subnet of a site can contain the only address at which its members are reachable.
  */
-import { attachedPrefix } from './firewall-conflicts.ts'
+import { attachedPrefix } from './interface-names.ts'
 import { meshSelectors } from './mesh-bypass.ts'
 
 /** Marks the routes and their rules (rtnetlink(7)). It is above the numbers of routing daemons. */

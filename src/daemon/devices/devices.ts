@@ -153,7 +153,10 @@ export class Devices {
     const outcomes = new Map<HostId, Outcome>()
     let violin: ViolinView
     try {
-      if (opensHere) for await (const row of portalService.open({ violin: before.id })) yield asStep(row)
+      // The settings repeat its warning.
+      if (opensHere)
+        for await (const row of portalService.open({ violin: before.id }))
+          if (row.kind !== 'warning') yield asStep(row)
       for (const one of added) outcomes.set(one, await this.#requirePortal(before, one))
       violin = await changes.change(before.id, edit)
     } catch (error: unknown) {
@@ -210,7 +213,8 @@ export class Devices {
         yield { kind: 'warning', text: `the portal ${name} is left out: ${stateAt(outcome, entity).problem}` }
         continue
       }
-      const { publicKey, endpoint } = outcome.portal
+      const { publicKey, endpoint, dropped } = outcome.portal
+      if (dropped !== undefined) yield { kind: 'warning', text: `on ${name}: ${dropped}` }
       portals.push({ name, publicKey, endpoint })
       const remedy = `forward its port, and run there: violin network portal open ${violin} --announce ADDRESS`
       if (isLocalEndpoint(endpoint))

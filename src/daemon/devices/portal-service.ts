@@ -13,6 +13,7 @@ import { type DeviceService, wireGuardKey } from '#api/devices.ts'
 import type { Progress } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { portalPassage } from '#core/doors/firewalls/network-passages.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import { assertHasDriver } from '../peers/drivers.ts'
 import type { Violins } from '../status/violins.ts'
@@ -29,6 +30,8 @@ export interface PortalAnswer {
   readonly portal: {
     readonly publicKey: string
     readonly endpoint: string
+    /** Which firewall of its host drops its packets, with the remedy; absent: none. */
+    readonly dropped?: string
     readonly devices: readonly {
       readonly key: string
       readonly hasPort: boolean
@@ -43,6 +46,7 @@ const answer = z.object({
     .object({
       publicKey: z.string().regex(wireGuardKey),
       endpoint: z.string().refine((text) => udpEndpoint(text, 1) === text),
+      dropped: z.string().max(2_000).exactOptional(),
       devices: z
         .array(
           z.object({
@@ -94,6 +98,9 @@ export class PortalService {
       ...(port === undefined ? {} : { port }),
       ...(announce === undefined ? {} : { announce })
     })
+    await this.#parts.firewalls.warnings(id)
+    const dropped = this.#droppedReason(id)
+    if (dropped !== undefined) yield { kind: 'warning', text: dropped }
     const by = portals.isInKernel(id) ? 'the kernel' : 'wireguard-go'
     const local = portals.permissions.get(id)?.port
     yield {
@@ -156,7 +163,14 @@ export class PortalService {
       return { key, hasPort, handshakeAgoMs }
     })
     const { publicKey } = portalKeys(host.identity.hostSeed, id)
-    return { version, portal: { publicKey, endpoint: this.#endpointOf(violin), devices } }
+    const dropped = this.#droppedReason(id)
+    const portal = { publicKey, endpoint: this.#endpointOf(violin), devices }
+    return { version, portal: dropped === undefined ? portal : { ...portal, dropped } }
+  }
+
+  #droppedReason(id: ViolinId): string | undefined {
+    const { firewalls, portals } = this.#parts
+    return firewalls.lastWarning(portalPassage(portals.permissions.get(id)?.port ?? 0))
   }
 
   /** Throws ViolinError `refused` if this host has no address. */

@@ -15,6 +15,8 @@ import { acceptableRoutes, entryOf } from '#core/layout/networks.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec } from '#core/spec/spec.ts'
+import { portalPassage } from '#core/doors/firewalls/network-passages.ts'
+import type { FirewallCheck } from '../doors/firewalls/firewall-check.ts'
 import type { Forward, Sources } from '../dns/answers.ts'
 import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'
 import type { DevicePorts, Door, DoorPlan } from '../doors/door.ts'
@@ -38,6 +40,7 @@ export interface PortalsParts extends HostParts<
 > {
   readonly reconciler: Reconciler
   readonly withOwnerNames: (violin: ViolinId, client: string, sources: Sources) => Sources
+  readonly firewalls: FirewallCheck
   readonly exits: () => {
     hasFailed(violin: ViolinId, exit: HostId): boolean
     forwardAt(violin: ViolinId, exit: HostId, client: string): Forward
@@ -73,6 +76,9 @@ export class Portals implements DevicePorts {
     this.#parts = parts
     this.permissions = new PortalPermissions(parts.store)
     this.#forwarder = new Forwarder(() => hostUpstreams(parts.settings.dnsServers))
+    parts.firewalls.declare(() =>
+      Array.from(this.#running, ([violin, { port }]) => ({ ...portalPassage(port), violin }))
+    )
     this.#unlisten = parts.records.onChange(() => {
       this.#zones.clear()
       this.#updateSoon()

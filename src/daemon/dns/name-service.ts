@@ -24,7 +24,7 @@ import { type DnsServer, startDnsServer } from './server.ts'
  * Not 53: a socket there would keep dnsmasq or Pi-hole from starting, which listen on all addresses. Below 1024, so that
  * no user can take the port while the daemon restarts.
  */
-const memberDnsPort = 253
+export const memberDnsPort = 253
 
 /** This host's interface in a private network. */
 export interface NamedLink {

@@ -5,7 +5,7 @@
 import * as z from 'zod'
 import { usesDhcp } from '#core/layout/doors.ts'
 import { offeredRoutes } from '#core/layout/networks.ts'
-import { attachedPrefix } from '#core/doors/firewall-conflicts.ts'
+import { attachedPrefix } from '#core/doors/interface-names.ts'
 import { removeRulesCommands } from '#core/doors/route-table.ts'
 import { attachedRules, publicAddressRules } from '#core/doors/jetway-rules.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'

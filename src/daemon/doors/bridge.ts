@@ -5,11 +5,10 @@
 import * as z from 'zod'
 import { bridgeRules, hostSideMac } from '#core/doors/jetway-rules.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { probeFrame } from '#core/doors/firewall-conflicts.ts'
 import { close } from '#syscalls/libc.ts'
-import { configureInterface, openTap, sendFrame } from '#syscalls/tap.ts'
+import { configureInterface, openTap } from '#syscalls/tap.ts'
+import { outsideAddress } from '#core/doors/firewalls/passages.ts'
 import { combineReasons, type Door, type DoorPlan, txQueueLength } from './door.ts'
-import { FirewallMonitor } from './firewall-monitor.ts'
 import { monitoredDoor } from './monitored-door.ts'
 import { OwnedTable } from './owned-table.ts'
 import { ip, ipJson, setSysctl } from './tools.ts'
@@ -46,19 +45,15 @@ export async function openBridge(plan: DoorPlan): Promise<Door> {
 /** Returns the open door. It reports whether a missing bridge or the host's packet filters block frames. */
 async function bridgeDoor(plan: DoorPlan, bridge: string, tap: number, table: OwnedTable): Promise<Door> {
   const reportFrom = combineReasons(plan.onBlocked, ['bridge', 'filter'])
-  // Probe only until this function returns, because the slice owns the TAP afterwards.
-  let isOurs = true
-  const probe = (): boolean => isOurs && sendFrame(tap, probeFrame(plan.mac))
   const { device } = plan
-  const passage = await FirewallMonitor.watch({
-    table,
-    device,
-    bridge,
-    probe,
-    onBlocked: reportFrom('filter')
-  })
-  isOurs = false
-  const closeDoor = (): Promise<void> => passage.close().then(() => table.close())
+  const unwatch = await plan.firewalls.watch(
+    { hook: 'bridge', what: 'its traffic', from: { device, address: outsideAddress }, bridge },
+    reportFrom('filter')
+  )
+  const closeDoor = (): Promise<void> => {
+    unwatch()
+    return table.close()
+  }
   const door = { tap, device, text: `port of ${bridge}`, broken: table.asDoor().broken, close: closeDoor }
   return monitoredDoor(door, 'links', async (isClosed) => {
     const problem = await joinBridge(device, bridge, isClosed).then(

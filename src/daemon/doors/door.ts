@@ -4,6 +4,7 @@ import { namespaceInterfaces } from '#core/doors/jetway-rules.ts'
 import type { SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
+import type { FirewallCheck } from './firewalls/firewall-check.ts'
 
 /** Settings of a door. */
 export interface DoorPlan {
@@ -26,6 +27,7 @@ export interface DoorPlan {
   readonly leaseKey: string | null
   /** Returns the current address of a machine on the vLAN; null: it has none. */
   readonly addressOf: (entity: string) => string | null
+  readonly firewalls: Pick<FirewallCheck, 'watch'>
   /** Reports why the open door passes no traffic; an empty reason: traffic passes again. */
   readonly onBlocked: (why: string) => void
   /** Reports the addresses of an attached host with their prefix lengths. */

@@ -9,7 +9,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { isAttached, isDevice, openJetways } from '#core/layout/doors.ts'
-import { attachedPrefix, jetwayPrefix } from '#core/doors/firewall-conflicts.ts'
+import { attachedPrefix, jetwayPrefix } from '#core/doors/interface-names.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { jetwayPermissionOf, type Limits } from '#core/layout/limits.ts'
@@ -40,6 +40,7 @@ import { openBridge } from './bridge.ts'
 import type { AdoptedDoor, DevicePorts, Door, DoorPlan } from './door.ts'
 import type { Store } from '#store/contract.ts'
 import { AgreedAddresses } from './agreed-addresses.ts'
+import { FirewallCheck } from './firewalls/firewall-check.ts'
 import { openHostInterface } from './host-interface.ts'
 import { Lease } from './lease.ts'
 import { openNat } from './nat.ts'
@@ -99,6 +100,7 @@ const linkNames = z.array(z.object({ ifname: z.string() }))
 
 export class Doors {
   readonly agreed: AgreedAddresses
+  readonly firewalls: FirewallCheck
   readonly #parts: DoorsParts
   readonly #open = new Map<string, OpenDoor>()
   /** The interface of each attached entity, from its choice until its door is removed. */
@@ -116,6 +118,7 @@ export class Doors {
   constructor(parts: DoorsParts) {
     this.#parts = parts
     this.agreed = new AgreedAddresses(parts.store)
+    this.firewalls = new FirewallCheck((problem) => parts.eventLog.add('door-broke', null, problem))
   }
 
   /**
@@ -255,6 +258,7 @@ export class Doors {
 
   /** Closes all doors, except those with a lease: these stay open for the next daemon. */
   async close(): Promise<void> {
+    await this.firewalls.close()
     for (const key of this.#keys())
       void this.#inTurn(key, () => {
         const release = this.#open.get(key)?.release
@@ -313,6 +317,7 @@ export class Doors {
       device: isAttached(entity)
         ? await this.#chooseDevice(key)
         : `${jetwayPrefix}${hex(digest.subarray(0, 5))}`,
+      firewalls: this.firewalls,
       mac: request.mac,
       mtu: request.mtu,
       offload: request.offload === true,

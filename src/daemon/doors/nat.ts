@@ -9,7 +9,7 @@ import { readFileSync, closeSync } from 'node:fs'
 import * as z from 'zod'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { jetwayPrefix, probe } from '#core/doors/firewall-conflicts.ts'
+import { jetwayPrefix } from '#core/doors/interface-names.ts'
 import {
   hostRules,
   hostSideMac,
@@ -22,12 +22,10 @@ import {
   maxTransitLinks
 } from '#core/doors/jetway-rules.ts'
 import { close } from '#syscalls/libc.ts'
-import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
-import { parseIpv4 } from '#core/ip/ipv4.ts'
-import { sendEmpty } from '#syscalls/sockets/udp.ts'
+import { newNetworkNamespace } from '#syscalls/netns.ts'
 import { ownRoutes, deleteInterface } from './attached.ts'
 import { combineReasons, type Door, type DoorPlan, openLanTap } from './door.ts'
-import { FirewallMonitor } from './firewall-monitor.ts'
+import { FirewallCheck } from './firewalls/firewall-check.ts'
 import { monitoredDoor } from './monitored-door.ts'
 import { lostAddressReason, ownAddresses } from './own-addresses.ts'
 import { OwnedTable } from './owned-table.ts'
@@ -35,7 +33,7 @@ import { ip, ipJson, namespacePath, nft, setSysctl } from './tools.ts'
 
 const defaultRoutes = z.array(z.object({ dev: z.string() }))
 
-type NatPlan = Pick<DoorPlan, 'device' | 'mac' | 'mtu' | 'offload' | 'reach' | 'onBlocked'> & {
+type NatPlan = Pick<DoorPlan, 'device' | 'mac' | 'mtu' | 'offload' | 'reach' | 'firewalls' | 'onBlocked'> & {
   readonly entity: Pick<DoorPlan['entity'], 'nics' | 'routes'>
 }
 
@@ -70,16 +68,13 @@ export async function openNat(plan: NatPlan, randomNumber: number): Promise<Door
     tap = await configureNamespace(plan, namespace, transit)
     await configureHostEnd(device, transit)
     const reportFrom = combineReasons(plan.onBlocked, ['address', 'filter'])
-    const passage = await FirewallMonitor.watch({
-      table,
-      device,
-      bridge: null,
-      probe: () => inNetworkNamespaceFd(namespace, sendProbe),
-      onBlocked: reportFrom('filter')
-    })
+    const unwatch = await plan.firewalls.watch(
+      { hook: 'forward', what: 'its traffic', from: { device, address: transit.inner }, to: {} },
+      reportFrom('filter')
+    )
     const checkAddress = async (): Promise<void> =>
       reportFrom('address')(await lostAddressReason(device, [transit.host]))
-    return natDoor({ tap, device, table, namespace, transit, updateOwnNetworks, checkAddress, passage })
+    return natDoor({ tap, device, table, namespace, transit, updateOwnNetworks, checkAddress, unwatch })
   } catch (error: unknown) {
     if (tap !== null) close(tap)
     closeSync(namespace)
@@ -94,6 +89,8 @@ export async function openNat(plan: NatPlan, randomNumber: number): Promise<Door
  */
 export async function testNat(): Promise<string> {
   let problem = ''
+  await using cleanup = new AsyncDisposableStack()
+  const firewalls = cleanup.adopt(new FirewallCheck((failure) => (problem = failure)), (one) => one.close())
   const door = await openNat(
     {
       entity: { nics: [], routes: [] },
@@ -102,6 +99,7 @@ export async function testNat(): Promise<string> {
       mtu: 1_500,
       offload: false,
       reach: [],
+      firewalls,
       onBlocked: (why) => (problem = why)
     },
     process.pid
@@ -145,11 +143,6 @@ async function configureNamespace(plan: NatPlan, namespace: number, transit: Tra
   }
 }
 
-function sendProbe(): boolean {
-  sendEmpty(parseIpv4(probe.address) as number, probe.port)
-  return true
-}
-
 /** Sets up the host's end of the link. */
 async function configureHostEnd(device: string, transit: TransitLink): Promise<void> {
   setSysctl(`ipv6/conf/${device}/disable_ipv6`, '1')
@@ -166,18 +159,19 @@ interface NatParts {
   /** Updates the list of this host's own networks. */
   readonly updateOwnNetworks: () => Promise<void>
   readonly checkAddress: () => Promise<void>
-  readonly passage: FirewallMonitor
+  /** Ends the probes of other firewalls. */
+  readonly unwatch: () => void
 }
 
 function natDoor(parts: NatParts): Door {
-  const { tap, device, table, namespace, transit, passage } = parts
+  const { tap, device, table, namespace, transit, unwatch } = parts
   const door: Door = {
     tap,
     device,
     text: `NAT to the network of this host, source ${transit.inner}`,
     broken: table.ended.then(() => 'the process that holds its firewall rules exited'),
     async close() {
-      await passage.close()
+      unwatch()
       await table.close()
       // Delete the TAP explicitly: the slice may still have it open, which keeps the namespace alive.
       await deleteInterface(namespaceInterfaces.lan, namespace)

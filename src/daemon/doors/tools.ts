@@ -70,19 +70,6 @@ export function deleteTable(table: string): Promise<void> {
   return nft([`add table inet ${table}`, `delete table inet ${table}`])
 }
 
-const counterRows = z.object({
-  nftables: z.array(z.object({ counter: z.object({ name: z.string(), packets: z.number() }).optional() }))
-})
-
-/** Returns the packets counted by a table, by counter name; `table` includes the family. Throws ViolinError. */
-export async function nftCounters(table: string): Promise<ReadonlyMap<string, number>> {
-  const text = await run([programPath('nft'), '-j', 'list', 'counters', 'table', ...table.split(' ')])
-  const rows = counterRows.parse(JSON.parse(text)).nftables
-  return new Map(
-    rows.flatMap(({ counter }) => (counter === undefined ? [] : [[counter.name, counter.packets]]))
-  )
-}
-
 /** Traces packets in this host's firewall until the signal aborts; calls `onOutput` with all text so far. */
 export async function traceNft(onOutput: (text: string) => void, signal: AbortSignal): Promise<void> {
   const monitor = spawn(programPath('nft'), ['monitor', 'trace'], {

@@ -1,6 +1,6 @@
 /** Makes this host an exit on the interface of a private network: its packet filter, and its name server. */
 import { exitDnsPort, exitRules, type ExitSide, exitTableOf } from '#core/doors/exit-rules.ts'
-import { isDoorInterface } from '#core/doors/firewall-conflicts.ts'
+import { isDoorInterface } from '#core/doors/interface-names.ts'
 import { readOrEmpty } from '#process/files/read.ts'
 import type { Forward, Sources } from '../dns/answers.ts'
 import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'

@@ -2,11 +2,14 @@
  * Tests exits on the path of the traffic. An exit resets the test's TCP connection after all of its filters, so its kernel
  * answers only while it forwards, with or without its daemon.
  */
+import { randomInt } from 'node:crypto'
 import { connect } from 'node:net'
+import * as dns from 'dns-packet'
 import * as z from 'zod'
 import type { ViolinId } from '#core/base/ids.ts'
 import { exitProtocol } from '#core/doors/exit-guard.ts'
 import { type Exit, exitProbe, probeAddressOf } from '#core/networks/exits.ts'
+import { exchange } from '../dns/forwarder.ts'
 import { ip, ipJson } from '../doors/tools.ts'
 
 /** Interval of the tests of an exit that is in use, or can take over. */
@@ -45,6 +48,21 @@ export async function probe({ violin, address }: Attachment, { host }: Exit): Pr
   // After a stall of this process, the answer must be read before the time-out counts.
   using _timer = setTimeout(() => setImmediate(resolve, false), probeTimeoutMs)
   return await promise.finally(() => socket.destroy())
+}
+
+/**
+ * Returns whether the name server of an exit answers for its own domain. The choice among exits ignores this, because a
+ * restart of an exit's daemon must end no connection. Never rejects.
+ */
+export async function probeNames({ violin }: Attachment, { host }: Exit, domain: string): Promise<boolean> {
+  const query = dns.encode({
+    type: 'query',
+    id: randomInt(2 ** 16),
+    questions: [{ type: 'SOA', name: domain }]
+  })
+  const ask = (): Promise<Buffer | null> =>
+    exchange(query, 'udp', { address: probeAddressOf(violin, host), port: 53 })
+  return ((await ask()) ?? (await ask())) !== null
 }
 
 /** Tests exits repeatedly, each on its own, so that a silent one delays no other. */

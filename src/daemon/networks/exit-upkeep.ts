@@ -137,6 +137,11 @@ export class ExitUpkeep {
     }
   }
 
+  /** Returns whether this host has the rules of an exit in a network. */
+  isExit({ attachment }: ExitNetwork): boolean {
+    return typeof attachment !== 'string' && this.#forwarding.has(attachment.device)
+  }
+
   /** Returns why the last update of a network failed; null: it succeeded. */
   failureOf(id: ViolinId): string | null {
     return this.#loop.failureOf(id)

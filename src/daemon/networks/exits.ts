@@ -6,12 +6,18 @@ import type { HostId } from '#core/base/ids.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { anyExit, type Exit, wantedExits, withExit } from '#core/networks/exits.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { exitNamePassage } from '#core/doors/firewalls/network-passages.ts'
+import { withUfw } from '#core/doors/firewalls/remedies.ts'
+import { attachedPrefix } from '#core/doors/interface-names.ts'
+import { domainOf } from '#core/doors/zone.ts'
 import { noRuleIn, silenceOf } from '../exits/client.ts'
 import { isForwarding } from '../exits/forwarding.ts'
-import { type Attachment, probe, probeEveryMs, probeTimeoutMs } from '../exits/probes.ts'
+import { readChoice } from '../exits/guard.ts'
+import { type Attachment, probe, probeEveryMs, probeNames, probeTimeoutMs } from '../exits/probes.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { type ExitNetwork, type ExitParts, ExitUpkeep } from './exit-upkeep.ts'
+import { memberPassages } from './member-passages.ts'
 import { joinedOrOwned } from './find-network.ts'
 import type { NetworkAdmission } from './joins/network-admission.ts'
 
@@ -69,10 +75,24 @@ export class Exits {
         `traffic to the Internet is blocked: ${use?.blocked}`,
         unblockRemedy
       )
-    yield {
-      kind: 'done',
-      text: `this host reaches the Internet through ${use.through}; to undo: violin network exit off`
-    }
+    const warnings = await this.nameWarnings()
+    for (const text of warnings) yield { kind: 'warning', text }
+    const state =
+      warnings.length === 0
+        ? `reaches the Internet through ${use.through}`
+        : `uses the exit ${use.through}, but resolves no names there`
+    yield { kind: 'done', text: `this host ${state}; to undo: violin network exit off` }
+  }
+
+  /** Returns a warning if the exit that carries the traffic of this host answers no DNS queries. */
+  async nameWarnings(): Promise<string[]> {
+    const id = readChoice(this.#parts.dir)?.violin
+    const network = id === undefined ? null : this.upkeep.network(id)
+    if (network === null) return []
+    const use = await this.upkeep.use()
+    const exit = network.exits.find(({ name }) => name === use?.through)
+    const problem = exit === undefined ? null : await nameProblem(network, exit)
+    return problem === null ? [] : [`the exit ${use?.through} ${problem}`]
   }
 
   async *stop(): AsyncGenerator<Progress, void, void> {
@@ -92,6 +112,7 @@ export class Exits {
     if (failure !== null) throw new ViolinError('internal', failure, 'correct that; the daemon tries again')
     if (!isOffered) return yield { kind: 'done', text: `this host is no exit of ${network.name}` }
     attachmentIn(network)
+    for (const text of await this.#parts.doors.firewalls.warnings(id)) yield { kind: 'warning', text }
     if (network.subnets.length > 1 && !isForwarding('ipv6'))
       yield {
         kind: 'warning',
@@ -126,10 +147,15 @@ export class Exits {
     const network = this.upkeep.network(id)
     const others = (network?.exits ?? []).map(async (exit): Promise<ExitRow> => {
       const from = network?.attachment ?? ''
-      if (typeof from === 'string') return { name: exit.name, self: false, problem: 'not tested' }
-      if (network?.mayUseExit === false) return { name: exit.name, self: false, problem: noRuleIn(name) }
+      if (network === null || typeof from === 'string')
+        return { name: exit.name, self: false, problem: 'not tested' }
+      if (!network.mayUseExit) return { name: exit.name, self: false, problem: noRuleIn(name) }
       const answers = !silent.has(exit.host) && (await probe(from, exit))
-      return { name: exit.name, self: false, problem: answers ? null : 'does not answer' }
+      return {
+        name: exit.name,
+        self: false,
+        problem: answers ? await nameProblem(network, exit) : 'does not answer'
+      }
     })
     const exits = [...(network === null ? [] : this.#ownRow(network)), ...(await Promise.all(others))]
     const use = await this.upkeep.use()
@@ -144,6 +170,13 @@ export class Exits {
     const refusal = this.upkeep.refusal()
     if (refusal !== null) return own(`${refusal.what}; ${refusal.remedy}`)
     if (!isAllowed) return own(`offered; ${approvalHint(network)}`)
+    const { doors, host } = this.#parts
+    if (
+      memberPassages(network, host.identity.id).exit.some(
+        (one) => doors.firewalls.lastWarning(one) !== undefined
+      )
+    )
+      return own('another firewall on this host drops its traffic')
     return own(typeof attachment === 'string' ? 'not attached' : this.upkeep.failureOf(id))
   }
 
@@ -194,6 +227,16 @@ function attachmentIn({ name, attachment }: ExitNetwork): Attachment {
     `this host is not attached to ${name}: ${attachment}`,
     `see \`violin network show ${name}\``
   )
+}
+
+/** Returns why an exit resolves no names; null: it does. Only its host knows its firewall, and ufw is the usual one. */
+async function nameProblem(
+  { name, attachment, subnets: [network = ''] }: ExitNetwork,
+  exit: Exit
+): Promise<string | null> {
+  if (typeof attachment === 'string' || (await probeNames(attachment, exit, domainOf(name)))) return null
+  const command = withUfw(exitNamePassage(name, { device: `${attachedPrefix}+`, network }))
+  return `answers no DNS queries; run \`violin status\` there for the cause, or with ufw: ${command}`
 }
 
 function approvalHint({ name, member }: ExitNetwork): string {

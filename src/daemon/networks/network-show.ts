@@ -14,6 +14,7 @@ import { missingVswitchProblem } from '#core/status/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { NetworkMember, NetworkRow, NetworkShow } from '#api/results.ts'
+import type { Doors } from '../doors/doors.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { SliceStatus } from '#slice/status.ts'
 import { memberName } from './absent-owner.ts'
@@ -31,6 +32,7 @@ import { wayTo } from '../status/paths.ts'
 import { ownerOf } from '../status/show.ts'
 
 interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slices'> {
+  readonly doors: Pick<Doors, 'firewalls'>
   readonly violins: Violins
   readonly memberships: NetworkMemberships
   readonly admission: NetworkAdmission
@@ -81,9 +83,12 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     attached.flatMap(({ hosts }) => hosts)
   )
   const members = attached.map((entity) => memberOf(parts, violin, entity, ways))
+  // The row of this host as an exit uses these probes.
+  const dropped = await parts.doors.firewalls.warnings(violin.id)
   const exits = await parts.exits.show(violin, ways.silent)
   const ownName = memberships.get(violin.id)?.entity ?? ''
   const warnings = [
+    ...dropped,
     ...meshWarnings(parts, violin),
     ...parts.violins.restrictionsOf(violin),
     ...consentWarnings(parts, violin),

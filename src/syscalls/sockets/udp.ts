@@ -54,9 +54,6 @@ const socketCall = libc.func('int socket(int domain, int type, int protocol)')
 const bindCall = libc.func('int bind(int fd, uint64_t address, uint32_t length)')
 const nameCall = libc.func('int getsockname(int fd, uint64_t address, uint64_t length)')
 const optionCall = libc.func('int setsockopt(int fd, int level, int name, uint64_t value, uint32_t length)')
-const sendCall = libc.func(
-  'int64_t sendto(int fd, uint64_t buffer, uint64_t size, int flags, uint64_t address, uint32_t length)'
-)
 const ioctlCall = libc.func('int ioctl(int fd, uint64_t request, uint64_t argument)')
 const receiveCall = libc.func('int64_t recvmsg(int fd, uint64_t message, int flags)')
 
@@ -167,17 +164,6 @@ function openSocket(ip: Ip): { readonly fd: number; readonly isIpv6: boolean } {
     if (fd >= 0) return { fd, isIpv6: true }
   }
   return { fd: check(socketCall(AF_INET, SOCK_DGRAM_NONBLOCK_CLOEXEC, 0) as number, 'socket'), isIpv6: false }
-}
-
-/** Sends one empty datagram from any port to an IPv4 address. Does not check whether the datagram arrives. Throws SyscallError. */
-export function sendEmpty(ip: number, port: number): void {
-  const fd = check(socketCall(AF_INET, SOCK_DGRAM_NONBLOCK_CLOEXEC, 0) as number, 'socket')
-  try {
-    writeSockaddr(scratch.view, 0, ip, port)
-    check(sendCall(fd, scratch.address, 0, 0, scratch.address, 16) as number, 'sendto')
-  } finally {
-    close(fd)
-  }
 }
 
 /** Sets the options of a trunk socket: DF, the error queue, and large buffers (above the kernel's limit if allowed). */

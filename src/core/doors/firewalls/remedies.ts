@@ -1,0 +1,142 @@
+/** Names the rule that drops a passage, and the command that permits it in the program that manages that rule. */
+import { jetwayPrefix } from '../interface-names.ts'
+import type { End, InputPassage, Passage } from './passages.ts'
+import type { Blocker } from './probes.ts'
+
+/** The packets that one rule accepts. */
+interface Match {
+  readonly from: End
+  readonly to: End
+  readonly service?: { readonly protocol: string; readonly port: number }
+  readonly isAnswer?: true
+}
+
+/** Returns the problem and its remedy. `onlyAnswers`: the first packet of a connection passes. */
+export function describeBlocker(passage: Passage, blocker: Blocker, onlyAnswers = false): string {
+  const { location, rule } = blocker
+  const [firewall, commands] = remedyOf(passage, blocker, onlyAnswers)
+  const what = `${onlyAnswers ? 'the answers to ' : ''}${passage.what}`
+  const where = location === null ? '' : ` (${location}: ${rule.replaceAll(';', ',')})`
+  return `${firewall} on this host drops ${what}${where}; allow it: ${commands.join('; ')}`
+}
+
+function remedyOf(
+  passage: Passage,
+  { location, chains }: Blocker,
+  onlyAnswers: boolean
+): [firewall: string, commands: string[]] {
+  const matches = matchesOf(passage).filter(({ isAnswer }) => isAnswer === true || !onlyAnswers)
+  const hook = passage.hook === 'input' ? 'INPUT' : 'FORWARD'
+  const insert = (command: string): string[] => matches.map((match) => withIptables(command, match))
+  if (location === null) return ['iptables-legacy', insert(`iptables-legacy -I ${hook}`)]
+  if (location.startsWith('inet firewalld ')) return ['firewalld', withFirewalld(passage, chains)]
+  // Other chains of ufw remain when it is disabled.
+  if (!onlyAnswers && chains.some((one) => one.startsWith('ufw-user-'))) return ['ufw', [withUfw(passage)]]
+  // Docker keeps the rules of this chain when it restarts.
+  if (chains.includes('DOCKER-USER')) return ['Docker', insert('iptables -I DOCKER-USER')]
+  if (location === `ip filter ${hook}`) return ['another firewall', insert(`iptables -I ${hook}`)]
+  return ['another firewall', matches.map((match) => withNft(location, match))]
+}
+
+function matchesOf(passage: Passage): [Match, ...Match[]] {
+  if (passage.hook === 'bridge') return [{ from: { device: passage.bridge }, to: { device: passage.bridge } }]
+  // One rule serves all jetways, whose own rules protect the host.
+  const from = isJetway(passage) ? { device: `${jetwayPrefix}+` } : passage.from
+  if (passage.hook === 'forward')
+    return [
+      { from, to: passage.to },
+      { from: passage.to, to: from, isAnswer: true }
+    ]
+  const { protocols, port } = passage
+  return protocols.map((protocol) => ({ from, to: {}, service: { protocol, port } })) as [Match]
+}
+
+function isJetway({ from }: Passage): boolean {
+  return from.device?.startsWith(jetwayPrefix) === true
+}
+
+/** Joins the options that have a value. Each begins with a space. */
+function options(values: Readonly<Record<string, string | number | undefined>>): string {
+  return Object.entries(values)
+    .map(([name, value]) => (value === undefined ? '' : ` ${name} ${value}`))
+    .join('')
+}
+
+function withIptables(command: string, { from, to, service, isAnswer }: Match): string {
+  const match = options({
+    '-i': from.device,
+    '-o': to.device,
+    '-s': from.network,
+    '-d': to.network,
+    '-p': service?.protocol,
+    '--dport': service?.port,
+    '-m conntrack --ctstate': isAnswer && 'RELATED,ESTABLISHED'
+  })
+  return `${command}${match} -j ACCEPT`
+}
+
+function withNft(location: string, { from, to, service, isAnswer }: Match): string {
+  const nameOf = ({ device }: End): string | undefined => device && `"${device.replace(/\+$/, '*')}"`
+  // The family `bridge` sees the ports as interfaces.
+  const isBridge = location.startsWith('bridge ')
+  const match = options({
+    [isBridge ? 'meta ibrname' : 'iifname']: nameOf(from),
+    [isBridge ? 'meta obrname' : 'oifname']: nameOf(to),
+    'ip saddr': from.network,
+    'ip daddr': to.network,
+    [`${service?.protocol} dport`]: service?.port,
+    'ct state': isAnswer && 'established,related'
+  })
+  return `nft 'insert rule ${location}${match} accept'`
+}
+
+/** Returns the command of ufw, which stores it and accepts answers by itself. */
+export function withUfw(passage: Passage): string {
+  const [{ from, to, service }, second] = matchesOf(passage)
+  const match = options({
+    'in on': from.device,
+    'out on': to.device,
+    from: from.network,
+    to: to.network,
+    'to any port': service?.port,
+    proto: second === undefined ? service?.protocol : undefined
+  })
+  return `ufw ${service === undefined ? 'route ' : ''}prepend allow${match}`
+}
+
+/** Only jetways change their zone: for another interface, that would open or close the ports of the host. */
+function withFirewalld(passage: Passage, chains: readonly string[]): string[] {
+  const lasting = (change: string): string[] => [
+    `firewall-cmd ${change}`,
+    `firewall-cmd --permanent ${change}`
+  ]
+  if (passage.hook === 'input') {
+    const zone = chains.map((one) => /^filter_IN_(?!policy_)([\w-]+)$/.exec(one)?.[1]).find(Boolean)
+    return lasting([...(zone === undefined ? [] : [`--zone=${zone}`]), ...openPorts(passage)].join(' '))
+  }
+  // Forwarding inside a zone applies only to interfaces that the zone lists.
+  if (passage.hook === 'bridge')
+    return [
+      ...lasting(`-q --add-interface=${passage.bridge}`),
+      ...lasting(`--zone=$(firewall-cmd --get-zone-of-interface=${passage.bridge}) --add-forward`)
+    ]
+  if (isJetway(passage)) return lasting(`--zone=trusted --add-interface=${jetwayPrefix}+`)
+  const destination = passage.to.network === undefined ? '' : ` destination address=${passage.to.network}`
+  return [
+    'firewall-cmd -q --permanent --new-policy=violin',
+    `firewall-cmd -q --permanent --policy=violin --add-ingress-zone=ANY --add-egress-zone=ANY ${richRule(passage.from, destination)}`,
+    'firewall-cmd --reload'
+  ]
+}
+
+function openPorts({ from, port, protocols }: InputPassage): string[] {
+  return protocols.map((protocol) =>
+    from.network === undefined
+      ? `--add-port=${port}/${protocol}`
+      : richRule(from, ` port port=${port} protocol=${protocol}`)
+  )
+}
+
+function richRule({ network }: End, match: string): string {
+  return `--add-rich-rule='rule family=ipv4 source address=${network}${match} accept'`
+}

@@ -1,0 +1,130 @@
+/**
+ * Checks whether other firewalls of this host drop the passages of its doors. It probes when a command asks, and when
+ * the passages or the rules have changed. It changes no table of another program.
+ */
+import { errorData } from '#core/base/errors.ts'
+import type { ViolinId } from '#core/base/ids.ts'
+import type { Passage } from '#core/doors/firewalls/passages.ts'
+import { foreignTables } from '#core/doors/firewalls/probes.ts'
+import { readOrEmpty } from '#process/files/read.ts'
+import { programPath } from '#process/programs.ts'
+import { rulesetGeneration } from '#syscalls/jails/ruleset.ts'
+import { ReconcileLoop } from '../../local/reconcile-loop.ts'
+import { runIn } from '../tools.ts'
+import { probePassages } from './probing.ts'
+
+/** Interval at which it looks for changes. That starts no process. */
+const lookEveryMs = 5_000
+/** Intervals of probes without a visible change. Sets and routes also decide, and iptables-legacy reports no change. */
+const probeAgainMs = { passing: 600_000, uncertain: 30_000 } as const
+
+/** A passage. Commands warn about those that name their VIOLIN; a jetway fails instead. */
+export type DoorPassage = Passage & { readonly violin?: ViolinId }
+
+interface Declaration {
+  readonly passages: () => readonly DoorPassage[]
+  readonly onResult?: (problem: string) => void
+}
+
+export class FirewallCheck {
+  readonly #declarations = new Set<Declaration>()
+  readonly #report: (problem: string) => void
+  readonly #loop: ReconcileLoop<'probes'> = new ReconcileLoop(
+    () => this.#check().catch((error: unknown) => this.#loop.setFailure('probes', errorData(error).message)),
+    (failure) => this.#report(describeFailure(failure))
+  )
+  #ruleset = { generation: -1, foreign: '' }
+  /** The passages and rules of the last probes. */
+  #probed = ''
+  #probeAt = 0
+  #problems: readonly { readonly violin: ViolinId; readonly what: string; readonly text: string }[] = []
+
+  /** Calls `report` once for each new warning. */
+  constructor(report: (problem: string) => void) {
+    this.#report = report
+    this.#loop.repeat(lookEveryMs)
+  }
+
+  /** Adds a function that returns the current passages of some doors. It must be cheap. */
+  declare(passages: Declaration['passages']): void {
+    this.#declarations.add({ passages })
+  }
+
+  /** Probes a passage now, and until the result is called. `onResult` gets why it is dropped; empty: it passes. */
+  async watch(passage: Passage, onResult: (problem: string) => void): Promise<() => void> {
+    const declaration = { passages: () => [passage], onResult }
+    this.#declarations.add(declaration)
+    await this.#probeNow()
+    return () => void this.#declarations.delete(declaration)
+  }
+
+  /** Probes, and returns the problems of one VIOLIN or of all, each with its remedy. Never rejects. */
+  async warnings(violin?: ViolinId): Promise<string[]> {
+    await this.#probeNow()
+    const failure = this.#loop.failureOf('probes')
+    return failure === null ? this.#warningsOf(violin) : [describeFailure(failure)]
+  }
+
+  /** Returns why the last probe of a passage was dropped; undefined: it was not. */
+  lastWarning({ what }: Passage): string | undefined {
+    return this.#problems.find((one) => one.what === what)?.text
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close()
+  }
+
+  #warningsOf(violin?: ViolinId): string[] {
+    return this.#problems
+      .filter((one) => violin === undefined || one.violin === violin)
+      .map(({ text }) => text)
+  }
+
+  #probeNow(): Promise<void> {
+    this.#probed = ''
+    return this.#loop.update()
+  }
+
+  async #check(): Promise<void> {
+    const all = [...this.#declarations].flatMap((door) =>
+      door.passages().map((passage) => ({ door, passage }))
+    )
+    const passages = all.map(({ passage }) => passage)
+    if (all.length === 0) {
+      this.#probed = ''
+      this.#problems = []
+      return this.#loop.setFailure('probes', null)
+    }
+    const foreign = await this.#foreignRules()
+    const hasLegacyRules = /^filter$/m.test(readOrEmpty('/proc/net/ip_tables_names'))
+    const state = JSON.stringify([passages, foreign, hasLegacyRules])
+    if (state === this.#probed && performance.now() < this.#probeAt) return
+    this.#probed = state
+    this.#probeAt = performance.now() + probeAgainMs.uncertain
+    const results = foreign === '' && !hasLegacyRules ? [] : await probePassages(passages, hasLegacyRules)
+    if (!hasLegacyRules && results.every((one) => one === ''))
+      this.#probeAt = performance.now() + probeAgainMs.passing
+    this.#loop.setFailure('probes', null)
+    const known = this.#warningsOf()
+    this.#problems = passages.flatMap(({ violin, what }, index) => {
+      const text = results[index] ?? ''
+      return violin === undefined || text === '' ? [] : { violin, what, text }
+    })
+    for (const text of this.#warningsOf()) if (!known.includes(text)) this.#report(text)
+    for (const [index, { door }] of all.entries())
+      if (this.#declarations.has(door)) door.onResult?.(results[index] ?? '')
+  }
+
+  async #foreignRules(): Promise<string> {
+    const generation = rulesetGeneration()
+    if (generation !== this.#ruleset.generation) {
+      const ruleset = await runIn(null, [programPath('nft'), '--stateless', '--terse', 'list', 'ruleset'])
+      this.#ruleset = { generation, foreign: foreignTables(ruleset) }
+    }
+    return this.#ruleset.foreign
+  }
+}
+
+function describeFailure(failure: string): string {
+  return `cannot probe the other firewalls of this host: ${failure}; see docs/reference/firewalls.md`
+}
