@@ -144,7 +144,7 @@ function checkpointMethods({
 
 function networkReports(
   parts: DaemonParts
-): Pick<Service, 'networks' | 'network' | 'networkRules' | 'explainAccess'> {
+): Pick<Service, 'networks' | 'network' | 'firewalls' | 'networkRules' | 'explainAccess'> {
   return {
     networks: () => listNetworks(parts),
     firewalls: async () => ({

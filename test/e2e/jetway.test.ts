@@ -343,8 +343,10 @@ test('reports a firewall that drops the traffic of a jetway, with the remedy', a
     /allow it: iptables -I FORWARD -i br0 -o br0 -j ACCEPT/
   )
   await nft('insert rule ip filter FORWARD iifname "vj*" accept')
+  refused(await h1.runViolin(['jetway', 'on', 'beside/out']), /drops the answers to its traffic/)
+  await nft('insert rule ip filter FORWARD oifname "vj*" accept')
   await h1.violin('jetway', 'on', 'beside/out')
-  // Answers are still dropped.
+  await nft('flush chain ip filter FORWARD', 'insert rule ip filter FORWARD iifname "vj*" accept')
   await until(
     'told of',
     async () => {

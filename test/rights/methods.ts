@@ -128,7 +128,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
   },
   'own host': {
     ...withoutFields('about', 'folder', 'hosts', 'checkNetwork', 'invites', 'reloadSettings'),
-    ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit'),
+    ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit', 'firewalls'),
     rename: ({ api }) => api.rename({ name: 'actor' }),
     drain: ({ api }) => api.drain({ off: true, timeoutMs }),
     previewSetting: ({ api }) => api.previewSetting({ name: 'vms', value: '1' }),

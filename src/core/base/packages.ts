@@ -79,6 +79,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   systemctl: systemd,
   'systemd-run': systemd,
   tail: { name: 'coreutils' },
+  tc: { name: 'iproute2', dnf: 'iproute-tc' },
   tar: { name: 'tar' },
   taskset: utilLinux,
   timeout: { name: 'coreutils' },

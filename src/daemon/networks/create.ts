@@ -9,7 +9,7 @@ import { Attachments } from '../attach/attachments.ts'
 import type { Topologies } from '../violins/topologies.ts'
 import { Exits } from './exits.ts'
 import { JoinedNetworks } from './joined-networks.ts'
-import { declarePassages } from './member-passages.ts'
+import { memberPassages } from './member-passages.ts'
 import { NetworkAdmission } from './joins/network-admission.ts'
 import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
@@ -88,7 +88,7 @@ export function createNetworks(
     new Exits({ ...attaching, dir, settings, memberships, changes, joined, admission }),
     (one) => one.upkeep.close()
   )
-  declarePassages(doors.firewalls, memberships, exits.upkeep, self)
+  doors.firewalls.declare(() => memberPassages({ self, memberships, joined, exits: exits.upkeep }))
   const networks = new Networks({
     ...attaching,
     attachments,

@@ -17,7 +17,7 @@ import { type Attachment, probe, probeEveryMs, probeNames, probeTimeoutMs } from
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { type ExitNetwork, type ExitParts, ExitUpkeep } from './exit-upkeep.ts'
-import { memberPassages } from './member-passages.ts'
+import { passagesAsExit } from './member-passages.ts'
 import { joinedOrOwned } from './find-network.ts'
 import type { NetworkAdmission } from './joins/network-admission.ts'
 
@@ -172,7 +172,7 @@ export class Exits {
     if (!isAllowed) return own(`offered; ${approvalHint(network)}`)
     const { doors, host } = this.#parts
     if (
-      memberPassages(network, host.identity.id).exit.some(
+      passagesAsExit(network, host.identity.id).some(
         (one) => doors.firewalls.lastWarning(one) !== undefined
       )
     )

@@ -3,6 +3,7 @@ import { isAtSite, withRoutersOfSites } from '#core/access/sites.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
 import { exitProbe } from '#core/networks/exits.ts'
+import type { ForwardSide } from '#core/doors/forward-rules.ts'
 import type { HostsRow } from '#core/doors/hosts-file.ts'
 import { domainOf, type OwnerNames, zoneOf } from '#core/doors/zone.ts'
 import { hostsRows, usedNames } from '#core/names/owner-names.ts'
@@ -140,6 +141,11 @@ export class JoinedNetworks {
     return routes.flatMap(({ to, via }) =>
       via !== '' && isProbe(to) ? [] : { to, via: via === '' ? null : via }
     )
+  }
+
+  /** Returns what this host forwards on an interface. */
+  forwardSideOf(device: string): ForwardSide | undefined {
+    return this.#forwarding.sides.get(device)
   }
 
   /** Joins the subnets of a version that was applied on this host. */

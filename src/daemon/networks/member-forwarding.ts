@@ -16,6 +16,8 @@ export interface ForwardPlan extends Omit<ForwardSide, 'accepted' | 'bridges'> {
 }
 
 export class MemberForwarding {
+  /** What each interface forwards. */
+  readonly sides: Map<string, ForwardSide> = new Map()
   readonly #onChange: () => void
   /** The rules of each interface as last loaded; empty: it has no table. */
   readonly #loaded = new Map<string, string>()
@@ -51,13 +53,16 @@ export class MemberForwarding {
       if (this.#isClosed || plans.some((plan) => plan.device === device)) continue
       await this.#load(device, '')
       this.#loaded.delete(device)
+      this.sides.delete(device)
     }
     for (const plan of plans) {
       const { device, addresses, site, acceptable } = plan
       const containers = acceptable.length === 0 ? [] : await subnetsOn(bridges)
       const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
       const accepted = (await setAcceptedRoutes({ ...plan, sources }, acceptable)).map(({ to }) => to)
-      await this.#load(device, forwardRules({ ...plan, accepted, bridges }).join('\n'))
+      const side = { ...plan, accepted, bridges }
+      await this.#load(device, forwardRules(side).join('\n'))
+      this.sides.set(device, side)
     }
   }
 

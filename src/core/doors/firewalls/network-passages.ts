@@ -1,6 +1,8 @@
 /** The passages of the doors of a private network. */
+import { isIpv6 } from '../../layout/addresses.ts'
 import { exitResolver } from '../../networks/exits.ts'
 import { exitDnsPort } from '../exit-rules.ts'
+import type { ForwardSide } from '../forward-rules.ts'
 import type { End, Passage } from './passages.ts'
 
 /** Returns the passage from `from` to a name server. */
@@ -23,9 +25,16 @@ export function exitPassages(name: string, members: End, address: string): Passa
   ]
 }
 
-/** Returns the passages of a route to a network behind this host. */
-export function routePassages(name: string, members: End, network: string): Passage[] {
-  return [{ hook: 'forward', what: `traffic from ${name} to ${network}`, from: members, to: { network } }]
+/** Returns the passages of the routes that a member offers. `subnet`: that of the members. */
+export function routePassages(name: string, subnet: string, { device, routes, site, accepted }: Pick<ForwardSide, 'device' | 'routes' | 'site' | 'accepted'>): Passage[] {
+  const nameOf = ({ network }: End): string | undefined => (network === subnet ? name : network)
+  const between = (from: End, to: End): Passage => ({ hook: 'forward', what: `traffic from ${nameOf(from)} to ${nameOf(to)}`, from, to })
+  const remote = [subnet, ...accepted].flatMap((network) => (isIpv6(network) ? [] : { device, network }))
+  return routes.flatMap(({ local: network }) =>
+    site.includes(network)
+      ? remote.flatMap((other) => [between(other, { network }), between({ network }, other)])
+      : between({ device, network: subnet }, { network })
+  )
 }
 
 export function portalPassage(port: number): Passage {

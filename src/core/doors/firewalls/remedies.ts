@@ -8,6 +8,7 @@ interface Match {
   readonly from: End
   readonly to: End
   readonly service?: { readonly protocol: string; readonly port: number }
+  /** Whether they must belong to a known connection. */
   readonly isAnswer?: true
 }
 
@@ -25,7 +26,7 @@ function remedyOf(
   { location, chains }: Blocker,
   onlyAnswers: boolean
 ): [firewall: string, commands: string[]] {
-  const matches = matchesOf(passage).filter(({ isAnswer }) => isAnswer === true || !onlyAnswers)
+  const matches = matchesOf(passage).slice(onlyAnswers ? 1 : 0)
   const hook = passage.hook === 'input' ? 'INPUT' : 'FORWARD'
   const insert = (command: string): string[] => matches.map((match) => withIptables(command, match))
   if (location === null) return ['iptables-legacy', insert(`iptables-legacy -I ${hook}`)]
@@ -45,7 +46,7 @@ function matchesOf(passage: Passage): [Match, ...Match[]] {
   if (passage.hook === 'forward')
     return [
       { from, to: passage.to },
-      { from: passage.to, to: from, isAnswer: true }
+      { from: passage.to, to: from, ...(!isJetway(passage) && { isAnswer: true }) }
     ]
   const { protocols, port } = passage
   return protocols.map((protocol) => ({ from, to: {}, service: { protocol, port } })) as [Match]

@@ -30,8 +30,8 @@ export class FirewallCheck {
   readonly #declarations = new Set<Declaration>()
   readonly #report: (problem: string) => void
   readonly #loop: ReconcileLoop<'probes'> = new ReconcileLoop(
-    () => this.#check().catch((error: unknown) => this.#loop.setFailure('probes', errorData(error).message)),
-    (failure) => this.#report(describeFailure(failure))
+    () => this.#check().catch((error: unknown) => this.#loop.setFailure('probes', describeFailure(error))),
+    (failure) => this.#report(failure)
   )
   #ruleset = { generation: -1, foreign: '' }
   /** The passages and rules of the last probes. */
@@ -62,7 +62,7 @@ export class FirewallCheck {
   async warnings(violin?: ViolinId): Promise<string[]> {
     await this.#probeNow()
     const failure = this.#loop.failureOf('probes')
-    return failure === null ? this.#warningsOf(violin) : [describeFailure(failure)]
+    return failure === null ? this.#warningsOf(violin) : [failure]
   }
 
   /** Returns why the last probe of a passage was dropped; undefined: it was not. */
@@ -75,9 +75,9 @@ export class FirewallCheck {
   }
 
   #warningsOf(violin?: ViolinId): string[] {
-    return this.#problems
-      .filter((one) => violin === undefined || one.violin === violin)
-      .map(({ text }) => text)
+    const problems = this.#problems.filter((one) => violin === undefined || one.violin === violin)
+    // All private networks share the name server of containers.
+    return [...new Set(problems.map(({ text }) => text))]
   }
 
   #probeNow(): Promise<void> {
@@ -125,6 +125,8 @@ export class FirewallCheck {
   }
 }
 
-function describeFailure(failure: string): string {
-  return `cannot probe the other firewalls of this host: ${failure}; see docs/reference/firewalls.md`
+function describeFailure(error: unknown): string {
+  const { code, message, remedy } = errorData(error)
+  const hint = code === 'tool-missing' ? remedy : 'see docs/reference/firewalls.md'
+  return `cannot probe the other firewalls of this host: ${message}; ${hint}`
 }

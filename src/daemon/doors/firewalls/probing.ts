@@ -74,7 +74,7 @@ async function probesOf(passage: Passage, id: number, flows: AsyncDisposableStac
     return address === undefined ? [] : [{ ...first, destination: address, port }]
   }
   const to = await locate(passage.to)
-  if (to === null) return []
+  if (to === null || interfaceIndex(to.device) === 0) return []
   const request = { ...first, destination: to.address }
   const back = { device: to.device, source: to.address, destination: from.address, sourcePort: probePort }
   const answer = { ...first, ...back, id: id + 1, port: id + 1 }
@@ -91,8 +91,9 @@ async function locate(
     // With the mark, the route is not that through an exit.
     const rows = await ipJson('-4', 'route', 'get', address, 'mark', `${bypassMark}`).catch(() => [])
     const [route] = routeRows.parse(rows)
-    if (route !== undefined && route.type === undefined)
-      return { address, device: end.device ?? route.dev, own: route.prefsrc }
+    const device = end.device ?? route?.dev
+    // An address of this host has a type.
+    if (device !== undefined && route?.type === undefined) return { address, device, own: route?.prefsrc }
   }
   return null
 }
