@@ -9,6 +9,7 @@ import { foreignTables } from '#core/doors/firewalls/probes.ts'
 import { readOrEmpty } from '#process/files/read.ts'
 import { programPath } from '#process/programs.ts'
 import { rulesetGeneration } from '#syscalls/jails/ruleset.ts'
+import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
 import { ReconcileLoop } from '../../local/reconcile-loop.ts'
 import { runIn } from '../tools.ts'
 import { probePassages } from './probing.ts'
@@ -37,6 +38,8 @@ export class FirewallCheck {
   /** The passages and rules of the last probes. */
   #probed = ''
   #probeAt = 0
+  /** Counts the requests for probes, so that a check that has already begun answers none. */
+  #requests = 0
   #problems: readonly { readonly violin: ViolinId; readonly what: string; readonly text: string }[] = []
 
   /** Calls `report` once for each new warning. */
@@ -81,7 +84,7 @@ export class FirewallCheck {
   }
 
   #probeNow(): Promise<void> {
-    this.#probed = ''
+    this.#requests++
     return this.#loop.update()
   }
 
@@ -95,9 +98,11 @@ export class FirewallCheck {
       this.#problems = []
       return this.#loop.setFailure('probes', null)
     }
+    // A door that opens again has a new interface of the same name.
+    const inputs = [this.#requests, passages, passages.map(({ from }) => interfaceIndex(from.device ?? ''))]
     const foreign = await this.#foreignRules()
     const hasLegacyRules = /^filter$/m.test(readOrEmpty('/proc/net/ip_tables_names'))
-    const state = JSON.stringify([passages, foreign, hasLegacyRules])
+    const state = JSON.stringify([inputs, foreign, hasLegacyRules])
     if (state === this.#probed && performance.now() < this.#probeAt) return
     this.#probed = state
     this.#probeAt = performance.now() + probeAgainMs.uncertain
