@@ -296,6 +296,8 @@ export class Networks {
     const row = { ...formerMembership, entity, version, admits, ...options, ...accepted }
     await memberships.set(id, row)
     doors.reserve(id, entity, reservationOf(row))
+    // A door that is just opening has the former routes, and must close before this command looks at it.
+    await doors.waitIdle(id)
     reconciler.reconcile()
     await this.#parts.joined.repair(id)
     yield { kind: 'waiting', text: `attaching this host to ${name}` }
