@@ -2798,6 +2798,41 @@ paths:
                   - $ref: "#/components/schemas/Error"
         4XX:
           $ref: "#/components/responses/Failed"
+  /firewalls:
+    post:
+      operationId: firewalls
+      summary: Probes the doors of this host and the DNS of its exit
+      description: Probes the doors of this host and the DNS of its exit. Returns what a firewall drops, each as
+        `problem; remedy`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - warnings
+                    properties:
+                      warnings:
+                        type: array
+                        items:
+                          type: string
+        4XX:
+          $ref: "#/components/responses/Failed"
   /exit:
     post:
       operationId: exit

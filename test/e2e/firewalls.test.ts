@@ -24,7 +24,8 @@ const commandsIn = (output: string): string[] => output.match(/(?<=allow it: ).*
 
 /** Types the commands of an output, after which nothing may be dropped. */
 async function obey(output: string): Promise<void> {
-  for (const command of commandsIn(output)) succeeded(await (command.startsWith('nft') ? home : root).run(['sh', '-c', command]))
+  for (const command of commandsIn(output))
+    succeeded(await (command.startsWith('nft') ? home : root).run(['sh', '-c', command]))
   assert.deepEqual(commandsIn(await home.violin('status')), [])
 }
 
@@ -109,7 +110,6 @@ test('ufw closes the name servers and a portal', async () => {
   await root.sh('iptables -F DOCKER-USER; docker run -d --name app busybox sleep 600')
   const all = await home.violin('status')
   assert.match(all, /ufw prepend allow in on docker0 from 172.17.0.0\/16 to any port 253/)
-  console.log((await home.runViolin(['doctor'])).stdout)
   await obey(all)
   await root.sh('ufw reload')
   await assertTrafficPasses()
@@ -126,7 +126,8 @@ for (const [name, close, open] of [
   ['iptables-legacy', 'iptables-legacy -A FORWARD -j REJECT', 'iptables-legacy -F']
 ] as const)
   test(`rules of ${name}`, async () => {
-    const run = (script: string): Promise<string> => (name === 'nftables' ? sh(home, script) : root.sh(script))
+    const run = (script: string): Promise<string> =>
+      name === 'nftables' ? sh(home, script) : root.sh(script)
     await run(close)
     await obey(await home.violin('status'))
     await assertTrafficPasses()

@@ -125,7 +125,10 @@ function withFirewalld(passage: Passage, chains: readonly string[]): string[] {
   const destination = passage.to.network === undefined ? '' : ` destination address=${passage.to.network}`
   return [
     'firewall-cmd -q --permanent --new-policy=violin',
-    `firewall-cmd -q --permanent --policy=violin --add-ingress-zone=ANY --add-egress-zone=ANY ${richRule(passage.from, destination)}`,
+    // It accepts only one kind of change at a time.
+    ...['--add-ingress-zone=ANY', '--add-egress-zone=ANY', richRule(passage.from, destination)].map(
+      (change) => `firewall-cmd -q --permanent --policy=violin ${change}`
+    ),
     'firewall-cmd --reload'
   ]
 }
