@@ -44,6 +44,7 @@ export type HostProgram =
   | 'systemctl'
   | 'systemd-run'
   | 'tail'
+  | 'tc'
   | 'tar'
   | 'taskset'
   | 'timeout'
