@@ -37,16 +37,23 @@ test('prints the commands for jetways in the program that manages the rule', () 
 test('a site needs both directions to the members and to each other site', () => {
   const routes = [{ local: '10.1.0.0/24', offered: '10.9.0.0/24' }]
   const side = { device: 'violin0', routes, site: ['10.1.0.0/24'], accepted: ['10.2.0.0/24'] }
-  assert.deepEqual(routePassages('net', '10.0.0.0/24', side).map((one) => withUfw(one).split('allow ')[1]), [
-    'in on violin0 from 10.0.0.0/24 to 10.1.0.0/24',
-    'out on violin0 from 10.1.0.0/24 to 10.0.0.0/24',
-    'in on violin0 from 10.2.0.0/24 to 10.1.0.0/24',
-    'out on violin0 from 10.1.0.0/24 to 10.2.0.0/24'
-  ])
+  assert.deepEqual(
+    routePassages('net', '10.0.0.0/24', side).map((one) => withUfw(one).split('allow ')[1]),
+    [
+      'in on violin0 from 10.0.0.0/24 to 10.1.0.0/24',
+      'out on violin0 from 10.1.0.0/24 to 10.0.0.0/24',
+      'in on violin0 from 10.2.0.0/24 to 10.1.0.0/24',
+      'out on violin0 from 10.1.0.0/24 to 10.2.0.0/24'
+    ]
+  )
   assert.deepEqual(candidatesAt({ network: '10.1.0.7/32' }), ['10.1.0.7'])
 })
 
 test('only a filter of another program causes probes', () => {
-  const table = (name: string, type: string): string => `table inet ${name} {\n\tchain c {\n\t\ttype ${type} hook input\n\t}\n}\n`
-  assert.equal(foreignTables(table('violin_x', 'filter') + table('a', 'nat') + table('b', 'filter')), table('b', 'filter'))
+  const table = (name: string, type: string): string =>
+    `table inet ${name} {\n\tchain c {\n\t\ttype ${type} hook input\n\t}\n}\n`
+  assert.equal(
+    foreignTables(table('violin_x', 'filter') + table('a', 'nat') + table('b', 'filter')),
+    table('b', 'filter')
+  )
 })

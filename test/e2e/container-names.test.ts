@@ -103,6 +103,7 @@ test('with systemd-resolved, short names need no configuration', async () => {
 
 test('`network show` prints the line that lets the queries pass ufw', async () => {
   await root.sh('ufw allow in on eth0; docker network create late')
+  await root.sh('docker run -d --network late busybox sleep 600')
   await root.startUfw()
   const flags = '--network late --dns 198.19.0.54 --dns-opt timeout:1 --dns-opt attempts:1'
   assert.equal(await found(flags, 'h1.home.violin.'), '')
@@ -110,7 +111,9 @@ test('`network show` prints the line that lets the queries pass ufw', async () =
   const usual = `docker run --rm --network late busybox nslookup h1.home.violin. ${h1.address} || true`
   assert.match(await root.sh(usual), /NXDOMAIN/)
   const shown = await h2.violin('network', 'show', 'home', '--json')
-  await root.sh(/ufw allow in on br-\w+ to any port 253/.exec(shown)?.[0] ?? assert.fail(shown))
+  await root.sh(
+    /ufw prepend allow in on br-\w+ from \S+ to any port 253/.exec(shown)?.[0] ?? assert.fail(shown)
+  )
   assert.equal(await found(flags, 'h1.home.violin.'), '10.84.3.1')
 })
 

@@ -3,10 +3,9 @@ import * as z from 'zod'
 import { isContainerBridge } from '#core/doors/containers.ts'
 import { bridgesCommand, containerRules, containerTable } from '#core/names/container-rules.ts'
 import { readOrEmpty } from '#process/files/read.ts'
-import { programPath } from '#process/programs.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
 import { OwnedTable } from '../doors/owned-table.ts'
-import { ipJson, runIn } from '../doors/tools.ts'
+import { ipJson } from '../doors/tools.ts'
 import { type DnsServer, type DnsServerOptions, startDnsServer } from './server.ts'
 
 const interfaceRows = z.array(
@@ -50,19 +49,6 @@ export class ContainerNames {
     }
   }
 
-  /** Returns a line for each bridge whose queries another firewall has dropped in the last minute. */
-  async warnings(): Promise<string[]> {
-    if (this.#table === null) return []
-    const { port } = this.#options
-    const [tried, passed] = [await bridgesIn('tried'), await bridgesIn('passed')]
-    return tried
-      .filter((bridge) => !passed.includes(bridge))
-      .map(
-        (bridge) =>
-          `a firewall drops the DNS queries of containers on ${bridge}; open port ${port} there, as with: ufw allow in on ${bridge} to any port ${port}`
-      )
-  }
-
   /** Removes the rules and stops the servers, until the next update. */
   async close(): Promise<void> {
     this.#monitor?.close()
@@ -99,9 +85,4 @@ async function findPlaces(): Promise<ReadonlyMap<string, Place>> {
       places.set(`${row.ifindex} ${address}`, { address, device: row.ifname })
   }
   return places
-}
-
-async function bridgesIn(set: string): Promise<string[]> {
-  const text = await runIn(null, [programPath('nft'), `list set ${containerTable} ${set}`]).catch(() => '')
-  return text.split('"').filter(isContainerBridge)
 }

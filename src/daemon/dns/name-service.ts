@@ -85,9 +85,9 @@ export class NameService {
   }
 
   /** Returns why containers have no names. */
-  async containerWarnings(): Promise<string[]> {
+  containerWarnings(): string[] {
     const failure = this.#loop.failureOf('containers')
-    return failure === null ? this.#containers.warnings() : [failure]
+    return failure === null ? [] : [failure]
   }
 
   /**

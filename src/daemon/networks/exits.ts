@@ -172,9 +172,7 @@ export class Exits {
     if (!isAllowed) return own(`offered; ${approvalHint(network)}`)
     const { doors, host } = this.#parts
     if (
-      passagesAsExit(network, host.identity.id).some(
-        (one) => doors.firewalls.lastWarning(one) !== undefined
-      )
+      passagesAsExit(network, host.identity.id).some((one) => doors.firewalls.lastWarning(one) !== undefined)
     )
       return own('another firewall on this host drops its traffic')
     return own(typeof attachment === 'string' ? 'not attached' : this.upkeep.failureOf(id))

@@ -110,13 +110,13 @@ export class JoinedNetworks {
   }
 
   /** Returns which names of a network this host and its containers cannot look up, and why. */
-  async nameWarnings(id: ViolinId): Promise<string[]> {
+  nameWarnings(id: ViolinId): string[] {
     const { nameService, doors } = this.#parts
     const member = this.#joined().find(({ violin }) => violin.id === id)
     if (member === undefined) return []
     const failure = nameService.failureOf(doors.deviceOf(id, member.entity) ?? '')
     const unused = this.#ownerNames(member).warnings
-    return [...(failure === null ? [] : [failure]), ...unused, ...(await nameService.containerWarnings())]
+    return [...(failure === null ? [] : [failure]), ...unused, ...nameService.containerWarnings()]
   }
 
   /** Adds the owner's names to what a client of this host's portal or exit can look up. */

@@ -26,7 +26,10 @@ export function memberPassages({ self, memberships, joined, exits }: Parts): Doo
     const network = exits.network(violin)
     const subnet = network?.subnets.find((one) => !isIpv6(one))
     if (network === null || typeof network.attachment === 'string' || subnet === undefined) return []
-    const { name, attachment: { device, address } } = network
+    const {
+      name,
+      attachment: { device, address }
+    } = network
     const side = joined.forwardSideOf(device)
     return [
       namePassage(`DNS queries from ${name}`, { device, network: subnet }, address, memberDnsPort),
@@ -50,6 +53,11 @@ function containerPassages(): Passage[] {
     if (!isContainerBridge(device) || own?.cidr == null) return []
     const base = ((parseIpv4(own.address) ?? 0) & (parseIpv4(own.netmask) ?? 0)) >>> 0
     const network = own.cidr.replace(own.address, formatIpv4(base))
-    return namePassage(`DNS queries from containers on ${device}`, { device, network }, own.address, memberDnsPort)
+    return namePassage(
+      `DNS queries from containers on ${device}`,
+      { device, network },
+      own.address,
+      memberDnsPort
+    )
   })
 }

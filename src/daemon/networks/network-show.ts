@@ -96,7 +96,7 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     ...overlapWarnings(violin.spec as Spec),
     ...exitWarnings(violin.spec as Spec),
     ...dnsWarnings(violin.spec as Spec),
-    ...(await parts.joined.nameWarnings(violin.id))
+    ...parts.joined.nameWarnings(violin.id)
   ]
   const ipv6 = violin.spec?.lans[0]?.ipv6
   return {

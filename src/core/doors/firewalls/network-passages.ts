@@ -26,9 +26,18 @@ export function exitPassages(name: string, members: End, address: string): Passa
 }
 
 /** Returns the passages of the routes that a member offers. `subnet`: that of the members. */
-export function routePassages(name: string, subnet: string, { device, routes, site, accepted }: Pick<ForwardSide, 'device' | 'routes' | 'site' | 'accepted'>): Passage[] {
+export function routePassages(
+  name: string,
+  subnet: string,
+  { device, routes, site, accepted }: Pick<ForwardSide, 'device' | 'routes' | 'site' | 'accepted'>
+): Passage[] {
   const nameOf = ({ network }: End): string | undefined => (network === subnet ? name : network)
-  const between = (from: End, to: End): Passage => ({ hook: 'forward', what: `traffic from ${nameOf(from)} to ${nameOf(to)}`, from, to })
+  const between = (from: End, to: End): Passage => ({
+    hook: 'forward',
+    what: `traffic from ${nameOf(from)} to ${nameOf(to)}`,
+    from,
+    to
+  })
   const remote = [subnet, ...accepted].flatMap((network) => (isIpv6(network) ? [] : { device, network }))
   return routes.flatMap(({ local: network }) =>
     site.includes(network)
