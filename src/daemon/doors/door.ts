@@ -1,10 +1,10 @@
 /** A door connects a vLAN to this host's network: a TAP whose other end is on this host. */
 import type { ViolinId } from '#core/base/ids.ts'
+import type { Passage } from '#core/doors/firewalls/passages.ts'
 import { namespaceInterfaces } from '#core/doors/jetway-rules.ts'
 import type { SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
-import type { FirewallCheck } from './firewalls/firewall-check.ts'
 
 /** Settings of a door. */
 export interface DoorPlan {
@@ -27,7 +27,8 @@ export interface DoorPlan {
   readonly leaseKey: string | null
   /** Returns the current address of a machine on the vLAN; null: it has none. */
   readonly addressOf: (entity: string) => string | null
-  readonly firewalls: Pick<FirewallCheck, 'watch'>
+  /** The check of other firewalls (firewalls/firewall-check.ts). */
+  readonly firewalls: { watch(passage: Passage, onResult: (problem: string) => void): Promise<() => void> }
   /** Reports why the open door passes no traffic; an empty reason: traffic passes again. */
   readonly onBlocked: (why: string) => void
   /** Reports the addresses of an attached host with their prefix lengths. */

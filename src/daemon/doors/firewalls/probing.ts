@@ -141,13 +141,11 @@ async function traceProbes(device: string, probes: readonly Probe[]): Promise<st
   await runIn(null, [programPath('tc'), '-batch', '-'], `${redirectCommands(device, probes).join('\n')}\n`)
   let trace = ''
   const ended = new AbortController()
-  cleanup.adopt(
-    traceNft((text) => (trace = text), ended.signal).finally(() => ended.abort()),
-    (tracing) => {
-      ended.abort()
-      return tracing
-    }
-  )
+  const tracing = traceNft((text) => (trace = text), ended.signal).finally(() => ended.abort())
+  cleanup.defer(() => {
+    ended.abort()
+    return tracing
+  })
   const deadline = performance.now() + commandMs
   // A marker stays on the TAP. The first shows that nft listens, and the second that it has printed all probes.
   const mark = async (id: number): Promise<void> => {
