@@ -85,6 +85,8 @@ test('the hosts of a site reach a member with their own addresses, once operator
 })
 
 test('no other host, LAN or member can pose as a host of the site, or as its router', async () => {
+  assert.equal(await arrives(guest, till, '192.168.1.9'), true)
+  assert.equal(await arrives(guest, till, '192.168.1.9', atHome), false)
   for (const source of ['192.168.1.10', '10.84.3.2', '10.84.3.3', '203.0.113.7'])
     assert.equal(await arrives(till, home, atHome, source), false, source)
   for (const source of ['192.168.2.9', '192.168.1.9'])

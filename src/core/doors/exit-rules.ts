@@ -57,6 +57,7 @@ export function exitRules({ device, subnets, address, routes, closed, forwardsIp
     ]),
     ...chain(table, 'forward', 'filter hook forward priority -20', [
       `oifname "${device}" ct direction reply meta mark set ${carriedMark} accept`,
+      ...matching('saddr', subnets).map((packets) => `iifname != "${device}" ${packets} drop`),
       `iifname != "${device}" accept`,
       // For a container or the site (forward-rules.ts).
       `meta mark ${carriedMark} accept`,

@@ -81,6 +81,15 @@ export function forwardRules(side: ForwardSide): string[] {
       )
     ),
     ...chain(table, 'forward', 'filter hook forward priority -30', [
+      // Other firewalls may accept members and sites by their addresses alone.
+      ...all(
+        `iifname != "${device}"`,
+        [
+          ...matching('saddr', side.subnets),
+          ...all(matching('saddr', accepted), matching('daddr', side.site))
+        ],
+        'drop'
+      ),
       // The mark would open the other door, too. An invalid packet would leave without its translation.
       ...all([`${from} oifname`, `${to} iifname`], [`"${attachedPrefix}*"`, `"${jetwayPrefix}*"`], 'accept'),
       'ct state invalid accept',
