@@ -2,7 +2,7 @@
 import * as z from 'zod'
 import { isContainerBridge } from '#core/doors/containers.ts'
 import { bridgesCommand, containerRules, containerTable } from '#core/names/container-rules.ts'
-import { readOrEmpty } from '#process/files/read.ts'
+import { containerBridges } from '../doors/container-bridges.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
 import { OwnedTable } from '../doors/owned-table.ts'
 import { ipJson } from '../doors/tools.ts'
@@ -32,8 +32,7 @@ export class ContainerNames {
 
   /** Serves the present bridges. Starts no process on a host without one. Throws ViolinError, SyscallError. */
   async update(): Promise<void> {
-    const interfaces = readOrEmpty('/proc/self/net/dev').match(/[^\s:]+(?=:)/g) ?? []
-    if (!interfaces.some(isContainerBridge)) return this.close()
+    if (containerBridges().length === 0) return this.close()
     if (this.#isCurrent && this.#monitor !== null && this.#table !== null) return
     const changed = (): void => {
       this.#isCurrent = false

@@ -1,12 +1,11 @@
 /** Installs the accepted routes of this host's private networks, and the packet filters for its containers and its site. */
-import { isContainerBridge } from '#core/doors/containers.ts'
 import { forwardRules, type ForwardSide, forwardTableOf } from '#core/doors/forward-rules.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
-import { readOrEmpty } from '#process/files/read.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ownRoutes } from '../doors/attached.ts'
+import { containerBridges } from '../doors/container-bridges.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
 import { deleteTable, hasRules, nft } from '../doors/tools.ts'
 
@@ -83,10 +82,6 @@ export class MemberForwarding {
     const forget = (): void => void (this.#monitor = null)
     this.#monitor = isNeeded ? monitorNetwork('routing', this.#onChange, forget) : null
   }
-}
-
-function containerBridges(): string[] {
-  return (readOrEmpty('/proc/net/dev').match(/\S+(?=:)/g) ?? []).filter(isContainerBridge).toSorted()
 }
 
 async function subnetsOn(bridges: readonly string[]): Promise<string[]> {
