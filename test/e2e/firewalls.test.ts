@@ -68,6 +68,8 @@ test('a route and an exit beside Docker', async () => {
   )
   assert.equal(await root.sh('iptables -S'), before)
   assert.deepEqual(commandsIn(await home.violin('network', 'show', 'net')), commandsIn(joined))
+  const { stdout: examined } = await home.runViolin(['doctor'])
+  assert.ok(commandsIn(examined).includes(commandsIn(joined)[0] ?? ''), examined)
   await root.sh(commandsIn(joined)[0]?.split('; ')[0] ?? '')
   const status = await home.violin('status')
   assert.match(status, /drops the answers to traffic from net/)
