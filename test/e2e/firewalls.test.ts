@@ -16,10 +16,10 @@ await createNetwork()
 await office.violin('network', 'join', 'net', '--accept-routes')
 const [member] = /10\.84\.3\.\d+/.exec(await sh(office, 'ip -4 -brief address show violin0')) ?? []
 await home.violin('settings', 'set', 'exit', 'true')
-// Counts probes, and ICMP errors about packets of their length.
-await internet.sh(`nft 'table inet watch { counter leaks {}
+// Lists probes, and ICMP errors about packets of their length.
+await internet.sh(`nft 'table inet probes {
   set seen { type ipv4_addr . ipv4_addr . inet_proto . inet_service . inet_service; flags dynamic; }
-  chain leak { counter name leaks; add @seen { ip saddr . ip daddr . ip protocol . th sport . th dport }; }
+  chain leak { add @seen { ip saddr . ip daddr . ip protocol . th sport . th dport }; }
   chain wire { type filter hook prerouting priority -400
   udp length 12 jump leak; icmp type != { echo-request, echo-reply } @th,80,16 32 jump leak; }; }'`)
 
@@ -157,7 +157,10 @@ test('firewalld, after a daemon has adopted the interface', async () => {
 })
 
 test('no probe has left the host, and none leaves a trace', async () => {
-  assert.equal(await internet.leaks(), 0, await internet.sh('nft list set inet watch seen'))
+  const seen = () => internet.sh('nft list set inet probes seen')
+  assert.doesNotMatch(await seen(), /elements/)
+  await sh(home, `bash -c 'echo abc >/dev/udp/${site.host}/9'`)
+  assert.match(await seen(), /elements/)
   await home.violin('network', 'leave', 'net')
   assert.deepEqual(commandsIn(await home.violin('status')), [])
   assert.doesNotMatch(await sh(home, 'nft list tables; ip -brief link'), /violin|vj/)
