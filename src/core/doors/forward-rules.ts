@@ -31,85 +31,87 @@ export function forwardTableOf(device: string): string {
 
 /** Returns rules that replace the table of a member; none: it needs no table. */
 export function forwardRules(side: ForwardSide): string[] {
-  const { device, bridges, routes, accepted, addresses } = side
-  if (bridges.length + routes.length === 0) return []
-  const table = `inet ${forwardTableOf(device)}`
-  const [from, to] = [`iifname "${device}"`, `oifname "${device}"`]
-  const mapped = routes.filter(
+  if (side.bridges.length + side.routes.length === 0) return []
+  const table = `inet ${forwardTableOf(side.device)}`
+  const { from, to, fromSite, fromContainers } = matchesOf(side)
+  const mapped = side.routes.filter(
     ({ local, offered }) => local !== offered && !side.subnets.some((own) => overlapsText(own, offered))
   )
-  const containers = bridges.length === 0 ? [] : [`{ ${bridges.map((name) => `"${name}"`).join(', ')} }`]
-  const [fromContainers, toContainers] = [all('iifname', containers), all('oifname', containers)]
-  const toNetwork = matching('daddr', [...side.subnets, ...accepted])
-  const isPublished = all('ct status dnat ct original', matching('daddr', addresses))
-  // A router's own address on its LAN is part of the route.
-  const isReached = [
-    ...isPublished,
-    ...all(
-      'ct status dnat ct original',
-      matching(
-        'daddr',
-        routes.map(({ local }) => local)
-      )
-    )
-  ]
-  const fromSite = all(matching('saddr', side.site), ipv4Only(toNetwork))
+  const inwards = mapped.map(
+    ({ local, offered }) =>
+      `${from} ip daddr ${offered} dnat ip prefix to ip daddr map { ${offered} : ${local} }`
+  )
+  const outwards = mapped.map(
+    ({ local, offered }) => `${to} ip saddr ${local} snat ip prefix to ip saddr map { ${local} : ${offered} }`
+  )
   return [
     `add table ${table}`,
     `delete table ${table}`,
     `add table ${table}`,
-    ...chain(table, 'sources', 'filter hook prerouting priority -150', [
-      // The uplink or a container must not pose as a host of the site.
-      ...all('iifname != "lo"', fromSite, 'fib saddr . iif oif missing drop'),
-      ...all(isPublished, 'accept'),
-      ...all('ct original', matching('daddr', side.site), 'accept'),
-      // A container answers where the request arrived.
-      ...all(
-        fromContainers,
-        'ct status dnat ct direction reply',
-        matching('daddr', accepted),
-        `meta mark set ${bypassMark}`
-      )
-    ]),
-    ...chain(
-      table,
-      'prerouting',
-      'nat hook prerouting priority -110',
-      mapped.map(
-        ({ local, offered }) =>
-          `${from} ip daddr ${offered} dnat ip prefix to ip daddr map { ${offered} : ${local} }`
-      )
-    ),
-    ...chain(table, 'forward', 'filter hook forward priority -30', [
-      // Other firewalls may accept members and sites by their addresses alone.
-      ...all(
-        `iifname != "${device}"`,
-        [
-          ...matching('saddr', side.subnets),
-          ...all(matching('saddr', accepted), matching('daddr', side.site))
-        ],
-        'drop'
-      ),
-      // The mark would open the other door, too. An invalid packet would leave without its translation.
-      ...all([`${from} oifname`, `${to} iifname`], [`"${attachedPrefix}*"`, `"${jetwayPrefix}*"`], 'accept'),
-      'ct state invalid accept',
-      ...all(to, fromSite, pass),
-      ...all(from, matching('saddr', accepted), matching('daddr', side.site), pass),
-      ...all(from, toContainers, [...isReached, 'ct direction reply'], pass),
-      ...all(to, fromContainers, [...isReached, ...all('ct direction original', toNetwork)], pass),
-      // The door passes established connections, also those of a site that has lost its permission.
-      `${to} ct direction original drop`
-    ]),
+    ...chain(table, 'sources', 'filter hook prerouting priority -150', sourceRules(side)),
+    ...chain(table, 'prerouting', 'nat hook prerouting priority -110', inwards),
+    ...chain(table, 'forward', 'filter hook forward priority -30', markingRules(side)),
     ...chain(table, 'postrouting', 'nat hook postrouting priority 90', [
-      ...mapped.map(
-        ({ local, offered }) =>
-          `${to} ip saddr ${local} snat ip prefix to ip saddr map { ${local} : ${offered} }`
-      ),
+      ...outwards,
       // The first translation counts. This one changes nothing, and so keeps a router from masquerading its LAN here.
       ...all(to, fromSite, 'snat ip to ip saddr'),
       ...all(to, fromContainers, 'masquerade')
     ])
   ]
+}
+
+function sourceRules(side: ForwardSide): string[] {
+  const { fromSite, fromContainers } = matchesOf(side)
+  const answers = all(fromContainers, 'ct status dnat ct direction reply', matching('daddr', side.accepted))
+  return [
+    // The uplink or a container must not pose as a host of the site.
+    ...all('iifname != "lo"', fromSite, 'fib saddr . iif oif missing drop'),
+    // A container answers where the request arrived.
+    ...all(translatedFrom([...side.addresses, ...side.site]), 'accept'),
+    ...all(answers, `meta mark set ${bypassMark}`)
+  ]
+}
+
+function markingRules(side: ForwardSide): string[] {
+  const { from, to, fromSite, toNetwork, fromContainers, toContainers } = matchesOf(side)
+  const betweenSites = all(matching('saddr', side.accepted), matching('daddr', side.site))
+  // A router's own address on its LAN is part of the route.
+  const published = translatedFrom([...side.addresses, ...side.routes.map(({ local }) => local)])
+  return [
+    // Other firewalls may accept members and sites by their addresses alone.
+    ...all(`iifname != "${side.device}"`, [...matching('saddr', side.subnets), ...betweenSites], 'drop'),
+    // The mark would open the other door, too. An invalid packet would leave without its translation.
+    ...all([`${from} oifname`, `${to} iifname`], [`"${attachedPrefix}*"`, `"${jetwayPrefix}*"`], 'accept'),
+    'ct state invalid accept',
+    ...all(to, fromSite, pass),
+    ...all(from, betweenSites, pass),
+    ...all(from, toContainers, [...published, 'ct direction reply'], pass),
+    ...all(to, fromContainers, [...published, ...all('ct direction original', toNetwork)], pass),
+    // The door passes established connections, also those of a site that has lost its permission.
+    `${to} ct direction original drop`
+  ]
+}
+
+/** Each list has alternatives, and an empty one matches no packet. */
+type Matches = Record<'from' | 'to', string> &
+  Record<'fromSite' | 'toNetwork' | 'fromContainers' | 'toContainers', string[]>
+
+function matchesOf({ device, bridges, subnets, accepted, site }: ForwardSide): Matches {
+  const containers = bridges.length === 0 ? [] : [`{ ${bridges.map((name) => `"${name}"`).join(', ')} }`]
+  const toNetwork = matching('daddr', [...subnets, ...accepted])
+  return {
+    from: `iifname "${device}"`,
+    to: `oifname "${device}"`,
+    toNetwork,
+    fromSite: all(matching('saddr', site), ipv4Only(toNetwork)),
+    fromContainers: all('iifname', containers),
+    toContainers: all('oifname', containers)
+  }
+}
+
+/** Matches the connections whose destination was in these networks before its translation. */
+function translatedFrom(networks: readonly string[]): string[] {
+  return all('ct status dnat ct original', matching('daddr', networks))
 }
 
 /** Returns a rule for each way to choose one text of each part. */
