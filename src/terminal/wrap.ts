@@ -16,7 +16,7 @@ export function wrap(text: string, width: number, at: Breaks = 'words'): string[
 }
 
 /** Matches a command that a message suggests, or else a word. Those for a firewall end their message. */
-const messagePart = /(?<=allow it: |with ufw: ).+|`[^`]*`\S*|violin [^;,`]*[;,]?|\S+/g
+const messagePart = /(?<=allow it: |close it: |with ufw: ).+|`[^`]*`\S*|violin [^;,`]*[;,]?|\S+/g
 
 /** Splits a message into lines between words. Cuts no word and no command, so that users can copy them. */
 export function wrapMessage(text: string, width: number): string[] {

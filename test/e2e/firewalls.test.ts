@@ -2,15 +2,19 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { exitResolver } from '#core/networks/exits.ts'
-import { createNetwork, exit, home, internet, laptop, office, reports, wan } from './exit-lab.ts'
+import { createNetwork, exit, home, internet, laptop, office, phone, reports, wan } from './exit-lab.ts'
 import { notPublic, seenAs, server, sh } from './exit-world.ts'
 import { ServerRoot } from './server-root.ts'
+import { greet, plugInto } from './site.ts'
 import { apply, succeeded, until } from './world.ts'
 
 const root = await ServerRoot.create(home)
 after(() => root[Symbol.asyncDispose]())
 const site = { network: '192.168.9.0/24', host: notPublic[0] }
-await sh(home, `sysctl -qw net.ipv4.ip_forward=1; ip route add ${site.network} via ${wan.home.gateway}`)
+await sh(
+  home,
+  `sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1; ip route add ${site.network} via ${wan.home.gateway}`
+)
 await internet.sh(`ip route add 10.84.3.0/24 via ${wan.home.ipv4}`)
 await createNetwork()
 await office.violin('network', 'join', 'net', '--accept-routes')
@@ -45,6 +49,7 @@ async function assertTrafficPasses(): Promise<void> {
     () => seenAs(laptop, server.ipv4),
     (seen) => seen === wan.home.ipv4
   )
+  assert.equal(await seenAs(laptop, server.ipv6), wan.home.ipv6)
   await internet.sh(`ping -c 1 -w 5 -I ${site.host} ${member}`)
   assert.ok(await resolves(exitResolver))
   assert.ok(await resolves('10.84.3.1:253'))
@@ -156,12 +161,34 @@ test('firewalld, after a daemon has adopted the interface', async () => {
   await assertTrafficPasses()
 })
 
+test('a mapped route passes firewalld without a warning, and opens no port of its router', async () => {
+  await sh(phone, `ip link delete ${wan.phone.device}`)
+  await root.sh('iptables -P FORWARD ACCEPT')
+  await plugInto(home, phone, '192.168.1')
+  await Promise.all([home, phone].map(greet))
+  await apply(
+    home,
+    (await home.violin('network', 'export', 'net')).replace(
+      /^access:.*(\n .*)*/m,
+      'access: { default: allow }'
+    )
+  )
+  const route = ['--route', '192.168.0.0/22=10.202.0.0/22', '--no-site-to-site']
+  assert.deepEqual(commandsIn(await reports(home, ['network', 'join', 'net', ...route])), [])
+  await until('the LAN', () => seenAs(office, '10.202.1.9'), Boolean)
+  assert.equal(await seenAs(office, '10.202.1.1'), '')
+  // Most of this route leads to the uplink.
+  await root.sh('iptables -I FORWARD -o lan0 -j DROP')
+  assert.match(await home.violin('status'), /drops traffic from net to 192.168.0.0\/22/)
+})
+
 test('no probe has left the host, and none leaves a trace', async () => {
   const seen = () => internet.sh('nft list set inet probes seen')
   assert.doesNotMatch(await seen(), /elements/)
   await sh(home, `bash -c 'echo abc >/dev/udp/${site.host}/9'`)
   assert.match(await seen(), /elements/)
-  await home.violin('network', 'leave', 'net')
+  await root.sh(/close it: (.*)/.exec(await reports(home, ['network', 'leave', 'net']))?.[1] ?? 'false')
+  assert.doesNotMatch(await sh(home, 'nft list ruleset'), /policy_violin/)
   assert.deepEqual(commandsIn(await home.violin('status')), [])
   assert.doesNotMatch(await sh(home, 'nft list tables; ip -brief link'), /violin|vj/)
 })

@@ -71,7 +71,7 @@ test('members reach published ports, and containers reach members and accepted r
 test('a member forwards nothing else, even without the filters of Docker and the kernel', async () => {
   await serve('local', '-p 192.168.2.1:8083:80')
   await docker.sh(`sysctl -qw net.ipv4.conf.all.rp_filter=0; iptables -I DOCKER-USER -j ACCEPT
-    iptables -t nat -A PREROUTING -p udp --dport 9 -d ${atNas} -j DNAT --to 192.168.2.9`)
+    iptables -t nat -A PREROUTING -p udp --dport 7 -d ${atNas} -j DNAT --to 192.168.2.9`)
   await sh(home, `for to in 172.17.0.0/16 192.168.2.0/24; do ip route add $to via ${atNas}; done`)
   for (const place of ['172.17.0.2:80', '192.168.2.1:8083']) {
     assert.equal(await fetched(place, camera), '192.168.2.9')

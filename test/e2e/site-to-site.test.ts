@@ -48,7 +48,7 @@ let file = ''
 const permit = (sites: string, from: string) =>
   apply(
     home,
-    `${file}access: { sites: { ${sites} }, rules: [{ from: [members, ${from}], to: [members, 10.200.0.0/14, 192.168.0.0/16], ports: [8080, 9/udp] }] }`
+    `${file}access: { sites: { ${sites} }, rules: [{ from: [members, ${from}], to: [members, 10.200.0.0/14, 192.168.0.0/16], ports: [8080, 7/udp] }] }`
   )
 
 test('the hosts of a site reach a member with their own addresses, once operator and owner agree', async () => {

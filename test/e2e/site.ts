@@ -29,7 +29,7 @@ export async function greet(host: LabHost): Promise<void> {
   await once(host.spawn([process.execPath, '-e', serverProgram]).stdout as NodeJS.ReadableStream, 'data')
 }
 
-/** Returns whether a datagram to port 9 of `address` reaches the kernel of `to`, whether or not that could answer. */
+/** Returns whether a datagram to port 7 of `address` reaches the kernel of `to`, whether or not that could answer. Port 9 has the probes of its daemon. */
 export async function arrives(
   from: LabHost,
   to: LabHost,
@@ -37,12 +37,12 @@ export async function arrives(
   source?: string
 ): Promise<boolean> {
   const chain = (hook: string, rule: string): string =>
-    `nft 'add table inet trial; add chain inet trial one { type filter hook ${hook}; }; add rule inet trial one udp dport 9 ${rule}'`
+    `nft 'add table inet trial; add chain inet trial one { type filter hook ${hook}; }; add rule inet trial one udp dport 7 ${rule}'`
   await sh(to, chain('prerouting priority -400', 'counter'))
   await sh(
     from,
     `${chain('postrouting priority 400', source === undefined ? 'accept' : `ip saddr set ${source}`)}
-    for _ in 1 2 3 4 5; do bash -c 'echo >/dev/udp/${address}/9'; sleep 0.1; done; nft delete table inet trial`
+    for _ in 1 2 3 4 5; do bash -c 'echo >/dev/udp/${address}/7'; sleep 0.1; done; nft delete table inet trial`
   )
   return /packets [1-9]/.test(await sh(to, 'nft list table inet trial; nft delete table inet trial'))
 }

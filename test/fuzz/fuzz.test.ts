@@ -65,6 +65,7 @@ const own = new Set([
   'cli/verbs/invite.ts parseUses',
   'daemon/membership/founding.ts parseEndpoints',
   'core/class/roster.ts parseRoster',
+  'core/networks/mapped-routes.ts parseOwnRoutes',
   'core/base/text-file.ts decodeSpreadsheetText',
   'core/spec/memory.ts parseMemoryMiB',
   'core/base/duration.ts parseDurationMs'

@@ -50,6 +50,13 @@ export function forwardRules(side: ForwardSide): string[] {
     `add table ${table}`,
     ...chain(table, 'sources', 'filter hook prerouting priority -150', sourceRules(side)),
     ...chain(table, 'prerouting', 'nat hook prerouting priority -110', inwards),
+    // firewalld accepts every translated packet, which would open all ports of the router.
+    ...chain(
+      table,
+      'input',
+      'filter hook input priority -30',
+      all(from, translatedFrom(mapped.map(({ offered }) => offered)), 'ip protocol != icmp drop')
+    ),
     ...chain(table, 'forward', 'filter hook forward priority -30', markingRules(side)),
     ...chain(table, 'postrouting', 'nat hook postrouting priority 90', [
       ...outwards,

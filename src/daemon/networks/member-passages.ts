@@ -43,7 +43,11 @@ export function memberPassages({ self, memberships, joined, exits }: Parts): Doo
 export function passagesAsExit({ id, name, attachment, subnets }: ExitNetwork, self: HostId): Passage[] {
   const network = subnets.find((one) => !isIpv6(one))
   if (typeof attachment === 'string' || network === undefined) return []
-  return exitPassages(name, { device: attachment.device, network }, probeAddressOf(id, self))
+  return exitPassages(
+    name,
+    { device: attachment.device, network, ipv6: subnets.find(isIpv6) },
+    probeAddressOf(id, self)
+  )
 }
 
 /** Node lists only the bridges that have a running container. */

@@ -222,6 +222,7 @@ export class Networks {
         kind: 'warning',
         text: `the names or routes of the private network are still here: ${this.#parts.joined.failure}; the daemon tries again every ${updateAgainMs / 1_000} s`
       }
+    for (const text of await doors.firewalls.leftovers()) yield { kind: 'warning', text }
     const rest =
       isMine && others.length > 0
         ? `; ${others.length} other members keep it until \`violin down ${name}\``

@@ -85,12 +85,11 @@ export class Jetways {
           `${jetway} is refused on ${where}: ${reason}`,
           jetwayRemedy(violin, entity.jetway ?? { bridge: '' }, where)
         )
-      if (state === 'failed')
-        throw new ViolinError(
-          'boot-failed',
-          `${jetway} did not open on ${where}: ${withoutRetryNotice(reason)}`,
-          'see `violin doctor` there'
-        )
+      if (state !== 'failed') continue
+      // A command must end its line, so that users can copy it.
+      const [problem, remedy = 'see `violin doctor` there'] =
+        withoutRetryNotice(reason).split(/; (?=allow it: )/)
+      throw new ViolinError('boot-failed', `${jetway} did not open on ${where}: ${problem}`, remedy)
     }
     throw new ViolinError(
       'timeout',

@@ -39,10 +39,10 @@ export function routePassages(
     to
   })
   const remote = [subnet, ...accepted].flatMap((network) => (isIpv6(network) ? [] : { device, network }))
-  return routes.flatMap(({ local: network }) =>
+  return routes.flatMap(({ local: network, offered }) =>
     site.includes(network)
-      ? remote.flatMap((other) => [between(other, { network }), between({ network }, other)])
-      : between({ device, network: subnet }, { network })
+      ? remote.flatMap((other) => [between(other, { network, offered }), between({ network }, other)])
+      : between({ device, network: subnet }, { network, offered })
   )
 }
 

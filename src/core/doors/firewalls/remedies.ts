@@ -1,4 +1,5 @@
 /** Names the rule that drops a passage, and the command that permits it in the program that manages that rule. */
+import { isIpv6 } from '../../layout/addresses.ts'
 import { jetwayPrefix } from '../interface-names.ts'
 import type { End, InputPassage, Passage } from './passages.ts'
 import type { Blocker } from './probes.ts'
@@ -32,11 +33,18 @@ function remedyOf(
   if (location === null) return ['iptables-legacy', insert(`iptables-legacy -I ${hook}`)]
   if (location.startsWith('inet firewalld ')) return ['firewalld', withFirewalld(passage, chains)]
   // Other chains of ufw remain when it is disabled.
-  if (!onlyAnswers && chains.some((one) => one.startsWith('ufw-user-'))) return ['ufw', [withUfw(passage)]]
+  if (!onlyAnswers && chains.some((one) => one.startsWith('ufw-user-')))
+    return ['ufw', bothFamilies(passage).map(withUfw)]
   // Docker keeps the rules of this chain when it restarts.
   if (chains.includes('DOCKER-USER')) return ['Docker', insert('iptables -I DOCKER-USER')]
   if (location === `ip filter ${hook}`) return ['another firewall', insert(`iptables -I ${hook}`)]
-  return ['another firewall', matches.map((match) => withNft(location, match))]
+  const passages = location.startsWith('inet ') ? bothFamilies(passage) : [passage]
+  return [
+    'another firewall',
+    passages
+      .flatMap((one) => matchesOf(one).slice(onlyAnswers ? 1 : 0))
+      .map((match) => withNft(location, match))
+  ]
 }
 
 function matchesOf(passage: Passage): [Match, ...Match[]] {
@@ -50,6 +58,25 @@ function matchesOf(passage: Passage): [Match, ...Match[]] {
     ]
   const { protocols, port } = passage
   return protocols.map((protocol) => ({ from, to: {}, service: { protocol, port } })) as [Match]
+}
+
+function bothFamilies(passage: Passage): Passage[] {
+  const { from, hook } = passage
+  return hook !== 'forward' || from.ipv6 === undefined
+    ? [passage]
+    : [passage, { ...passage, from: { ...from, network: from.ipv6 } }]
+}
+
+function familyOf(network = ''): 'ip' | 'ip6' {
+  return isIpv6(network) ? 'ip6' : 'ip'
+}
+
+/** Returns a warning if foreign tables have the policy that {@link withFirewalld} suggests. Without a door, nothing checks its sources. */
+export function leftoverWarnings(tables: string): string[] {
+  const command = 'firewall-cmd --permanent --delete-policy=violin; firewall-cmd --reload'
+  return tables.includes('chain filter_FWD_policy_violin ')
+    ? [`firewalld still forwards packets that claim the address of a member; close it: ${command}`]
+    : []
 }
 
 function isJetway({ from }: Passage): boolean {
@@ -83,8 +110,8 @@ function withNft(location: string, { from, to, service, isAnswer }: Match): stri
   const match = options({
     [isBridge ? 'meta ibrname' : 'iifname']: nameOf(from),
     [isBridge ? 'meta obrname' : 'oifname']: nameOf(to),
-    'ip saddr': from.network,
-    'ip daddr': to.network,
+    [`${familyOf(from.network)} saddr`]: from.network,
+    [`${familyOf(to.network)} daddr`]: to.network,
     [`${service?.protocol} dport`]: service?.port,
     'ct state': isAnswer && 'established,related'
   })
@@ -126,9 +153,11 @@ function withFirewalld(passage: Passage, chains: readonly string[]): string[] {
   return [
     'firewall-cmd -q --permanent --new-policy=violin',
     // It accepts only one kind of change at a time.
-    ...['--add-ingress-zone=ANY', '--add-egress-zone=ANY', richRule(passage.from, destination)].map(
-      (change) => `firewall-cmd -q --permanent --policy=violin ${change}`
-    ),
+    ...[
+      '--add-ingress-zone=ANY',
+      '--add-egress-zone=ANY',
+      ...bothFamilies(passage).map(({ from }) => richRule(from, destination))
+    ].map((change) => `firewall-cmd -q --permanent --policy=violin ${change}`),
     'firewall-cmd --reload'
   ]
 }
@@ -142,5 +171,5 @@ function openPorts({ from, port, protocols }: InputPassage): string[] {
 }
 
 function richRule({ network }: End, match: string): string {
-  return `--add-rich-rule='rule family=ipv4 source address=${network}${match} accept'`
+  return `--add-rich-rule='rule family=${familyOf(network) === 'ip' ? 'ipv4' : 'ipv6'} source address=${network}${match} accept'`
 }

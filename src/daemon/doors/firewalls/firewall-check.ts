@@ -6,6 +6,7 @@ import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { Passage } from '#core/doors/firewalls/passages.ts'
 import { foreignTables } from '#core/doors/firewalls/probes.ts'
+import { leftoverWarnings } from '#core/doors/firewalls/remedies.ts'
 import { readOrEmpty } from '#process/files/read.ts'
 import { programPath } from '#process/programs.ts'
 import { rulesetGeneration } from '#syscalls/jails/ruleset.ts'
@@ -71,6 +72,11 @@ export class FirewallCheck {
   /** Returns why the last probe of a passage was dropped; undefined: it was not. */
   lastWarning({ what }: Passage): string | undefined {
     return this.#problems.find((one) => one.what === what)?.text
+  }
+
+  /** Returns the rules that the operator has typed for a private network, and must remove after leaving it. */
+  async leftovers(): Promise<string[]> {
+    return leftoverWarnings(await this.#foreignRules().catch(() => ''))
   }
 
   close(): Promise<void> {

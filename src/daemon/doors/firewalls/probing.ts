@@ -6,7 +6,8 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
-import { candidatesAt, type End, type Passage } from '#core/doors/firewalls/passages.ts'
+import { isContainerBridge } from '#core/doors/containers.ts'
+import { candidatesAt, type End, offeredAddress, type Passage } from '#core/doors/firewalls/passages.ts'
 import {
   findBlocker,
   type Probe,
@@ -17,12 +18,13 @@ import {
   redirectCommands
 } from '#core/doors/firewalls/probes.ts'
 import { describeBlocker } from '#core/doors/firewalls/remedies.ts'
-import { jetwayPrefix } from '#core/doors/interface-names.ts'
+import { isDoorInterface, jetwayPrefix } from '#core/doors/interface-names.ts'
 import { bypassMark } from '#core/doors/mesh-bypass.ts'
 import { programPath } from '#process/programs.ts'
 import { close } from '#syscalls/libc.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
 import { configureInterface, openTap, sendFrame } from '#syscalls/tap.ts'
+import { ownRoutes } from '../attached.ts'
 import { OwnedTable } from '../owned-table.ts'
 import { commandMs, ipJson, runIn, traceNft } from '../tools.ts'
 
@@ -75,7 +77,7 @@ async function probesOf(passage: Passage, id: number, flows: AsyncDisposableStac
   }
   const to = await locate(passage.to)
   if (to === null || interfaceIndex(to.device) === 0) return []
-  const request = { ...first, destination: to.address }
+  const request = { ...first, destination: offeredAddress(passage.to, to.address) }
   const back = { device: to.device, source: to.address, destination: from.address, sourcePort: probePort }
   const answer = { ...first, ...back, id: id + 1, port: id + 1 }
   return (await trackFlow(answer, flows)) ? [request, answer] : [request]
@@ -87,7 +89,11 @@ async function locate(
 ): Promise<{ address: string; device: string; own?: string | undefined } | null> {
   if (end.address !== undefined && end.device !== undefined)
     return { address: end.address, device: end.device }
-  for (const address of candidatesAt(end)) {
+  const routes = end.device === undefined && end.network !== undefined ? await ownRoutes('-4') : []
+  const lans = routes.flatMap(({ to, dev, table }) =>
+    table !== undefined || isContainerBridge(dev) || isDoorInterface(dev) ? [] : to
+  )
+  for (const address of candidatesAt(end, lans)) {
     // With the mark, the route is not that through an exit.
     const rows = await ipJson('-4', 'route', 'get', address, 'mark', `${bypassMark}`).catch(() => [])
     const [route] = routeRows.parse(rows)
