@@ -8,6 +8,7 @@ services:
     cap_add: [SYS_ADMIN, NET_ADMIN]
     security_opt: [seccomp=unconfined, apparmor=unconfined]
     volumes: ['violin:/var/lib/violin']
+    healthcheck: { test: [CMD, ip, link, show, violin0] }
     restart: unless-stopped
   web:
     image: busybox
