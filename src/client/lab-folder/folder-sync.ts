@@ -152,7 +152,7 @@ async function send(
     if (isGone) base.delete(path)
     else if (done.has(path) && version !== undefined) base.set(path, version)
     else
-      return `${local.fileOf(path)} did not reach the machines: they changed it meanwhile, or have no space`
+      return `${local.fileOf(path)} did not reach the machines: they changed it meanwhile, have no space, or refuse its owner`
     return []
   })
 }

@@ -45,6 +45,8 @@ const checkMarks = 'for mark; do [ -e "$mark" ] || exit; done'
 const imageVersion = 'image'
 const blocked: Entry = { version: null, stamp: '', mode: 0, size: 0, modified: 0 }
 const listedEntry = /^(([\da-f]+) (\d+) (-?\d+) \S+ \S+ \S+) \.(\/.*)$/s
+/** A `netns` machine sees this owner for ids outside its own, and cannot give a file to it. */
+const unmappedOwner = '65534:65534'
 const packFiles = 'exec tar -cf - "$@"'
 /**
  * Reads updates, and prints the number of each one that it made. A file that changed since the list stays.
@@ -52,7 +54,11 @@ const packFiles = 'exec tar -cf - "$@"'
  */
 const applyUpdates = `new=${ownPrefix}new$$ n=0 owns=$1; trap 'rm -f $new' EXIT
 same() { if [ -z "$stamp" ]; then [ ! -e "$path" ]; else [ "$(stat -c '${stampFormat}' "$path")" = "$stamp" ]; fi; }
-own() { [ -z "$owns" ] || { chown "$(stat -c %u:%g "$2" || stat -c %u:%g "\${2%/*}")" "$1"; chmod go-w "$1"; } 2>/dev/null || :; }
+own() {
+  [ -n "$owns" ] || return 0
+  owner=$(stat -c %u:%g "$2" || stat -c %u:%g "\${2%/*}") && chmod go-w "$1" &&
+    { chown $owner "$1" || [ $owner = ${unmappedOwner} ]; }
+}
 while read -r kind mode size stamp && IFS= read -r path; do
   case $kind in
   folder) [ -d "$path" ] || { same && rm -f "$path" && mkdir -p "$path" && own "$path" "\${path%/*}"; };;
