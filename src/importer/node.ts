@@ -39,6 +39,8 @@ export interface NodeOptions {
   readonly missingImages: MissingImages
   /** Converts as release 0.2.0 did (former/script.ts). */
   readonly isFormer?: true
+  /** Whether bound folders follow the lab's folder. */
+  readonly isLive?: boolean
   /** Absent: the lexer. */
   readonly reader?: ScriptReader
 }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { parse } from 'yaml'
+import { giveRouterImage } from '../images/router-image.ts'
 import { exec, inside, meshOf, remove, succeeded, until } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-lab-tools-'))
@@ -133,6 +134,25 @@ test('a node that crashes does not replace newer files of a bound folder, and fi
   await home.violin('save', 'crash')
   assert.equal(read('db/log'), 'start\nwork\n')
   await home.violin('down', 'crash')
+})
+
+test('the bound folder of FRR follows the lab under the image `router`', async () => {
+  await giveRouterImage(home.folder)
+  mkdirSync(join(work, 'frr'))
+  writeFileSync(join(work, 'frr/daemons'), '# for vtysh\nripd=yes\n')
+  writeFileSync(join(work, 'frr/frr.conf'), 'hostname a\n')
+  writeFileSync(join(work, 'frr/vtysh.conf'), '! own\n')
+  assert.doesNotMatch(await apply('frr', 'a: { binds: ["frr:/etc/frr"] }'), /is a copy|not imported/)
+  const vtysh = (...lines: string[]) =>
+    inside(home, 'frr/a', 'vtysh', ...lines.flatMap((line) => ['-c', line]))
+  await vtysh('configure', 'router rip', 'network 10.9.0.0/16', 'do write')
+  await home.violin('save', 'frr')
+  assert.match(read('frr/frr.conf'), /network 10.9.0.0/)
+  writeFileSync(join(work, 'frr/frr.conf'), read('frr/frr.conf').replace('10.9.', '10.8.'))
+  await home.violin('restart', 'frr/a')
+  assert.match(await vtysh('show running-config'), /network 10.8.0.0/)
+  await home.violin('down', 'frr')
+  assert.deepEqual([read('frr/daemons'), read('frr/vtysh.conf')], ['# for vtysh\nripd=yes\n', '! own\n'])
 })
 
 test('a script runs `docker exec` and `docker cp`', async () => {

@@ -1,5 +1,7 @@
 /** Paths of the configuration files of services. In their own module, so that slices need not import the generators. */
 export const frrPath = '/etc/frr/frr.conf'
+export const frrDaemonsPath = '/etc/frr/daemons'
+export const vtyshPath = '/etc/frr/vtysh.conf'
 export const firewallPath = '/etc/nftables.conf'
 export const natPath = '/etc/violin/nat.nft'
 export const dnsmasqPath = '/etc/dnsmasq.conf'

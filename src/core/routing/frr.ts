@@ -91,7 +91,12 @@ function protocolSection(
 }
 
 /** Returns the daemons that a configuration needs or names in a line `! daemons: ospfd bgpd`, zebra first. */
-export function frrDaemons(conf: string): string[] {
-  const named = new Set(/^! daemons: (.*)$/m.exec(conf)?.[1]?.trim().split(/\s+/))
+export function frrDaemons(conf: string, enabled: readonly string[] = []): string[] {
+  const named = new Set([...enabled, ...(/^! daemons: (.*)$/m.exec(conf)?.[1]?.trim().split(/\s+/) ?? [])])
   return ['zebra', ...daemons.flatMap(([name, sign]) => (named.has(name) || sign.test(conf) ? [name] : []))]
+}
+
+/** Returns the daemons that FRR's file `daemons` enables. */
+export function enabledDaemons(list: string): string[] {
+  return Array.from(list.matchAll(/^\s*(\w+d)\s*=\s*["']?(?:yes|1)\b/gm), ([, name = '']) => name)
 }

@@ -8,24 +8,25 @@ import { findByName } from '../base/find-by-name.ts'
 import type { EntityFile, Spec, SpecEntity } from '../spec/spec.ts'
 import { clickStart } from './click.ts'
 import { dnsmasqFiles, dnsmasqServices, type MacOf } from './dnsmasq.ts'
-import { frrConf, frrDaemons } from './frr.ts'
+import { enabledDaemons, frrConf, frrDaemons } from './frr.ts'
 import { multicast6Script } from './multicast6.ts'
 import { natCommands, natRules, natServices } from './nat.ts'
 import {
   dnsmasqPath,
   firewallPath,
+  frrDaemonsPath,
   frrLogPath,
   frrPath,
   frrStartPath,
   multicast6Path,
   natPath,
   resolvPath,
-  rulesPath
+  rulesPath,
+  vtyshPath
 } from './config-paths.ts'
 import { resolverConf } from './resolver.ts'
 import { rulesScript } from './rules.ts'
 
-const vtyshPath = '/etc/frr/vtysh.conf'
 /** One configuration file for all daemons, and no password for vtysh. */
 const vtyshConf = 'service integrated-vtysh-config\nusername root nopassword\n'
 
@@ -180,8 +181,10 @@ export function laterFrrStart(conf: Uint8Array, daemons: readonly string[]): str
 /** Starts FRR with a log, unless its configuration has one. */
 function loggedFrrStart({ files, users }: SpecEntity, conf: EntityFile): string[] {
   const text = latin1Text(conf.data)
+  const list = files.find(({ path }) => path === frrDaemonsPath)
+  const daemons = frrDaemons(text, list === undefined ? [] : enabledDaemons(latin1Text(list.data)))
   const start = (options: string): string[] => [
-    ...frrStart(frrDaemons(text), files.includes(conf), users === true, options),
+    ...frrStart(daemons, files.includes(conf), users === true, options),
     ...(/^mpls lsp /m.test(text) ? reloadLabels : [])
   ]
   if (/^ *log file /m.test(text)) return start('')

@@ -5,6 +5,7 @@ import { systemFolders } from '#topology/files.ts'
 import type { ForeignFile, ForeignFolder, ForeignNode, Notes, Place } from '../foreign.ts'
 import type { Node } from '../node.ts'
 import { frrFolder } from '../services/frr.ts'
+import { vtyshPath } from '#core/routing/config-paths.ts'
 import { bindMark, otherMark } from '#core/files/lab-binds.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
 
@@ -74,6 +75,7 @@ export function withBindMarks(node: Node, notes: Notes): Node {
     const { path, source, place } = bind
     const others = node.files
       .map((file) => file.bind?.path ?? file.path)
+      .concat(node.frr === null ? [] : vtyshPath)
       .filter((one) => one.startsWith(`${path}/`))
     const own = [bindMark(bind), ...others.map(otherMark)]
     const why = own.every(isEntityPath) ? whyCopy(node, bind) : 'its path is too long or not valid'
@@ -95,10 +97,11 @@ function whyCopy(node: Node, { path, source, files }: BoundFolder): string | nul
   if (!takesChanges(source)) return `that folder is hidden or outside the lab; ${remedy}`
   if (node.foreign.disk !== undefined) return 'the node boots its own disk'
   if (systemFolders.test(path)) return 'VIOLIN writes its own files there; bind another folder'
+  if (node.frr !== null && files.includes(node.frr)) return null
   const unchanged = new Set(node.files)
   const isWhole = files.every((file) => unchanged.has(file))
   if (node.frr !== null && (path === frrFolder || !isWhole))
-    return "VIOLIN converts it for its own FRR; get the node's image"
+    return "VIOLIN converts it for its own FRR; get the node's image, or use one frr.conf"
   return isWhole ? null : 'it is read-only in `netns`; use --driver uml'
 }
 

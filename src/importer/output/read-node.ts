@@ -8,6 +8,7 @@ import { imageReference, type MissingImages } from '../container.ts'
 import { withDisk } from '../disk.ts'
 import { type ForeignFile, type ForeignNode, type LabTool, Notes } from '../foreign.ts'
 import {
+  boundFrrConf,
   configOfDaemons,
   findFrr,
   isFrr,
@@ -34,6 +35,7 @@ export function readNode(
     driver: chosen = defaultDriver,
     missingImages,
     isFormer,
+    isLive,
     reader = isFormer ? linePatterns : lexer
   }: NodeOptions
 ): Node {
@@ -47,7 +49,9 @@ export function readNode(
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, writable[index]]))
   // The programs of its own image read all files. In Kathará, scripts and users edit them before FRR starts.
-  const keepsFiles = image !== null || tool === 'kathara'
+  const readsFiles = image !== null || tool === 'kathara'
+  const bound = isLive === true ? boundFrrConf(foreign) : undefined
+  const keepsFiles = readsFiles || bound !== undefined
   const {
     conf: own,
     addresses,
@@ -56,8 +60,8 @@ export function readNode(
   } = findFrr({ ...foreign, files }, keepsFiles ? new Notes() : notes, isFormer === true)
   const services = servicesIn(reader.calls(foreign.commands))
   const startsBare = isFormer !== true && image === null && services.some(({ service }) => isFrr(service))
-  const conf = own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
-  if (own !== null && tool !== null && !keepsFiles) noteAddedDaemons(foreign, own, notes)
+  const conf = bound ?? own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
+  if (own !== null && tool !== null && !readsFiles) noteAddedDaemons(foreign, own, notes)
   const kept = keepsFiles
     ? files
         .filter((file) => image !== null || conf === null || !isGeneratedFrrFile(file))
@@ -80,7 +84,7 @@ export function readNode(
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
     reader,
-    frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
+    frr: image !== null || conf === null ? null : readsFiles ? withChecksum(conf, files) : conf,
     files: withHostsFile(all, foreign, name, tool)
   }
 }

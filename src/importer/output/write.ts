@@ -133,7 +133,7 @@ function writeDraft(
   const isLive = options.isInSync === true && tool !== null && options.reader !== linePatterns
   const bound = isLive ? withOwnBinds(lab.nodes, options.driver) : lab.nodes
   const nodes = bound
-    .map((node) => readNode(node, tool, naming, notes, options))
+    .map((node) => readNode(node, tool, naming, notes, { ...options, isLive }))
     .map((node) => (isLive ? withBindMarks(node, notes) : node))
   const lanNames = nameLans(nodes, naming)
   const { outside = [] } = lab

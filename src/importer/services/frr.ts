@@ -1,7 +1,8 @@
 /** Finds the configuration of FRR, Quagga or Zebra among the files of a node. */
 import { hash } from 'node:crypto'
-import { frrPath } from '#core/routing/config-paths.ts'
-import { frrDaemons } from '#core/routing/frr.ts'
+import { takesChanges } from '#core/files/lab-paths.ts'
+import { frrPath, vtyshPath } from '#core/routing/config-paths.ts'
+import { enabledDaemons, frrDaemons } from '#core/routing/frr.ts'
 import { latin1Text } from '#core/routing/services.ts'
 import type { ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
 import { type Address, type Address6, parseAddress, parseAddress6 } from '../network/subnets.ts'
@@ -126,7 +127,14 @@ export function frrSourcesOf({ files }: Pick<ForeignNode, 'files'>): FrrSources 
 
 /** Returns whether VIOLIN writes a file itself in a node that runs its FRR. */
 export function isGeneratedFrrFile({ path }: ForeignFile): boolean {
-  return path === frrPath || path === `${frrFolder}/vtysh.conf`
+  return path === frrPath || path === vtyshPath
+}
+
+/** Returns the configuration in a bound folder that can follow the lab's. It returns to the lab, so it must not be converted. */
+export function boundFrrConf({ files }: ForeignNode): ForeignFile | undefined {
+  return files.find(
+    ({ path, bind }) => path === frrPath && bind?.path === frrFolder && takesChanges(bind.source)
+  )
 }
 
 /** Adds the checksum by which a machine finds out that the parts of its configuration changed. */
@@ -169,9 +177,7 @@ export function withoutAddressRace(words: readonly string[], conf: ForeignFile |
 
 /** Returns a configuration that only starts the daemons in a file `daemons`, for labs that are configured with vtysh. */
 function emptyConfig(file: ForeignFile): ForeignFile {
-  const enabled = new TextDecoder().decode(file.data).matchAll(/^\s*(\w+d)\s*=\s*["']?(?:yes|1)\b/gm)
-  const names = Array.from(enabled, ([, name = '']) => name).filter((name) => name !== 'zebra')
-  return configOfDaemons(names, file.place)
+  return configOfDaemons(enabledDaemons(new TextDecoder().decode(file.data)), file.place)
 }
 
 /** Returns a configuration that only starts zebra and these daemons. */
