@@ -41,6 +41,7 @@ import type {
   ViolinState,
   WatchRow
 } from './results.ts'
+import type { ClassService } from './classes/service.ts'
 import type { TrashService } from './trash.ts'
 
 export interface InviteRequest {
@@ -107,7 +108,7 @@ export interface CheckRequest {
 }
 
 /** The methods of the local API. Methods throw ViolinError; streams may also throw later. */
-export interface Service extends DeviceService, TrashService {
+export interface Service extends ClassService, DeviceService, TrashService {
   /** Returns who this daemon is, and where it listens. */
   about(request: Record<string, never>): Promise<About>
   /** Checks the folder of this host. `dir` is its path, as the texts of the checks have it. */

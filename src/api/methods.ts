@@ -14,8 +14,8 @@ type AnswerKind<M extends Method> = ReturnType<Service[M]> extends AsyncIterable
 /** Longest request body, bytes: a topology with all of its files, in JSON. */
 export const maxBodyBytes: number = 16 * 1024 * 1024
 
-/** Largest content of a recovery file, as JSON. */
-export const maxRecoveryBytes: number = 64 * 1024 * 1024
+/** Largest content of a recovery file, as JSON. Classes take up to 192 MiB of it. */
+export const maxRecoveryBytes: number = 256 * 1024 * 1024
 
 /** Returns the longest request body of a method, bytes. */
 export function bodyLimitOf(method: Method): number {
@@ -61,6 +61,9 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   emptyTrash: 'value',
   restoreTrash: 'stream',
   readTrash: 'stream',
+  putClass: 'value',
+  addClassResult: 'value',
+  removeStudents: 'value',
   migrate: 'value',
   move: 'stream',
   addNic: 'stream',

@@ -17,6 +17,8 @@ export interface Recovery extends StoredState {
   readonly settings: Readonly<Record<string, unknown>>
   /** File sets of the VIOLINs, each with its contents by name. */
   readonly fileSets?: readonly Readonly<Record<string, string>>[]
+  /** The files of `classes/`, by path. */
+  readonly classFiles?: Readonly<Record<string, string>>
 }
 
 /** A recovery file, without its secrets. */
@@ -27,6 +29,8 @@ export interface RecoverySummary {
   readonly hasRootKey: boolean
   /** Public keys. */
   readonly ownerKeys: readonly string[]
+  /** Names; absent: none. */
+  readonly classes?: readonly string[]
 }
 
 export interface BackupResult extends RecoverySummary {

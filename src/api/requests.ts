@@ -22,6 +22,7 @@ import { containerWords, entityWords, lanWords, placementWords, violinWords } fr
 import { minProbeBytes } from '#core/trace/packet.ts'
 import { maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
 import { checks } from './checks.ts'
+import { classFilePath, classRequests } from './classes/requests.ts'
 import type { NetworkOptions } from './contract.ts'
 import { wireGuardKey } from './devices.ts'
 import { maxBatchItems } from './file-upload.ts'
@@ -69,6 +70,7 @@ export const recovery: z.ZodType<Recovery> = z.object({
   identity: z.record(z.string().regex(identityFileName), z.base64()),
   settings: z.record(z.string(), z.unknown()),
   fileSets: z.array(z.record(z.string().regex(savedFileName), z.base64())).exactOptional(),
+  classFiles: z.record(z.string().regex(classFilePath), z.base64()).exactOptional(),
   ...storedStateFields
 } satisfies Shape<Recovery>)
 
@@ -250,6 +252,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     name: name.exactOptional(),
     timeoutMs
   } satisfies Shape<Request<'restoreTrash'>>),
+  ...classRequests,
   readTrash: z.strictObject({ id: name } satisfies Shape<Request<'readTrash'>>),
   migrate: z.strictObject({ violin: name, lan: name, to: name.exactOptional() } satisfies Shape<
     Request<'migrate'>

@@ -577,6 +577,8 @@ export interface EntityConfig {
   readonly files: readonly { readonly path: string; readonly text: string }[]
   /** Script that starts the services; empty: none. */
   readonly start: string
+  /** Those that the topology sets; absent: none. */
+  readonly routes?: readonly { readonly to: string; readonly via: string }[]
 }
 
 export interface EventRow {

@@ -38,3 +38,10 @@ export function stateOf(copy: Show | null): CopyState {
 }
 
 export type Warn = (text: string) => void
+
+/** An error whose text a student may read. Other errors can name hosts, owners and files. */
+export class StudentError extends ViolinError {
+  constructor(message: string, remedy: string) {
+    super('refused', message, remedy)
+  }
+}

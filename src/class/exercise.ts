@@ -78,7 +78,7 @@ export async function copyReader(
 }
 
 /** The operator of a host can enter all its machines, so students' hosts run no copies. */
-async function hostsOf(service: Service, { exercise, students }: Class): Promise<readonly string[]> {
+export async function hostsOf(service: Service, { exercise, students }: Class): Promise<readonly string[]> {
   if (exercise.hosts !== undefined) return exercise.hosts
   const ofStudents = new Set(students.flatMap(({ host, hostId }) => [host, hostId]))
   const hosts = await service.hosts({})

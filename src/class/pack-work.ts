@@ -1,5 +1,6 @@
 /** Packs the files of a student's machine, inside that machine. */
 import { Writable } from 'node:stream'
+import { stateFiles } from '#core/class/settings.ts'
 import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -29,10 +30,11 @@ const skippedPrefix = 'violin-skipped: '
 const packScript = String.raw`d=$(mktemp -d /run/violin-collect.XXXXXX) && cd "$d" || exit 1
 trap 'rm -rf "$d"' EXIT
 save() { f=$1; shift; "$@" >"$f" 2>/dev/null; [ -s "$f" ] || rm "$f"; }
-save addresses.txt ip addr
-save routes.txt sh -c 'ip route; ip -6 route'
-save running-frr.conf vtysh -c 'show running-config'
-save running-nftables.conf nft list ruleset
+save ${stateFiles.addresses} ip addr
+save ${stateFiles.routes} sh -c 'ip route; ip -6 route'
+save ${stateFiles.forwarding} grep 1 /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv6/conf/all/forwarding
+save ${stateFiles.frr} vtysh -c 'show running-config'
+save ${stateFiles.firewall} nft list ruleset
 mkdir files none
 for p; do
   [ -e "$p" ] || [ -L "$p" ] || continue

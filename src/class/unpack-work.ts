@@ -7,7 +7,7 @@ import { printable } from '#core/base/printable.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 
 /** Most files of one machine. */
-const maxCollectedFiles = 1_000
+export const maxCollectedFiles = 1_000
 const maxPathLength = 200
 /** Skipped entries that a warning names. */
 const maxNamed = 3
@@ -32,7 +32,8 @@ export async function unpackWork(
     for await (const entry of readTar(Readable.from([archive]))) {
       if (entry.kind === 'folder') continue
       if (++count > maxCollectedFiles) return `it has more than ${maxCollectedFiles} files`
-      if (!(await write(entry, root))) skipped.push(printable(entry.name, maxPathLength))
+      if (entry.kind !== 'file' || !(await writeWorkFile(root, entry.name, entry.body)))
+        skipped.push(printable(entry.name, maxPathLength))
     }
   } catch (error: unknown) {
     // Only the errors of the reader have no code.
@@ -43,12 +44,22 @@ export async function unpackWork(
   return null
 }
 
-/** Returns false for an entry that is not written. */
-async function write({ kind, name, body }: TarEntry, root: TreeFolder): Promise<boolean> {
+/** Returns the parts of a path; null: it is not safe on a teacher's computer. */
+export function safeSteps(name: string): string[] | null {
   const steps = name.split('/').filter((step) => step !== '' && step !== '.')
   // Git runs commands from the configuration of a repository, and Windows takes a backslash for a separator.
   const isUnsafe = steps.some((step) => /^(?:\.\.|\.git)$|[\\\p{C}]/iu.test(step))
-  if (kind !== 'file' || isUnsafe || steps.length === 0 || name.length > maxPathLength) return false
+  return isUnsafe || steps.length === 0 || name.length > maxPathLength ? null : steps
+}
+
+/** Returns false if the name prevents it. */
+export async function writeWorkFile(
+  root: TreeFolder,
+  name: string,
+  body: TarEntry['body'] | Uint8Array
+): Promise<boolean> {
+  const steps = safeSteps(name)
+  if (steps === null) return false
   try {
     using parent = root.below(steps.slice(0, -1).join('/'), true)
     await writeFile(parent.pathOf(steps.at(-1) as string), body, { flag: 'wx' })

@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import type { DeviceService } from '#api/devices.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { Classes } from './classes/classes.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
 import { createDeviceService } from './devices/create.ts'
 import { Portals } from './devices/portals.ts'
@@ -28,6 +29,7 @@ export interface DaemonParts extends OpenHost, ControlPlane, HostNetworks, Retur
   readonly slices: Slices
   readonly pathRates: PathRates
   readonly deviceService: DeviceService
+  readonly classes: Classes
   readonly confirmation: Confirmation
   readonly reachability: Reachability
   readonly departure: Departure
@@ -101,6 +103,7 @@ export function connectParts(
     ...networks,
     ...{ mesh, doors, slices, pathRates },
     deviceService: createDeviceService({ ...open, ...plane, mesh, portals, firewalls: doors.firewalls }),
+    classes: new Classes(dir),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
     departure,

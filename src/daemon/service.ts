@@ -95,6 +95,7 @@ function methodsOf(parts: DaemonParts): Service {
     ...probeMethods(parts),
     ...checkpointMethods(parts),
     ...parts.deviceService,
+    ...parts.classes.service,
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
   }

@@ -2,6 +2,7 @@
  * A daemon in memory, for tests of its clients. It stores applied topologies, runs programs of this machine as
  * entities, and records every request.
  */
+import { Classes } from '#daemon/classes/classes.ts'
 import { noTiming } from '#core/status/timing.ts'
 import { spawn } from 'node:child_process'
 import { setTimeout } from 'node:timers/promises'
@@ -49,7 +50,7 @@ export interface MemoryService extends Service {
 const at = '2030-01-01T00:00:00.000Z'
 const id = '12D3KooWPrinceton'
 
-export function createMemoryService(): MemoryService {
+export function createMemoryService(dir: string = '/dev/null'): MemoryService {
   const requests: { method: string; request: unknown }[] = []
   const violins = new Map<string, Topology>()
   const gone = new Set<string>()
@@ -162,6 +163,7 @@ export function createMemoryService(): MemoryService {
     async *restoreTrash({ id }) {
       yield { kind: 'done', text: `restored ${id}` }
     },
+    ...new Classes(dir).service,
     async *readTrash() {
       yield { data: '' }
     },

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { classFolder, writeClass } from '#class/store.ts'
+import { classFolder, writeClass } from '#store/classes/class-file.ts'
 import { parseAddress } from '#web/class/address.ts'
 import {
   browserWarning,

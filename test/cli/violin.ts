@@ -57,7 +57,7 @@ export async function runViolin(args: readonly string[], options: Options = {}):
 
 export async function startBench(): Promise<Bench> {
   const dir = await mkdtemp(join(tmpdir(), 'violin-cli-'))
-  const service = createMemoryService()
+  const service = createMemoryService(dir)
   const server = await serveApi(join(dir, 'api.sock'), service)
   const file = join(dir, 'net.violin.yaml')
   await writeFile(file, topology)

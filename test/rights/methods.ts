@@ -1,6 +1,8 @@
 /** Gives each method of the API its place in the table of roles. */
 import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
+import { reportOf } from '#core/checks/report.ts'
+import { classOf } from '../classroom/classroom.ts'
 import type { Service } from '#api/contract.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { clientOf } from '../e2e/world.ts'
@@ -133,6 +135,12 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     drain: ({ api }) => api.drain({ off: true, timeoutMs }),
     previewSetting: ({ api }) => api.previewSetting({ name: 'vms', value: '1' }),
     missingFiles: ({ api }) => api.missingFiles({ hashes: [content.hash] }),
+    putClass: ({ api }) => api.putClass({ content: classOf(['Ada']) }),
+    addClassResult: ({ api }) => {
+      const result = { kind: 'check', atMs: 0, version: 0, report: reportOf('', []), note: '' } as const
+      return api.addClassResult({ name: 'ospf', student: 'ada', result, work: [] })
+    },
+    removeStudents: ({ api }) => api.removeStudents({ name: 'ospf', students: ['ada'] }),
     putFiles: ({ api }) => api.putFiles({ parts: [content] }),
     setJetwayPermission: ({ api }) => api.setJetwayPermission({ owner: 'actor', undo: true })
   }

@@ -34,6 +34,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
   daemon: {
     slices: [],
     local: [],
+    classes: ['local', 'events'],
     events: ['local'],
     records: ['local', 'events'],
     doors: ['local', 'events', 'records'],
@@ -81,7 +82,18 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'violins',
       'attach'
     ],
-    recovery: ['slices', 'local', 'records', 'peers', 'membership', 'files', 'status', 'violins', 'networks'],
+    recovery: [
+      'slices',
+      'local',
+      'classes',
+      'records',
+      'peers',
+      'membership',
+      'files',
+      'status',
+      'violins',
+      'networks'
+    ],
     moves: ['local', 'records', 'peers', 'images', 'files', 'runtime', 'status', 'violins'],
     share: ['local', 'events', 'records', 'peers', 'membership', 'runtime', 'status', 'violins']
   }

@@ -1,7 +1,8 @@
 import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
+import { formatMoment } from '#client/base/moment.ts'
 import { isServing } from '#api/client.ts'
-import type { Recovery, RestoredViolins } from '#api/recovery.ts'
+import type { Recovery, RecoverySummary, RestoredViolins } from '#api/recovery.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
@@ -33,7 +34,7 @@ export const backup: Command<Context> = buildCommand<BackupFlags, [file: string]
   docs: {
     brief: 'Write the recovery file of this host',
     fullDescription:
-      'The file has the keys, settings, private networks and VIOLINs of this host, but no images and no files of machines. The daemon may run or not. Keep the file on another machine.'
+      'The file has the keys, settings, private networks, VIOLINs and classes of this host, but no images and no files of machines. The daemon may run or not. Keep the file on another machine.'
   },
   parameters: {
     flags: {
@@ -53,6 +54,7 @@ export const backup: Command<Context> = buildCommand<BackupFlags, [file: string]
     if (json) return printJson(written)
     const violins = written.violins.length === 0 ? '' : `, with ${written.violins.join(', ')}`
     printLine(`wrote the recovery file of ${written.name} to ${file}${violins}`)
+    printClasses(written)
     printLine(notInFile)
     if (written.withoutFiles !== undefined)
       printLine(
@@ -115,6 +117,7 @@ export const restore: Command<Context> = buildCommand<RestoreFlags, [file: strin
       this.service.restoredViolins({})
     )
     if (json) return printJson({ kind: 'restored', ...host, ...restored })
+    printClasses(host)
     printViolins(restored)
   }
 })
@@ -125,11 +128,17 @@ async function succeed({ service }: Context, file: string, content: Recovery, js
   const { name, role, hasRootKey, waiting, retire } = result
   const rights = role === 'admin' ? `, and an admin ${hasRootKey ? 'with' : 'without'} its root key` : ''
   printLine(`this host is the successor of ${name}${rights}`)
+  printClasses(result)
   printViolins(result)
   for (const warning of result.warnings) reportLine(`warning: ${warning}`)
   printLine('write a new recovery file of this host: violin backup FILE')
   const when = waiting.length === 0 ? '' : 'when no VIOLIN waits any more, '
   printLine(`${when}retire ${name}${role === 'admin' ? '' : ' on an admin'}: violin revoke ${retire}`)
+}
+
+function printClasses({ classes = [], writtenAt }: RecoverySummary): void {
+  if (classes.length > 0)
+    printLine(`classes, with all results until ${formatMoment(Date.parse(writtenAt))}: ${classes.join(', ')}`)
 }
 
 function printViolins({ violins, waiting }: RestoredViolins): void {

@@ -7,6 +7,7 @@ import { list } from './class/list.ts'
 import { start } from './class/start.ts'
 import { links } from './class/links.ts'
 import { serve } from './class/serve.ts'
+import { update } from './class/update.ts'
 import { withdraw } from './class/withdraw.ts'
 
 export const classVerb: RouteMap<Context> = buildRouteMap({
@@ -18,6 +19,7 @@ export const classVerb: RouteMap<Context> = buildRouteMap({
     withdraw,
     pause,
     resume,
+    update,
     reset,
     grade,
     collect,

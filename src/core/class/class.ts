@@ -23,6 +23,8 @@ export interface Student {
   readonly copy: string
   /** Id of the copy; null: it was not created yet. */
   readonly violin: string | null
+  /** The version of the exercise in the copy; absent: it has no copy, or one of release 0.3.0, which counts as version 0. */
+  readonly version?: number
   /** The row of the roster, for the variables of the exercise and of its checks. Keys are as `asWord` returns them. */
   readonly cells?: Readonly<Record<string, string>>
 }

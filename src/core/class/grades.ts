@@ -2,6 +2,7 @@
 import { formatCsv, splitCsv } from '../base/csv.ts'
 import type { CheckReport } from '../spec/check.ts'
 import type { Student } from './class.ts'
+import type { NewResult } from './results.ts'
 
 export interface Grade {
   readonly student: Student
@@ -9,6 +10,8 @@ export interface Grade {
   readonly report: CheckReport | null
   /** Why it was not graded, or what a teacher should know about its points. */
   readonly note: string
+  /** The result that has the report. */
+  readonly result?: NewResult
 }
 
 /** Returns a row for each student, with a column for each check. Excel needs the byte-order mark to read UTF-8. */
@@ -27,13 +30,13 @@ export function formatGrades(grades: readonly Grade[], delimiter: string): strin
   return `\ufeff${formatCsv([headings, ...rows], delimiter)}`
 }
 
-/** Returns the copies that have points in an earlier table, and none in `grades`. */
+/** Returns the copies that have points in an earlier table, and fewer or none in `grades`. */
 export function lostGrades(earlier: string, grades: readonly Grade[]): string[] {
-  const graded = new Set(grades.flatMap(({ student, report }) => (report === null ? [] : student.copy)))
+  const graded = new Map(grades.map(({ student, report }) => [student.copy, report?.points]))
   const delimiter = /^\ufeff?id([,;\t])name\1copy\1points\1/.exec(earlier)?.[1]
   if (delimiter === undefined) return []
   const [, ...rows] = splitCsv(earlier, delimiter)
   return rows.flatMap(({ cells: [, , copy = '', points = ''] }) =>
-    points === '' || graded.has(copy) ? [] : copy
+    points === '' || (graded.get(copy) ?? -1) >= Number(points.replace(',', '.')) ? [] : copy
   )
 }

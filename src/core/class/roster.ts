@@ -26,6 +26,8 @@ export interface Roster {
   readonly file: string
   readonly delimiter: string
   readonly rows: readonly RosterRow[]
+  /** The lines that a gradebook adds, which are no students. */
+  readonly skipped: readonly number[]
 }
 
 /** The headings of each column as {@link asWord} returns them, the preferred one first. */
@@ -63,7 +65,9 @@ export function asWord(text: string): string {
 export function parseRoster(bytes: Uint8Array, file: string): Roster {
   if (bytes[0] === 0x50 && bytes[1] === 0x4b && bytes[2] === 3)
     throw new ViolinError('usage', `${file} is a workbook, not CSV`, 'save its sheet as CSV')
-  const { delimiter, header, body } = findTable(decodeSpreadsheetText(bytes, file), file)
+  const { delimiter, header, body: all } = findTable(decodeSpreadsheetText(bytes, file), file)
+  const skipped = all.filter((row) => isOfGradebook(row, header))
+  const body = all.filter((row) => !isOfGradebook(row, header))
   if (body.length === 0)
     throw new ViolinError('usage', `${file} lists no students`, 'add a row for each below the headings')
   if (body.length > maxStudents) throw tooManyStudents(file)
@@ -76,7 +80,17 @@ export function parseRoster(bytes: Uint8Array, file: string): Roster {
         `${file}:${second.line}: ${second.key} is already in line ${first.line}`,
         'remove one row, or give each student another value in a column `id`'
       )
-  return { file, delimiter, rows }
+  return { file, delimiter, rows, skipped: skipped.map(({ line }) => line) }
+}
+
+/** Canvas adds rows about the assignments, which have no id, and a student for the teacher's own trials. */
+function isOfGradebook({ cells }: CsvRow, header: CsvRow): boolean {
+  const columns = header.cells.map(asWord)
+  const wordIn = (column: string): string => asWord(cells[columns.indexOf(column)] ?? '')
+  if (wordIn('student') === 'pointspossible') return true
+  if (!['student', 'id', 'sisloginid'].every((column) => columns.includes(column))) return false
+  const isUnnamed = cells[columns.indexOf('student')]?.trim() === '' && wordIn('id') === ''
+  return isUnnamed || (/^(?:studenttest|teststudent)$/.test(wordIn('student')) && wordIn('sisuserid') === '')
 }
 
 export function tooManyStudents(file: string): ViolinError {

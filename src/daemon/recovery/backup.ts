@@ -11,6 +11,7 @@ import type { WallTime } from '#core/base/ids.ts'
 import { viewRecords } from '#core/records/view.ts'
 import { renameDurably } from '#process/durable.ts'
 import { openStore } from '#store/level.ts'
+import { saveClasses } from '../classes/saved.ts'
 import { type Identity, loadIdentity } from '../local/identity.ts'
 import { type LastBackup, lastBackupName, saveLastBackup } from '../local/last-backup.ts'
 import { Settings } from '../local/settings.ts'
@@ -40,6 +41,7 @@ export async function writeBackup(dir: string, options: Tasks['backup'][0]): Pro
     identity: await readIdentityFiles(join(dir, 'identity')),
     settings: { ...(await Settings.load(dir, 0, { isReadOnly: true })).file },
     ...state,
+    ...(await saveClasses(dir)),
     ...(fileSets.length === 0 ? {} : { fileSets })
   }
   const { summary } = readSavedHost(content, dir)

@@ -13,6 +13,7 @@ import { encodeRenewRequest } from '#core/records/renewal.ts'
 import { isLoopback, peerOfAddress } from '#mesh/addresses.ts'
 import { removeFile } from '#process/durable.ts'
 import type { Store } from '#store/contract.ts'
+import { restoreClasses } from '../classes/saved.ts'
 import { assertNotInitialised, type Identity, saveIdentityFiles } from '../local/identity.ts'
 import { type LastBackup, lastBackupName } from '../local/last-backup.ts'
 import { settingsFile } from '../local/settings-file.ts'
@@ -130,6 +131,7 @@ export async function finishRestore(dir: string, { id }: Identity, store: Store)
   await (await Settings.load(dir, 0)).addRestored(content.settings)
   await writeEntries(store, content)
   await restoreFileSets(dir, content)
+  await restoreClasses(dir, content)
   await marksIn(store).set('restored', new Uint8Array(), { sync: false })
   await saveUnconfirmed(store, content.violins, id)
   await removeFile(path)

@@ -7,6 +7,7 @@ import { unhex } from '#core/base/derive.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type PublicKey } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
+import { savedClassNames } from '../classes/saved.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
 import { furtherOwnerName } from '../local/identity.ts'
 import { parseJsonBytes } from '../local/wire.ts'
@@ -24,7 +25,8 @@ export interface SavedHost {
 }
 
 /** Throws ViolinError `refused` if a key or the membership is missing or invalid; `path` names the file in errors. */
-export function readSavedHost({ identity, writtenAt }: Recovery, path: string): SavedHost {
+export function readSavedHost(content: Recovery, path: string): SavedHost {
+  const { identity, writtenAt } = content
   const invalid = (name: string): ViolinError => damagedFile(path, `identity/${name} in it is not valid`)
   const bytesOf = (name: string): Buffer => Buffer.from(identity[name] ?? '', 'base64')
   const seedOf = (name: string): Uint8Array => {
@@ -42,7 +44,9 @@ export function readSavedHost({ identity, writtenAt }: Recovery, path: string): 
   if (rootSeed !== null && publicKeyOfSeed(rootSeed) !== chain.root) throw invalid('root.key')
   const further = Object.keys(identity).filter((name) => furtherOwnerName.test(name))
   const ownerSeeds = ['owner.key', ...further].map(seedOf)
+  const classes = savedClassNames(content)
   const summary = {
+    ...(classes.length > 0 && { classes }),
     id: hostIdOf(chain.subject),
     name: host.name,
     writtenAt,

@@ -6,6 +6,7 @@ import { never } from '#core/admission/never.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId } from '#core/base/ids.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'
+import type { Classes } from '../classes/classes.ts'
 import { crypto, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
 import { saveRootKey } from '../local/identity.ts'
 import { parseJsonBytes } from '../local/wire.ts'
@@ -18,6 +19,7 @@ import { fromBase64, meshRecordsOf, saveUnconfirmed } from './stored-state.ts'
 
 interface Parts extends ConfirmationParts {
   readonly dir: string
+  readonly classes: Pick<Classes, 'takeOver'>
   readonly confirmation: Confirmation
   readonly departure: Pick<HostState, 'draining' | 'left'>
 }
@@ -46,6 +48,9 @@ export async function succeed(parts: Parts, content: Recovery, file: string): Pr
   })
   await inheritAdmission(parts, content)
   await restoreFileSets(dir, content)
+  const present = await parts.classes.takeOver(content)
+  for (const name of present)
+    warnings.push(`this host keeps its own class ${name}; to get that of the file, end it and restore again`)
   await saveUnconfirmed(store, content.violins, summary.id)
   await parts.confirmation.settle(summary.id)
   await inheritRoles(parts, saved)
@@ -56,6 +61,7 @@ export async function succeed(parts: Parts, content: Recovery, file: string): Pr
   return {
     ...summary,
     ...restored,
+    ...(summary.classes && { classes: summary.classes.filter((name) => !present.includes(name)) }),
     role: host.chain.role,
     warnings: [...warnings, ...successionWarnings(parts, saved)],
     retire: named.length === 1 && named[0]?.host === summary.id ? summary.name : summary.id

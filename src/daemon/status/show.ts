@@ -122,7 +122,12 @@ export function configOf(violin: ViolinView): EntityConfig[] {
       path,
       text: new TextDecoder().decode(data)
     }))
-    return { entity: entity.name, files: texts, start }
+    return {
+      entity: entity.name,
+      files: texts,
+      start,
+      ...(entity.routes.length > 0 && { routes: entity.routes })
+    }
   })
 }
 

@@ -2,7 +2,7 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { type Link, studentsOf } from '#core/class/links.ts'
-import { classFolder, readClass } from '#class/store.ts'
+import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { LinkFiles } from '#class/link-files.ts'
 
 /** The holder of a valid link. */

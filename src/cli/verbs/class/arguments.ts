@@ -1,9 +1,12 @@
 /** Arguments that the commands of `violin class` share. */
+import { existsSync } from 'node:fs'
+import { momentOf } from '#client/base/moment.ts'
+import type { ResultChoice } from '#core/class/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import type { Context } from '../../base/context.ts'
-import { listClasses } from '#class/store.ts'
+import { listClasses } from '#store/classes/class-file.ts'
 
 export const classArgument = {
   parse: (text: string): string => text,
@@ -39,6 +42,32 @@ export const checksFlag = {
   }
 } as const
 
+export interface ChoiceFlags {
+  readonly use?: ResultChoice['use']
+  readonly before?: number
+}
+
+export const choiceFlags = {
+  use: {
+    kind: 'enum',
+    values: ['best', 'last'],
+    optional: true,
+    brief: 'The best stored result, or the last hand-in'
+  },
+  before: {
+    kind: 'parsed',
+    parse: (text: string): number => momentOf(text),
+    optional: true,
+    placeholder: 'DATE',
+    brief: 'A deadline for --use, such as 2027-03-14T18:00'
+  }
+} as const
+
+/** Returns null if the flags ask for the present state of the copies. */
+export function choiceOf({ use, before }: ChoiceFlags): ResultChoice | null {
+  return use === undefined && before === undefined ? null : { use: use ?? 'last', beforeMs: before }
+}
+
 /** Returns the students with these ids; without ids, all. Throws ViolinError `usage`. */
 export function chooseStudents({ name, students }: Class, ids: readonly string[] = []): readonly Student[] {
   const known = students.map(({ id }) => id)
@@ -50,4 +79,14 @@ export function chooseStudents({ name, students }: Class, ids: readonly string[]
     `${name} has no student with the id ${unknown}`,
     meant === null ? `see \`violin class list ${name}\`` : `did you mean ${meant}?`
   )
+}
+
+/** Throws ViolinError `usage`. Otherwise the stored version would stand in for a mistyped path. */
+export function assertExists(exercise: string): void {
+  if (!existsSync(exercise))
+    throw new ViolinError(
+      'usage',
+      `${exercise} does not exist`,
+      'name the file or the folder of the exercise'
+    )
 }

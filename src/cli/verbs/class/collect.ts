@@ -5,33 +5,42 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
-import { dnsmasqPath, firewallPath } from '#core/routing/config-paths.ts'
+import { chooseResult, type ResultChoice } from '#core/class/results.ts'
+import { TreeFolder } from '#process/trees/tree.ts'
+import { ResultFiles } from '#store/classes/result-files.ts'
 import { makeFolder, placeFolder } from '#process/durable.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { Context } from '../../base/context.ts'
 import { cannotWrite } from '#client/base/user-file.ts'
 import { ownMachines } from '#client/input/names.ts'
 import { durationFlag, type JsonFlag, jsonFlag, textFlag } from '../../base/flags.ts'
-import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
+import {
+  type ChoiceFlags,
+  choiceFlags,
+  choiceOf,
+  chooseStudents,
+  classArgument,
+  type StudentFlag,
+  studentFlag
+} from './arguments.ts'
 import { getCopy, stateOf, type Warn } from '#class/copies.ts'
-import { forEachCopy, reportOutcomes } from './outcomes.ts'
+import { describeResult, forEachCopy, reportOutcomes } from './outcomes.ts'
 import { packWork } from '#class/pack-work.ts'
-import { readClass } from '#class/store.ts'
-import { unpackWork } from '#class/unpack-work.ts'
+import { classFolder, readClass } from '#store/classes/class-file.ts'
+import { unpackWork, writeWorkFile } from '#class/unpack-work.ts'
+import { configurationPaths } from '#class/work.ts'
 
-interface Flags extends JsonFlag, StudentFlag {
+interface Flags extends ChoiceFlags, JsonFlag, StudentFlag {
   readonly output?: string
   readonly path?: readonly string[]
   readonly timeout: number
 }
 
-const usualPaths = ['/etc/frr', '/etc/network/interfaces', firewallPath, dnsmasqPath]
-
 export const collect: Command<Context> = buildCommand<Flags, [name: string], Context>({
   docs: {
     brief: "Copy each student's configurations into a folder",
     fullDescription:
-      'Writes FOLDER/STUDENT/MACHINE with the addresses, routes and running configurations of FRR and nftables. `files` in it has the configuration files of these services and of dnsmasq, and those of `files:` below /etc. Existing folders are never replaced.'
+      'Writes FOLDER/STUDENT/MACHINE with the addresses, routes and running configurations of FRR and nftables. `files` in it has the configuration files of these services and of dnsmasq, and those of `files:` below /etc. Existing folders are never replaced. With --use or --before, it writes a stored hand-in instead.'
   },
   parameters: {
     flags: {
@@ -44,6 +53,7 @@ export const collect: Command<Context> = buildCommand<Flags, [name: string], Con
         placeholder: 'PATH',
         brief: 'A further file or folder of each machine'
       },
+      ...choiceFlags,
       ...studentFlag,
       timeout: durationFlag('Longest time to wait for one machine', '60s'),
       ...jsonFlag
@@ -51,10 +61,13 @@ export const collect: Command<Context> = buildCommand<Flags, [name: string], Con
     aliases: { o: 'output' },
     positional: { kind: 'tuple', parameters: [classArgument] }
   },
-  async func({ output, path = [], student: ids, timeout, json }, name) {
+  async func({ output, path = [], student: ids, timeout, json, ...flags }, name) {
+    const choice = choiceOf(flags)
+    if (choice !== null && path.length > 0)
+      throw new ViolinError('usage', 'a hand-in has no further paths', 'omit --path, or --use and --before')
     const students = chooseStudents(await readClass(this.dir, name), ids)
     const folder = output ?? `${name}.work`
-    await this.service.about({})
+    if (choice === null) await this.service.about({})
     await makeFolder(folder).catch((error: unknown) => {
       throw cannotWrite(folder, error)
     })
@@ -65,9 +78,13 @@ export const collect: Command<Context> = buildCommand<Flags, [name: string], Con
         `${join(folder, existing.id)} already exists`,
         'choose another --output'
       )
-    const outcomes = await forEachCopy(students, `collecting ${name}`, (student, warn) =>
-      collectCopy(this.service, student, { folder, paths: path, timeoutMs: timeout, warn })
-    )
+    const files = new ResultFiles(classFolder(this.dir, name))
+    const outcomes = await forEachCopy(students, `collecting ${name}`, (student, warn) => {
+      const collecting = { folder, paths: path, timeoutMs: timeout, warn }
+      return choice === null
+        ? collectCopy(this.service, student, collecting)
+        : collectStored(files, student, choice, collecting)
+    })
     reportOutcomes(folder, outcomes, 'collected', json)
   }
 })
@@ -85,43 +102,78 @@ interface Collecting {
   readonly warn: Warn
 }
 
-/** Fills a new folder beside the student's, and renames it. If some machines fail, it still gets the others. */
+/** If some machines fail, the folder still gets the others. */
 async function collectCopy(service: Service, student: Student, collecting: Collecting): Promise<void> {
   const { folder, paths, timeoutMs, warn } = collecting
   const copy = await getCopy(service, student)
   if (stateOf(copy).state === 'paused')
     throw new ViolinError('refused', 'the copy is paused', 'start it with `violin class resume`')
-  const { entities } = await service.topology({ name: copy.id })
-  const target = join(folder, student.id)
-  const failed = (error: unknown): never => {
-    throw error instanceof ViolinError ? error : cannotWrite(target, error)
-  }
-  const staging = await mkdtemp(join(folder, `.${student.id}-`)).catch(failed)
-  try {
-    const machines = ownMachines(copy).map(({ name }) => name)
-    const problems: string[] = []
+  const topology = await service.topology({ name: copy.id })
+  const machines = ownMachines(copy).map(({ name }) => name)
+  const problems: string[] = []
+  await fillFolder(folder, student, async (staging) => {
     for (const entity of machines) {
-      const own = entities.find(({ name }) => name === entity)?.files.map(({ path }) => path) ?? []
-      const wanted = [...usualPaths, ...own.filter((path) => /^\/etc\/(?!violin\/)/.test(path)), ...paths]
+      const request = {
+        violin: copy.id,
+        entity,
+        paths: [...configurationPaths(topology, entity), ...paths],
+        timeoutMs
+      }
       const warnOf = (text: string): void => warn(`${entity}: ${text}`)
-      const archive = await packWork(
-        service,
-        { violin: copy.id, entity, paths: wanted, timeoutMs },
-        warnOf
-      ).catch(errorData)
+      const archive = await packWork(service, request, warnOf).catch(errorData)
       const problem =
         archive instanceof Uint8Array
-          ? await unpackWork(archive, join(staging, entity), warnOf).catch(failed)
+          ? await unpackWork(archive, join(staging, entity), warnOf)
           : archive.message
       if (problem !== null) problems.push(`${entity}: ${problem}`)
     }
-    if (problems.length < machines.length) await placeFolder(staging, target).catch(failed)
-    if (problems.length > 0)
-      throw new ViolinError(
-        'refused',
-        problems.join('; '),
-        `see \`violin show ${copy.name}\`, or use \`violin cp\``
-      )
+    return problems.length < machines.length
+  })
+  if (problems.length > 0)
+    throw new ViolinError(
+      'refused',
+      problems.join('; '),
+      `see \`violin show ${copy.name}\`, or use \`violin cp\``
+    )
+}
+
+async function collectStored(
+  files: ResultFiles,
+  student: Student,
+  choice: ResultChoice,
+  { folder, warn }: Collecting
+): Promise<void> {
+  const results = await files.list(student.id)
+  const result = chooseResult(
+    results.filter((one) => files.hasWork(student.id, one)),
+    choice
+  )
+  if (result === null)
+    throw new ViolinError('refused', 'no hand-in', 'collect this copy without --use and --before')
+  if (result.kind !== 'hand-in' || result !== chooseResult(results, choice))
+    warn(`these files are of the ${describeResult(result)}`)
+  if (result.note !== '') warn(result.note)
+  await fillFolder(folder, student, async (staging) => {
+    using root = TreeFolder.root(staging)
+    for (const { path, data } of await files.workOf(student.id, result))
+      if (!(await writeWorkFile(root, path, data))) warn(`skipped the unsafe name ${path}`)
+    return true
+  })
+}
+
+/** Fills a new folder beside the student's, and renames it if `fill` returns true. */
+async function fillFolder(
+  folder: string,
+  { id }: Student,
+  fill: (staging: string) => Promise<boolean>
+): Promise<void> {
+  const target = join(folder, id)
+  const failed = (error: unknown): never => {
+    throw error instanceof ViolinError ? error : cannotWrite(target, error)
+  }
+  const staging = await mkdtemp(join(folder, `.${id}-`)).catch(failed)
+  try {
+    if (await fill(staging).catch(failed)) await placeFolder(staging, target).catch(failed)
   } finally {
     await removeGuestFiles(staging)
   }

@@ -1,47 +1,65 @@
 import { readFileSync, statSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
-import type { Service } from '#api/contract.ts'
-import type { Show } from '#api/results.ts'
-import { ViolinError } from '#core/base/errors.ts'
-import type { Student } from '#core/class/class.ts'
+import type { Warn } from '#class/copies.ts'
+import { readCopyChecks } from '#class/exercise.ts'
+import { measureCopy } from '#class/measure.ts'
+import { CopyVersions } from '#class/versions.ts'
+import { parseDuration } from '#client/base/duration.ts'
+import { formatMoment } from '#client/base/moment.ts'
+import { writeUserFile } from '#client/base/user-file.ts'
+import { reportFileNote } from '#client/input/file-notes.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import type { Class, Student } from '#core/class/class.ts'
 import { formatGrades, type Grade, lostGrades } from '#core/class/grades.ts'
-import type { Check, CheckReport } from '#core/spec/check.ts'
+import { chooseResult, isWorse, pointsText, type ResultChoice } from '#core/class/results.ts'
+import type { Check } from '#core/spec/check.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import { classFolder, readClass } from '#store/classes/class-file.ts'
+import { ResultFiles } from '#store/classes/result-files.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import { listFirst } from '#core/base/list-first.ts'
 import type { Context } from '../../base/context.ts'
-import { parseDuration } from '#client/base/duration.ts'
-import { writeUserFile } from '#client/base/user-file.ts'
-import { ownMachines } from '#client/input/names.ts'
 import { type JsonFlag, jsonFlag, textFlag } from '../../base/flags.ts'
-import { checksFlag, chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
-import { getCopy, stateOf } from '#class/copies.ts'
-import { readCopyChecks } from '#class/exercise.ts'
-import { forEachCopy, throwIfFailed } from './outcomes.ts'
-import { readClass } from '#class/store.ts'
+import {
+  checksFlag,
+  type ChoiceFlags,
+  choiceFlags,
+  choiceOf,
+  chooseStudents,
+  classArgument,
+  type StudentFlag,
+  studentFlag
+} from './arguments.ts'
+import { describeResult, forEachCopy, throwIfFailed } from './outcomes.ts'
 
-interface Flags extends JsonFlag, StudentFlag {
+interface Flags extends ChoiceFlags, JsonFlag, StudentFlag {
   readonly output?: string
   readonly checks?: string
   readonly deadline?: number
 }
+
+/** Throws ViolinError if the copy cannot be graded. */
+type Grader = (student: Student, warn: Warn) => Promise<Grade>
 
 /** Copies that are graded at once. A failing check mostly waits for its deadline, and the daemon limits the attempts. */
 const width = 64
 
 export const grade: Command<Context> = buildCommand<Flags, [name: string], Context>({
   docs: {
-    brief: 'Run the checks on all copies, and list the points',
+    brief: 'List the points of all students',
     fullDescription:
-      'Reads the checks from the file of the exercise, and runs them on all copies. A copy that is paused, starting or unreachable is not graded: its points are empty, and the exit status is 1.'
+      'Runs on each copy the checks of its version, stores the result, and names students who had more points before. A copy that is paused, starting or unreachable is not graded: its points are empty, and the exit status is 1. With --use or --before, it lists stored results instead.'
   },
   parameters: {
     flags: {
       output: textFlag('FILE', 'Write the points of each check to this CSV file'),
+      ...choiceFlags,
       ...checksFlag,
       deadline: {
         kind: 'parsed',
-        parse: parseDuration,
+        parse: retryTime,
         optional: true,
         placeholder: 'TIME',
         brief: 'Retry no check for longer than this'
@@ -52,15 +70,22 @@ export const grade: Command<Context> = buildCommand<Flags, [name: string], Conte
     aliases: { o: 'output' },
     positional: { kind: 'tuple', parameters: [classArgument] }
   },
-  async func({ output, checks: file, deadline, student: ids, json }, name) {
+  async func(flags, name) {
+    const { output, checks, json } = flags
     const stored = await readClass(this.dir, name)
-    const students = chooseStudents(stored, ids)
-    const checks = new Map(students.map((one) => [one, readCopyChecks(stored, one, file)]))
-    await this.service.about({})
+    const students = chooseStudents(stored, flags.student)
+    const choice = choiceOf(flags)
+    const gradeOne =
+      choice === null
+        ? await measuring(this, stored, students, flags)
+        : fromResults(classFolder(this.dir, name), { ...choice, checks: checks && resolve(checks) })
     const graded = new Map<Student, Grade>()
-    const gradeOne = async (student: Student): Promise<void> =>
-      void graded.set(student, await gradeCopy(this.service, student, checks.get(student) ?? [], deadline))
-    const outcomes = await forEachCopy(students, `grading ${name}`, gradeOne, width)
+    const outcomes = await forEachCopy(
+      students,
+      `grading ${name}`,
+      async (student, warn) => void graded.set(student, await gradeOne(student, warn)),
+      width
+    )
     const grades = students.map(
       (student, at) =>
         graded.get(student) ?? { student, report: null, note: `not graded: ${outcomes[at]?.problem}` }
@@ -68,7 +93,7 @@ export const grade: Command<Context> = buildCommand<Flags, [name: string], Conte
     printGrades(grades, json === true)
     // Earlier grades must survive a command for a paused class.
     if (output !== undefined && graded.size > 0) {
-      assertNoGradeLost(output, grades)
+      assertNoGradeLost(output, grades, choice)
       await writeUserFile(output, formatGrades(grades, stored.delimiter))
       reportLine(`wrote ${output}`)
     }
@@ -76,65 +101,109 @@ export const grade: Command<Context> = buildCommand<Flags, [name: string], Conte
   }
 })
 
-/** Throws ViolinError `refused` if the file has points that these grades would remove. */
-function assertNoGradeLost(file: string, grades: readonly Grade[]): void {
+function retryTime(text: string): number {
+  if (/^\d{4}-/.test(text)) throw new Error('this flag limits retries; for a date, use --before')
+  return parseDuration(text)
+}
+
+function fromResults(folder: string, choice: ResultChoice): Grader {
+  const files = new ResultFiles(folder)
+  return async (student, warn) => {
+    const results = await files.list(student.id)
+    const result = chooseResult(results, choice)
+    const late = results.findLast(
+      ({ kind, atMs }) => kind === 'hand-in' && atMs >= (choice.beforeMs ?? Infinity)
+    )
+    const remarks = [
+      ...(result === null ? ['no result'] : []),
+      ...(result !== null && choice.use === 'last' && result.kind !== 'hand-in'
+        ? ['no hand-in, so the best run counts']
+        : []),
+      ...(late === undefined ? [] : [`late: ${pointsText(late.report)} at ${formatMoment(late.atMs)}`])
+    ]
+    for (const remark of remarks) warn(remark)
+    const note = [result && describeResult(result), result?.note, ...remarks].filter(Boolean).join('; ')
+    return { student, report: result?.report ?? null, note, ...(result && { result }) }
+  }
+}
+
+async function measuring(
+  { service, dir }: Context,
+  stored: Class,
+  students: readonly Student[],
+  flags: Flags
+): Promise<Grader> {
+  const { name } = stored
+  const named = new Map(
+    students.map((one) => [one, flags.checks && readCopyChecks(stored, one, flags.checks)])
+  )
+  const origin = flags.checks === undefined ? {} : { checks: resolve(flags.checks) }
+  await service.about({})
+  const [files, versions] = [
+    new ResultFiles(classFolder(dir, name)),
+    new CopyVersions(service, classFolder(dir, name))
+  ]
+  const checks = new Map<Student, readonly Check[]>()
+  for (const one of students) checks.set(one, named.get(one) || (await ownChecks(versions, stored, one)))
+  return async (student, warn) => {
+    const measured = await measureCopy(service, student, {
+      ...{ kind: 'grade', atMs: Date.now(), withWork: false },
+      ...{ checks: checks.get(student) ?? [], maxDeadlineMs: flags.deadline }
+    })
+    const result = { ...measured.result, ...origin }
+    const { report, note } = result
+    const best = chooseResult(await files.list(student.id), { use: 'best', ...origin })
+    await service
+      .addClassResult({ name, ...measured, result })
+      .catch((error: unknown) => warn(`the result is not stored: ${errorData(error).message}`))
+    if (best === null || !isWorse(report, best.report)) return { student, report, note, result }
+    const drop = `${pointsText(report)} now, but ${pointsText(best.report)} in the ${describeResult(best)}`
+    warn(`${drop}; see --use best`)
+    return { student, report, note: note === '' ? drop : `${note}; ${drop}`, result }
+  }
+}
+
+/** Returns the checks of a copy's version. If it has none, the teacher may have added some to the file. */
+async function ownChecks(versions: CopyVersions, stored: Class, student: Student): Promise<readonly Check[]> {
+  const own = await versions.checksOf(student).catch((error: unknown) => {
+    if (errorData(error).code === 'unknown-violin') return null
+    throw error
+  })
+  // The missing copy is reported when it is measured.
+  if (own === null) return []
+  if (own.length === 0) return readCopyChecks(stored, student)
+  try {
+    if (!isDeepEqual(own, readCopyChecks(stored, student)))
+      reportFileNote(`some copies keep their earlier checks until: violin class update ${stored.name}`)
+  } catch {
+    // The grades do not depend on the file, which may be gone.
+  }
+  return own
+}
+
+/** Throws ViolinError `refused` if the file has points that these grades would remove or lower. */
+function assertNoGradeLost(file: string, grades: readonly Grade[], choice: ResultChoice | null): void {
   const isFile = statSync(file, { throwIfNoEntry: false })?.isFile() === true
   const lost = isFile ? lostGrades(readFileSync(file, 'utf8'), grades) : []
   if (lost.length > 0)
     throw new ViolinError(
       'refused',
       `${file} was not replaced: it has points of ${listFirst(lost, 3)}, which this run lacks`,
-      'choose another file with --output'
+      `${choice === null ? 'add --use best, or ' : ''}choose another file with --output`
     )
-}
-
-/** Throws ViolinError if the copy cannot be graded. */
-export async function gradeCopy(
-  service: Service,
-  student: Student,
-  checks: readonly Check[],
-  maxDeadlineMs: number | undefined,
-  signal?: AbortSignal
-): Promise<Grade & { readonly report: CheckReport }> {
-  const copy = gradable(await getCopy(service, student))
-  const report = await service.check(
-    {
-      violin: copy.id,
-      checks,
-      ...(maxDeadlineMs === undefined ? {} : { maxDeadlineMs })
-    },
-    signal
-  )
-  // The checks also fail if a host is lost meanwhile.
-  const after = report.passed ? copy : gradable(await getCopy(service, student))
-  const faults = ownMachines(after).flatMap(({ name, state }) =>
-    state === 'running' ? [] : `${name} is ${state}`
-  )
-  return { student, report, note: faults.join(', ') }
-}
-
-/** Throws ViolinError `refused` if checks would fail for a reason that is not the student's work. */
-function gradable(copy: Show): Show {
-  if (stateOf(copy).state === 'paused')
-    throw new ViolinError('refused', 'the copy is paused', 'start it with `violin class resume`')
-  const absent = ownMachines(copy).find(({ state }) => !['running', 'stopped', 'failed'].includes(state))
-  if (absent === undefined) return copy
-  throw new ViolinError('refused', `${absent.name} is ${absent.state}`, `see \`violin show ${copy.name}\``)
 }
 
 function printGrades(grades: readonly Grade[], json: boolean): void {
   if (json)
     return printJson(
-      grades.map(({ student: { id, name, copy }, report, note }) => ({ id, name, copy, report, note }))
+      grades.map(({ student: { id, name, copy }, report, note, result }) => ({
+        ...{ id, name, copy, report, note },
+        ...(result && { kind: result.kind, at: new Date(result.atMs).toISOString(), version: result.version })
+      }))
     )
   const rows = grades.map(({ student, report }) => {
     const failed = report?.results.flatMap(({ name, status }) => (status === 'passed' ? [] : name))
-    return [
-      student.name,
-      student.id,
-      report && `${report.points}/${report.maxPoints}`,
-      failed?.join(', ') || null
-    ]
+    return [student.name, student.id, report && pointsText(report), failed?.join(', ') || null]
   })
   print(table(['name', 'id', 'points', 'not passed'], rows))
 }

@@ -11,9 +11,12 @@ import { ownMachines } from '#client/input/names.ts'
 import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { findCopy, getCopy } from '#class/copies.ts'
-import { applyCopy, copyReader } from '#class/exercise.ts'
+import { applyCopy } from '#class/exercise.ts'
+import { lockClasses } from '#class/lock.ts'
+import { readCurrentVersion } from '#class/versions.ts'
+import { ResultFiles } from '#store/classes/result-files.ts'
 import { forEachCopy, type Outcome, reportOutcomes } from './outcomes.ts'
-import { classFolder, lockClasses, readClass, removeClass, writeClass } from '#class/store.ts'
+import { classFolder, readClass } from '#store/classes/class-file.ts'
 
 interface Flags extends JsonFlag, StudentFlag {
   readonly timeout: number
@@ -50,36 +53,39 @@ export const resume: Command<Context> = classCommand(
 export const reset: Command<Context> = classCommand(
   'Delete the work in the copies, and start the exercise again',
   'reset',
-  async ({ service }, { stored, students }, { timeout, yes = false }) => {
-    const readCopy = await copyReader(service, stored)
+  async (context, { stored: { name } }, { timeout, yes = false, student: ids }) => {
+    const { service, dir } = context
+    await using _lock = await lockClasses(dir)
+    const stored = await readClass(dir, name)
+    const students = chooseStudents(stored, ids)
     // A mistake in the file must not cost the students their work.
-    for (const student of students) await readCopy(student)
+    const current = await readCurrentVersion(context, stored)
     await confirmLoss(stored, students, yes)
-    return forEachCopy(students, `resetting ${stored.name}`, async (student, warn) => {
+    await current.store()
+    return await forEachCopy(students, `resetting ${name}`, async (student, warn) => {
       await power(service, student, 'stop', { reset: true, timeoutMs: timeout })
-      await applyCopy(service, await readCopy(student), timeout, warn)
+      await applyCopy(service, current.copyOf(student), timeout, warn, () =>
+        current.assign(student, student.violin as string)
+      )
     })
   }
 )
 
 export const end: Command<Context> = classCommand(
-  'Delete the copies with their files, and the class',
+  'Delete the copies, and the class with its results',
   'deleted',
-  async (
-    { service, dir },
-    { stored: { name }, students: chosen },
-    { timeout, yes = false, student: ids }
-  ) => {
+  async ({ service, dir }, { stored: { name } }, { timeout, yes = false, student: ids }) => {
     await using _lock = await lockClasses(dir)
     const stored = await readClass(dir, name)
-    const students =
-      ids === undefined
-        ? stored.students
-        : chooseStudents(
-            stored,
-            chosen.map(({ id }) => id)
-          )
-    await confirmLoss(stored, students, yes)
+    const students = chooseStudents(stored, ids)
+    const files = new ResultFiles(classFolder(dir, name))
+    const handIns = await Promise.all(students.map(({ id }) => files.countHandIns(id)))
+    await confirmLoss(
+      stored,
+      students,
+      yes,
+      handIns.some((count) => count > 0)
+    )
     // A later student can get the same id.
     await new LinkFiles(classFolder(dir, name)).withdraw((holder) => students.some(({ id }) => id === holder))
     const lifecycle = new Lifecycle({ service, isCopy: true })
@@ -89,9 +95,10 @@ export const end: Command<Context> = classCommand(
       for await (const row of await lifecycle.delete({ name: violin, timeoutMs: timeout }))
         if (row.kind === 'warning') warn(row.text)
     })
-    const deleted = new Set(outcomes.flatMap(({ id, problem }) => (problem === null ? id : [])))
-    const left = stored.students.filter(({ id }) => !deleted.has(id))
-    await (left.length === 0 ? removeClass(dir, name) : writeClass(dir, { ...stored, students: left }))
+    await service.removeStudents({
+      name,
+      students: outcomes.flatMap(({ id, problem }) => (problem === null ? id : []))
+    })
     return outcomes
   }
 )
@@ -142,13 +149,18 @@ function copiesText({ name }: Class, students: readonly Student[]): string {
 }
 
 /** Without a terminal, only `--yes` confirms the loss of the students' work. */
-async function confirmLoss(stored: Class, students: readonly Student[], yes: boolean): Promise<void> {
-  const fact = `this deletes all work in ${copiesText(stored, students)}`
+async function confirmLoss(
+  stored: Class,
+  students: readonly Student[],
+  yes: boolean,
+  hasHandIns = false
+): Promise<void> {
+  const fact = `this deletes all ${hasHandIns ? 'hand-ins, points and ' : ''}work in ${copiesText(stored, students)}`
   if (!yes && !process.stdin.isTTY)
     throw new ViolinError(
       'refused',
       fact,
-      `save it with \`violin class collect ${stored.name}\`, then add --yes`
+      `save it with \`violin class collect ${stored.name}${hasHandIns ? ' --use last' : ''}\`, then add --yes`
     )
   await confirm(`${fact}. Continue?`, yes)
 }

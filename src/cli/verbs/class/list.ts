@@ -1,4 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
+import { ResultFiles } from '#store/classes/result-files.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
@@ -6,7 +7,7 @@ import type { Context } from '../../base/context.ts'
 import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
 import { classArgument } from './arguments.ts'
 import { findCopy, parallelCopies, stateOf } from '#class/copies.ts'
-import { listClasses, readClass } from '#class/store.ts'
+import { classFolder, listClasses, readClass } from '#store/classes/class-file.ts'
 
 export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Context>({
   docs: { brief: 'List the classes, or the copies of one' },
@@ -17,13 +18,27 @@ export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Co
   async func({ json }, name) {
     if (name === undefined) return listAll(this, json === true)
     const { students } = await readClass(this.dir, name)
+    const files = new ResultFiles(classFolder(this.dir, name))
     const rows = await inParallel(students, parallelCopies, async (student) => {
-      const { id, name: fullName, host, copy, violin } = student
-      return { id, name: fullName, host, copy, violin, ...stateOf(await findCopy(this.service, student)) }
+      const { id, name: fullName, host, copy, violin, version = 0 } = student
+      const state = stateOf(await findCopy(this.service, student))
+      return {
+        id,
+        name: fullName,
+        host,
+        copy,
+        violin,
+        ...state,
+        version,
+        handIns: await files.countHandIns(id)
+      }
     })
     if (json === true) return printJson(rows)
-    const cells = rows.map((row) => [row.name, row.id, row.copy, row.state, row.runsOn.join(', ') || null])
-    print(table(['name', 'id', 'copy', 'state', 'runs on'], cells))
+    const cells = rows.map((row) => [
+      ...[row.name, row.id, row.copy, row.state],
+      ...[row.runsOn.join(', ') || null, row.version, row.handIns]
+    ])
+    print(table(['name', 'id', 'copy', 'state', 'runs on', 'version', 'hand-ins'], cells))
   }
 })
 

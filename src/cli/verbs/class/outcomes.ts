@@ -1,4 +1,6 @@
 /** Works on several copies of a class at once, and prints the outcomes. */
+import { formatMoment } from '#client/base/moment.ts'
+import type { Result } from '#core/class/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Student } from '#core/class/class.ts'
@@ -68,4 +70,8 @@ export function throwIfFailed(outcomes: readonly Outcome[], result: string): voi
       `not ${result}: ${listFirst(failed, maxNamed)}`,
       'see the reasons above, then repeat the command'
     )
+}
+
+export function describeResult({ kind, atMs, version }: Result): string {
+  return `${kind === 'hand-in' ? kind : 'run'} of ${formatMoment(atMs)} (version ${version})`
 }

@@ -5,9 +5,8 @@ import type { Link } from '#core/class/links.ts'
 import { printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../../base/context.ts'
 import { classArgument } from './arguments.ts'
-import { readCopyChecks } from '#class/exercise.ts'
-import { gradeCopy } from './grade.ts'
-import { classFolder, readClass } from '#class/store.ts'
+import { courseworkOf } from '#class/coursework.ts'
+import { classFolder, readClass } from '#store/classes/class-file.ts'
 import {
   type Address,
   addressFlag,
@@ -35,9 +34,6 @@ interface Flags {
   readonly cert?: string
   readonly key?: string
 }
-
-/** Longest deadline of a check, because a student waits for the results. */
-const pageDeadlineMs = 5_000
 
 const file = { kind: 'parsed', parse: String, optional: true, placeholder: 'FILE' } as const
 
@@ -74,10 +70,9 @@ export const serve: Command<Context> = buildCommand<Flags, [name: string], Conte
     const certificate = await chooseCertificate(dir, flags, named.host)
     // Fails before the server starts if no daemon is running.
     await service.about({})
-    const check: RunChecks = async (student, signal) => {
-      const checks = readCopyChecks(await readClass(dir, name), student)
-      return (await gradeCopy(service, student, checks, pageDeadlineMs, signal)).report
-    }
+    const coursework = courseworkOf(service, dir, name)
+    const check: RunChecks = async (student, signal) =>
+      (await coursework.run(student, 'check', signal, Date.now())).report
     await using server = await serveClass({ dir, name, service, check, listen, certificate, now: Date.now })
     const address = { host: named.host, port: named.port || server.port }
     await storeAddress(folder, address)

@@ -1,9 +1,8 @@
-import { resolve } from 'node:path'
+import { relative, resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { imageSources } from '#client/lifecycle/source.ts'
-import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -12,7 +11,8 @@ import { enrol } from '#core/class/enrol.ts'
 import { hostWarning, withHostIds } from '#core/class/hosts.ts'
 import { parseRoster, type Roster } from '#core/class/roster.ts'
 import { findHost } from '#core/layout/placement/placement.ts'
-import { reportLine } from '#terminal/print.ts'
+import { report, reportLine } from '#terminal/print.ts'
+import { table } from '#terminal/table.ts'
 import type { Context } from '../../base/context.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
 import { readFileAt } from '#client/base/user-file.ts'
@@ -33,12 +33,14 @@ import {
   type ViolinNameFlag,
   violinNameFlag
 } from '../../base/flags.ts'
-import { checksFlag } from './arguments.ts'
+import { assertExists, checksFlag } from './arguments.ts'
 import { findCopy, stateOf, type Warn } from '#class/copies.ts'
-import { applyCopy, copyReader } from '#class/exercise.ts'
+import { applyCopy } from '#class/exercise.ts'
+import { lockClasses } from '#class/lock.ts'
+import { readCurrentVersion, taskFileOf } from '#class/versions.ts'
 import { forEachCopy, reportOutcomes } from './outcomes.ts'
 import { giveRole, withdrawFormerHosts, withFormerHostIds } from '#class/roles.ts'
-import { listClasses, lockClasses, readClass, writeClass } from '#class/store.ts'
+import { listClasses, readClass } from '#store/classes/class-file.ts'
 
 interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinNameFlag {
   readonly on?: readonly string[]
@@ -95,23 +97,29 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const before = await withFormerHostIds(service, former?.students ?? [])
     const enrolled = withRoster({ name, exercise, students: before }, roster, taken)
     const stored = { ...enrolled, students: withHostIds(enrolled.students, members) }
-    const readCopy = await copyReader(service, stored, imageSources(this, flags.pull, flags.json === true))
-    // Reports a mistake in the file or the roster before anything starts.
-    for (const student of stored.students) await readCopy(student)
+    reportRoster(roster, stored.students.slice(before.length))
+    const current = await readCurrentVersion(
+      this,
+      stored,
+      imageSources(this, flags.pull, flags.json === true)
+    )
+    const task = taskFileOf(stored)
+    if (task !== undefined) reportLine(`the students' task is ${relative('', task)}`)
     await withdrawFormerHosts(service, before, stored.students)
-    await writeClass(dir, stored)
-    const setViolin = violinWriter(dir, stored)
+    await current.store()
+    const outdated: string[] = []
     using _notice = noticeOnInterrupt(
       `stopped starting ${name}`,
       'repeat the command to start the other copies'
     )
     const outcomes = await forEachCopy(stored.students, `starting ${name}`, async (student, warn) => {
       const copy = await findCopy(service, student)
+      if (copy !== null && student.version !== current.number) outdated.push(student.id)
       let violin = copy?.id ?? ''
       if (copy === null)
-        await applyCopy(service, await readCopy(student), flags.timeout, warn, async () => {
+        await applyCopy(service, current.copyOf(student), flags.timeout, warn, async () => {
           violin = (await service.show({ name: student.copy, here: true })).id
-          await setViolin(student, violin)
+          await current.assign(student, violin)
         })
       else if (copy.state === 'starting')
         await service.wait({ name: violin, for: 'running', timeoutMs: flags.timeout })
@@ -121,6 +129,10 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
       if (warning !== null) warn(warning)
       if (copy !== null) reportUnchanged(copy, `violin class reset ${name} --student ${student.id}`, warn)
     })
+    if (outdated.length > 0) {
+      reportLine(`with an earlier exercise: ${listFirst(outdated.toSorted(), maxNamed)}`)
+      reportLine(`to give them version ${current.number} and keep their work: violin class update ${name}`)
+    }
     reportOutcomes(name, outcomes, 'started', flags.json)
   }
 })
@@ -150,6 +162,7 @@ function classNameOf(name: string): string {
 async function exerciseOf(service: Service, path: string, flags: Flags, former?: Class): Promise<Exercise> {
   const { set = [], driver, labRoot, checks, on = [], local = false } = flags
   const file = resolve(path)
+  assertExists(path)
   const members = (await service.hosts({})).map((host) => ({
     ...host,
     id: host.id as HostId,
@@ -199,12 +212,16 @@ function withRoster(
   }
 }
 
-/** Returns a function that stores the id of a new copy. Writes happen one after the other. */
-function violinWriter(dir: string, stored: Class): (student: Student, violin: string) => Promise<void> {
-  let { students } = stored
-  const writes = new SerialQueue()
-  return ({ id }, violin) => {
-    students = students.map((one) => (one.id === id ? { ...one, violin } : one))
-    return writes.run(() => writeClass(dir, { ...stored, students }))
-  }
+/** Lists the new students, so that a misread roster shows before its copies start. */
+function reportRoster({ file, skipped }: Roster, added: readonly Student[]): void {
+  if (skipped.length > 0)
+    reportLine(`skipped ${skipped.map((line) => `${file}:${line}`).join(', ')}: no student`)
+  if (added.length > 0)
+    report(
+      table(
+        ['new student', 'id', 'copy'],
+        added.map(({ name, id, copy }) => [name, id, copy]),
+        process.stderr
+      )
+    )
 }

@@ -3,7 +3,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { printJson, reportLine } from '#terminal/print.ts'
 import type { Context } from '../../base/context.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
-import { classFolder, readClass } from '#class/store.ts'
+import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
 import { LinkFiles } from '#class/link-files.ts'
 

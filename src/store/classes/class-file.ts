@@ -1,6 +1,6 @@
 /** Stores each class in `classes/NAME/class.json` of the host's folder. The end of a class removes its whole folder. */
 import { existsSync } from 'node:fs'
-import { open, readdir, readFile, rm } from 'node:fs/promises'
+import { readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
@@ -10,11 +10,11 @@ import { someOf } from '#core/base/suggest.ts'
 import type { Class } from '#core/class/class.ts'
 import { machineDrivers } from '#core/spec/drivers.ts'
 import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
-import { tryLock } from '#process/file-lock.ts'
-import { cannotWrite } from '#client/base/user-file.ts'
 
-const validName = z.string().refine(isName)
-const stored: z.ZodType<Class> = z.object({
+export const classFileName = 'class.json'
+
+export const validName: z.ZodType<string> = z.string().refine(isName)
+export const storedClass: z.ZodType<Class> = z.object({
   format: z.literal(1),
   name: validName,
   exercise: z.object({
@@ -36,6 +36,7 @@ const stored: z.ZodType<Class> = z.object({
       hostId: z.string().nullable().exactOptional(),
       copy: validName,
       violin: z.string().nullable(),
+      version: z.int().min(1).exactOptional(),
       cells: z.record(z.string(), z.string()).exactOptional()
     })
   )
@@ -43,16 +44,20 @@ const stored: z.ZodType<Class> = z.object({
 
 /** Returns the folder of a class, which only the host's user can read. `name` must be a valid name. */
 export function classFolder(dir: string, name: string): string {
-  return join(dir, 'classes', name)
+  return join(classesFolder(dir), name)
+}
+
+export function classesFolder(dir: string): string {
+  return join(dir, 'classes')
 }
 
 function classFile(dir: string, name: string): string {
-  return join(classFolder(dir, name), 'class.json')
+  return join(classFolder(dir, name), classFileName)
 }
 
 /** Returns the names of the classes of a host, sorted. */
 export async function listClasses(dir: string): Promise<string[]> {
-  const names = existsSync(join(dir, 'classes')) ? await readdir(join(dir, 'classes')) : []
+  const names = existsSync(classesFolder(dir)) ? await readdir(classesFolder(dir)) : []
   return names.filter((name) => isName(name) && existsSync(classFile(dir, name))).toSorted()
 }
 
@@ -75,40 +80,18 @@ export async function readClass(dir: string, name: string): Promise<Class> {
   const text = await readFile(file, 'utf8').catch((error: unknown) => {
     throw damaged(reasonOf(error))
   })
-  const { data } = stored.safeParse(parseJson(text))
+  const { data } = storedClass.safeParse(parseJson(text))
   if (data?.name !== name) throw damaged('it is damaged, or from a later release')
   return data
 }
 
-/** Stores a class durably. The caller has its lock. Throws ViolinError. */
 export async function writeClass(dir: string, content: Class): Promise<void> {
-  const file = classFile(dir, content.name)
-  try {
-    await makeFolder(classFolder(dir, content.name), 0o700)
-    await replaceFile(file, `${JSON.stringify(content, null, 2)}\n`, 0o600)
-  } catch (error: unknown) {
-    throw cannotWrite(file, error)
-  }
+  await makeFolder(classFolder(dir, content.name), 0o700)
+  await replaceFile(classFile(dir, content.name), `${JSON.stringify(content, null, 2)}\n`, 0o600)
 }
 
-/** Removes a class with all that its folder contains. The caller has its lock. */
+/** Removes a class with all that its folder contains. */
 export async function removeClass(dir: string, name: string): Promise<void> {
   await removeFile(classFile(dir, name))
   await rm(classFolder(dir, name), { recursive: true, force: true })
-}
-
-/** Keeps other commands from adding or removing students. Throws ViolinError `refused` if one does so now. */
-export async function lockClasses(dir: string): Promise<AsyncDisposable> {
-  const path = join(dir, 'classes')
-  await makeFolder(path, 0o700).catch((error: unknown) => {
-    throw cannotWrite(path, error)
-  })
-  const folder = await open(path, 'r')
-  if (tryLock(folder.fd)) return folder
-  await folder.close()
-  throw new ViolinError(
-    'refused',
-    'another command starts or ends a class on this host',
-    'wait until it has finished'
-  )
 }

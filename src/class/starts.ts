@@ -1,0 +1,31 @@
+/** Finds out what the machines of a copy get at each start. */
+import type { Service } from '#api/contract.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { type Setting, settingsOf, type Start } from '#core/class/settings.ts'
+import { frrPath } from '#core/routing/config-paths.ts'
+import type { TopologyEntity } from '#core/spec/spec.ts'
+
+/** A larger file is neither a script nor a configuration. */
+export const maxConfigurationBytes: number = 256 * 1024
+
+/** Returns the start of a machine with the scripts and files of `entity`. Throws ViolinError. */
+export async function startOf(service: Service, violin: string, entity: TopologyEntity): Promise<Start> {
+  const { entities } = await service.show({ name: violin, here: true })
+  const config = (await service.config({ name: violin })).find((one) => one.entity === entity.name)
+  const texts = new Map(config?.files.map(({ path, text }) => [path, text]))
+  for (const { path, data } of entity.files)
+    if (data.length <= maxConfigurationBytes) texts.set(path, Buffer.from(data).toString())
+  const addresses = findByName(entities, entity.name)?.nics.flatMap(({ ips }) => ips) ?? []
+  const lines = [
+    ...addresses.map((address) => `address ${address}`),
+    ...(config?.routes ?? []).map(({ to, via }) => `route ${to} ${via}`),
+    ...(entity.kind === 'router' ? ['forward'] : []),
+    ...[entity.run ?? '', ...texts.values()].flatMap((text) => text.split('\n'))
+  ]
+  return { lines, frr: texts.get(frrPath) ?? '' }
+}
+
+/** Returns the settings in what `readMachine` returns. */
+export function settingsIn(files: ReadonlyMap<string, Buffer>): Setting[] {
+  return settingsOf((name) => files.get(name)?.toString('utf8', 0, maxConfigurationBytes) ?? '')
+}

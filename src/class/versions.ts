@@ -1,0 +1,142 @@
+/** The versions of the exercise of a class. A copy keeps its version until an update or a reset. */
+import { existsSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Service } from '#api/contract.ts'
+import { readFileAt } from '#client/base/user-file.ts'
+import type { ReadOptions } from '#client/input/topology-file.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { decodeSpreadsheetText } from '#core/base/text-file.ts'
+import type { Class, Student } from '#core/class/class.ts'
+import type { Check } from '#core/spec/check.ts'
+import type { Topology } from '#core/spec/spec.ts'
+import { classFolder } from '#store/classes/class-file.ts'
+import { pack } from '#store/classes/packed.ts'
+import {
+  checksIn,
+  latestVersion,
+  readVersion,
+  topologyIn,
+  topologyText,
+  type Version,
+  versionOf
+} from '#store/classes/version-files.ts'
+import { getCopy } from './copies.ts'
+import { copyReader, hostsOf } from './exercise.ts'
+
+/** The exercise as it is now. The caller has the lock of the classes. Methods throw ViolinError. */
+export interface CurrentVersion {
+  readonly number: number
+  copyOf(student: Student): Topology
+  /** Stores the class with this version. */
+  store(): Promise<void>
+  /** Stores that a student's copy has this version. */
+  assign(student: Student, violin: string): Promise<void>
+}
+
+/** Reads the exercise for all students, so a mistake shows before anything changes. Throws ViolinError. */
+export async function readCurrentVersion(
+  { service, dir }: { readonly service: Service; readonly dir: string },
+  stored: Class,
+  images: ReadOptions = {}
+): Promise<CurrentVersion> {
+  const folder = classFolder(dir, stored.name)
+  const last = await latestVersion(folder)
+  const former = await readVersion(folder, last)
+  // A restored host has the class, but perhaps not the teacher's files.
+  const isLost = former !== null && !existsSync(stored.exercise.file)
+  const readCopy = isLost
+    ? await storedReader(service, stored, former)
+    : await copyReader(service, stored, images)
+  const copies = new Map<string, Topology>()
+  for (const student of stored.students) copies.set(student.id, await readCopy(student))
+  const version = isLost ? former : versionOf(readTask(stored), copies)
+  const number = former !== null && isSame(former, version, stored.students) ? last : last + 1
+  let { students } = stored
+  const writes = new SerialQueue()
+  return {
+    number,
+    copyOf: ({ id }) => copies.get(id) as Topology,
+    async store() {
+      await service.putClass({ content: stored, version: { number, data: await pack(version) } })
+    },
+    async assign({ id }, violin) {
+      students = students.map((one) => (one.id === id ? { ...one, violin, version: number } : one))
+      await writes.coalesce(async () => void (await service.putClass({ content: { ...stored, students } })))
+    }
+  }
+}
+
+/** Late students join a version, as long as it stays the same for those who have a copy. */
+function isSame(former: Version, next: Version, students: readonly Student[]): boolean {
+  return (
+    former.task === next.task &&
+    students.every(({ id, violin }) => violin === null || topologyText(former, id) === topologyText(next, id))
+  )
+}
+
+async function storedReader(
+  service: Service,
+  stored: Class,
+  version: Version
+): Promise<(student: Student) => Topology> {
+  const among = await hostsOf(service, stored)
+  return (student) => {
+    const topology = topologyIn(version, student.id)
+    const files = topology?.entities
+      .flatMap((one) => [one, ...(one.shared ?? [])])
+      .flatMap((one) => one.files)
+    if (topology !== null && files?.every((file) => file.stored === undefined) === true)
+      return { ...topology, name: student.copy, among }
+    throw new ViolinError(
+      'usage',
+      `${stored.exercise.file} does not exist, and the class lacks its large files`,
+      `name its new place: violin class update ${stored.name} FILE`
+    )
+  }
+}
+
+/** Returns the file of the task; undefined: the exercise has none. Other Markdown files may contain the solution. */
+export function taskFileOf({ exercise: { file } }: Class): string | undefined {
+  const isFolder = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true
+  const own = isFolder ? [] : [`${file.replace(/(?:\.(?:violin|clab))?\.\w+$/, '')}.task.md`]
+  return [...own, join(isFolder ? file : dirname(file), 'task.md')].find((path) => existsSync(path))
+}
+
+function readTask(stored: Class): string {
+  const file = taskFileOf(stored)
+  return file === undefined ? '' : decodeSpreadsheetText(readFileAt(file, 'correct or rename the task'), file)
+}
+
+/** Reads the versions of copies, each once for the students that it had then. Its methods throw ViolinError. */
+export class CopyVersions {
+  readonly #service: Service
+  readonly #folder: string
+  readonly #known = new Map<number | undefined, Version | null>()
+
+  constructor(service: Service, folder: string) {
+    this.#service = service
+    this.#folder = folder
+  }
+
+  async taskOf(student: Student): Promise<string> {
+    return (await this.#versionOf(student))?.task ?? ''
+  }
+
+  async checksOf(student: Student): Promise<readonly Check[]> {
+    const version = await this.#versionOf(student)
+    return version === null ? ((await this.topologyOf(student)).checks ?? []) : checksIn(version, student.id)
+  }
+
+  /** A copy of release 0.3.0 has no version, but the daemon has the topology and the checks with which it started. */
+  async topologyOf(student: Student): Promise<Topology> {
+    const version = await this.#versionOf(student)
+    const topology = version && topologyIn(version, student.id)
+    return topology ?? this.#service.topology({ name: (await getCopy(this.#service, student)).id })
+  }
+
+  async #versionOf({ version }: Student): Promise<Version | null> {
+    if (!this.#known.has(version)) this.#known.set(version, await readVersion(this.#folder, version))
+    return this.#known.get(version) ?? null
+  }
+}

@@ -1,0 +1,159 @@
+import { resolve } from 'node:path'
+import { buildCommand, type Command } from '@stricli/core'
+import type { Warn } from '#class/copies.ts'
+import { lockClasses } from '#class/lock.ts'
+import { measureCopy } from '#class/measure.ts'
+import { applyUpdate, changesNetwork, type CopyUpdate, describeConflict, planUpdate } from '#class/update.ts'
+import { CopyVersions, type CurrentVersion, readCurrentVersion } from '#class/versions.ts'
+import { formatPlan } from '#client/base/plan-text.ts'
+import { imageSources } from '#client/lifecycle/source.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import type { Class, Student } from '#core/class/class.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import { classFolder, readClass } from '#store/classes/class-file.ts'
+import { paragraph, report, reportLine } from '#terminal/print.ts'
+import { confirm, type Context } from '../../base/context.ts'
+import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
+import {
+  assertExists,
+  checksFlag,
+  chooseStudents,
+  classArgument,
+  type StudentFlag,
+  studentFlag
+} from './arguments.ts'
+import { forEachCopy, reportOutcomes } from './outcomes.ts'
+
+interface Flags extends JsonFlag, StudentFlag {
+  readonly checks?: string
+  readonly timeout: number
+  readonly yes?: boolean
+}
+
+/** Students or checks that a line of the plan names. */
+const maxNamed = 5
+
+export const update: Command<Context> = buildCommand<Flags, [name: string, file?: string], Context>({
+  docs: {
+    brief: 'Give the copies a corrected exercise, and keep the work',
+    fullDescription:
+      'Shows the plan, and asks. It stores the points and configurations of each copy before it changes that copy. Edited files stay, and typed addresses, routes and rules of FRR and nftables are set again.'
+  },
+  parameters: {
+    flags: {
+      ...checksFlag,
+      ...studentFlag,
+      ...yesFlag,
+      timeout: durationFlag('Longest time to wait for one copy', '120s'),
+      ...jsonFlag
+    },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        classArgument,
+        { parse: String, optional: true, placeholder: 'FILE', brief: 'The exercise, if it has moved' }
+      ]
+    }
+  },
+  async func({ checks, student: ids, timeout, yes = false, json }, name, file) {
+    await this.service.about({})
+    await using _lock = await lockClasses(this.dir)
+    const stored = withFiles(await readClass(this.dir, name), file, checks)
+    const current = await readCurrentVersion(this, stored, imageSources(this, 'missing', json === true))
+    const versions = new CopyVersions(this.service, classFolder(this.dir, name))
+    const outdated = chooseStudents(stored, ids).filter(({ version }) => version !== current.number)
+    const parts = { ...this, name, current, versions, timeoutMs: timeout }
+    const updates = new Map<Student, CopyUpdate>()
+    const planned = await forEachCopy(outdated, `planning ${name}`, async (student) => {
+      updates.set(student, await plan(parts, student))
+    })
+    const students = outdated.filter((student) => updates.has(student))
+    if (outdated.length === 0)
+      reportLine(`the copies have version ${current.number}, which is the current one`)
+    if (students.length > 0) {
+      reportPlans(students, updates, current.number)
+      if (!yes && !process.stdin.isTTY)
+        throw new ViolinError('refused', 'nothing was changed', 'to follow this plan, add --yes')
+      await confirm('Continue?', yes)
+    }
+    await current.store()
+    const done = await forEachCopy(students, `updating ${name}`, (student, warn) =>
+      updateCopy(parts, student, warn)
+    )
+    reportOutcomes(name, [...done, ...planned.filter(({ problem }) => problem !== null)], 'updated', json)
+  }
+})
+
+function withFiles(stored: Class, file: string | undefined, checks: string | undefined): Class {
+  if (file !== undefined) assertExists(file)
+  const named = { ...(file && { file: resolve(file) }), ...(checks && { checks: resolve(checks) }) }
+  return { ...stored, exercise: { ...stored.exercise, ...named } }
+}
+
+interface Parts extends Pick<Context, 'service'> {
+  readonly name: string
+  readonly current: CurrentVersion
+  readonly versions: CopyVersions
+  readonly timeoutMs: number
+}
+
+async function plan({ service, current, versions }: Parts, student: Student): Promise<CopyUpdate> {
+  return planUpdate(service, student, [await versions.topologyOf(student), current.copyOf(student)])
+}
+
+async function updateCopy(parts: Parts, student: Student, warn: Warn): Promise<void> {
+  const { service, name, current, versions, timeoutMs } = parts
+  const checks = await versions.checksOf(student)
+  const measured = await measureCopy(service, student, {
+    kind: 'grade',
+    atMs: Date.now(),
+    checks,
+    withWork: true
+  })
+  await service.addClassResult({ name, ...measured })
+  // The student may have worked since the plan was shown.
+  const planned = await plan(parts, student)
+  await applyUpdate(service, planned, {
+    timeoutMs,
+    warn,
+    onSigned: () => current.assign(student, planned.copy.id)
+  })
+}
+
+/** Prints one plan for all students whose copies take the same steps. */
+function reportPlans(
+  students: readonly Student[],
+  updates: ReadonlyMap<Student, CopyUpdate>,
+  number: number
+): void {
+  const say = (text: string): void => report(paragraph(text, process.stderr))
+  const groups = Map.groupBy(students, (student) => {
+    const { plan: one, conflicts } = updates.get(student) as CopyUpdate
+    return JSON.stringify([student.version, one.steps.map(({ kind, name }) => [kind, name]), conflicts])
+  })
+  for (const group of groups.values()) {
+    const [first] = group as [Student]
+    const { plan: one, conflicts, versions } = updates.get(first) as CopyUpdate
+    say(
+      `version ${first.version ?? 0} → ${number} for ${listFirst(
+        group.map(({ id }) => id),
+        maxNamed
+      )}:`
+    )
+    if (changesNetwork(one)) report(formatPlan(one, process.stderr))
+    else say('no machine changes')
+    const [former = [], next = []] = versions.map(({ checks }) => checks)
+    const changed = [...new Set([...former, ...next].map(({ name }) => name))].filter(
+      (name) => !isDeepEqual(findByName(former, name), findByName(next, name))
+    )
+    if (changed.length > 0) say(`changed checks: ${listFirst(changed, maxNamed)}`)
+    for (const conflict of conflicts) say(describeConflict(conflict))
+    reportLine('')
+  }
+  if ([...updates.values()].some(({ plan: one }) => one.steps.some(({ kind }) => kind === 'restart')))
+    say(
+      'A restart keeps typed addresses, routes, forwarding and rules of FRR and nftables. Programs and other typed settings end.'
+    )
+}

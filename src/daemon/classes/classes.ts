@@ -1,0 +1,106 @@
+/** Writes the classes of this host, one change at a time, and within their limits. */
+import { rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import type { ClassService } from '#api/classes/service.ts'
+import type { Request } from '#api/methods.ts'
+import { SerialQueue } from '#core/async/serial-queue.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { handInReserveBytes, maxClassesBytes, maxStudentBytes } from '#core/class/results.ts'
+import { makeFolder, replaceFile } from '#process/durable.ts'
+import {
+  classesFolder,
+  classFolder,
+  listClasses,
+  readClass,
+  removeClass,
+  writeClass
+} from '#store/classes/class-file.ts'
+import { numberedFiles, numberOf } from '#store/classes/packed.ts'
+import { filesOfResult, resultsFolder } from '#store/classes/result-files.ts'
+import { versionFile } from '#store/classes/version-files.ts'
+import { countedBytes, filesBelow, restoreClasses, type SavedClasses, storedBytes } from './saved.ts'
+
+/** Its methods throw ViolinError, and the errors of the disk. */
+export class Classes {
+  readonly #dir: string
+  readonly #queue = new SerialQueue()
+  /** Null: they must be measured. */
+  #usedBytes: number | null = null
+
+  readonly service: ClassService = {
+    putClass: (request) => this.#queue.run(() => this.#put(request)).then(() => ({})),
+    addClassResult: (request) => this.#queue.run(() => this.#addResult(request)),
+    removeStudents: (request) => this.#queue.run(() => this.#remove(request)).then(() => ({}))
+  }
+
+  constructor(dir: string) {
+    this.#dir = dir
+  }
+
+  /** Adds the classes of a recovery file. Returns the names that this host had already. */
+  takeOver(saved: SavedClasses): Promise<string[]> {
+    return this.#queue.run(() => {
+      this.#usedBytes = null
+      return restoreClasses(this.#dir, saved)
+    })
+  }
+
+  async #put({ content, version }: Request<'putClass'>): Promise<void> {
+    const folder = classFolder(this.#dir, content.name)
+    // A new class must not inherit what an interrupted removal has left.
+    if (!(await listClasses(this.#dir)).includes(content.name))
+      await rm(folder, { recursive: true, force: true })
+    if (version !== undefined)
+      await this.#write([[versionFile(folder, version.number), version.data]], handInReserveBytes)
+    await writeClass(this.#dir, content)
+  }
+
+  async #addResult({ name, student, result, work }: Request<'addClassResult'>): Promise<{ number: number }> {
+    if (!(await readClass(this.#dir, name)).students.some(({ id }) => id === student))
+      throw new ViolinError('usage', `${name} has no student ${student}`, `see \`violin class list ${name}\``)
+    const folder = resultsFolder(classFolder(this.#dir, name), student)
+    const names = await numberedFiles(folder)
+    const ofKind = names.filter((one) => one.includes(`-${result.kind}.`))
+    if (result.kind !== 'grade' && (await storedBytes(folder, ofKind)) >= maxStudentBytes)
+      throw new ViolinError(
+        'too-large',
+        `the ${result.kind}s of ${student} fill their ${maxStudentBytes / 2 ** 20} MiB`,
+        result.kind === 'check' ? 'hand in instead' : 'the teacher can still grade and collect the copy'
+      )
+    const number = numberOf(names.at(-1)) + 1
+    const files = await filesOfResult({ ...result, number }, work)
+    await this.#write(
+      Array.from(files, ([file, data]) => [join(folder, file), data]),
+      result.kind === 'hand-in' ? 0 : handInReserveBytes
+    )
+    return { number }
+  }
+
+  async #remove({ name, students }: Request<'removeStudents'>): Promise<void> {
+    const content = await readClass(this.#dir, name)
+    const left = content.students.filter(({ id }) => !students.includes(id))
+    this.#usedBytes = null
+    if (left.length === 0) return removeClass(this.#dir, name)
+    // First, because a later student can get the same id.
+    for (const id of students)
+      await rm(resultsFolder(classFolder(this.#dir, name), id), { recursive: true, force: true })
+    await writeClass(this.#dir, { ...content, students: left })
+  }
+
+  async #write(files: readonly (readonly [string, Uint8Array])[], reservedBytes: number): Promise<void> {
+    const root = classesFolder(this.#dir)
+    this.#usedBytes ??= await storedBytes(root, await filesBelow(root))
+    const bytes = files.reduce((sum, [, data]) => sum + countedBytes(data.length), 0)
+    if (this.#usedBytes + bytes > maxClassesBytes - reservedBytes)
+      throw new ViolinError(
+        'too-large',
+        `the classes of this host fill their ${maxClassesBytes / 2 ** 20} MiB`,
+        'the teacher makes room with `violin class end` for a graded class'
+      )
+    for (const [path, data] of files) {
+      await makeFolder(dirname(path), 0o700)
+      await replaceFile(path, data, 0o600)
+    }
+    this.#usedBytes += bytes
+  }
+}
