@@ -110,7 +110,10 @@ export const groups: Readonly<Record<string, Group>> = {
       ...['README.md', 'docs/tutorials/', 'examples/', 'python/']
     ],
     tests: [
-      ...tests('e2e', 'class examples input library lifecycle ospf-tutorial readme run timed-examples up'),
+      ...tests(
+        'e2e',
+        'class class-update term examples input library lifecycle ospf-tutorial readme run timed-examples up'
+      ),
       ...tests('cli', 'changes full-disk habits output'),
       'ui/',
       'lab/'

@@ -1,0 +1,131 @@
+/** A corrected exercise keeps what students have typed and edited. */
+import assert from 'node:assert/strict'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { connectApi } from '#api/client.ts'
+import { courseworkOf } from '#class/coursework.ts'
+import { readClass } from '#store/classes/class-file.ts'
+import { giveRouterImage } from '../images/router-image.ts'
+import { inside, meshOf, refused, succeeded } from './world.ts'
+
+const lab = await meshOf('teacher')
+after(() => lab[Symbol.asyncDispose]())
+const teacher = lab.host('teacher')
+await giveRouterImage(teacher.folder)
+const cwd = join(teacher.folder, '../work')
+mkdirSync(cwd)
+const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text)
+const run = (...args: string[]) => teacher.runViolin(['class', ...args], { cwd })
+const sh = (machine: string, script: string) => inside(teacher, `ex-${machine}`, 'sh', '-ec', script)
+
+/** Each number changes an address of the topology and of a script, a file, and a line of FRR. */
+function writeExercise(number: number, points = 1): void {
+  write('r.conf', `! daemons: ospfd\nrouter ospf\n network 10.${number}.0.0/24 area 0\n`)
+  write(
+    'ex.violin.yaml',
+    `name: ex
+driver: ${process.env['VIOLIN_TEST_DRIVER'] ?? 'netns'}
+lans: { l: { subnet: 10.0.0.0/24 } }
+hosts:
+  pc: { lan: l, ip: 10.0.0.1${number}, files: { /etc/answer: "version ${number}\\n" },
+    run: "ip addr add 10.5.0.${number}/24 dev eth0; ip route add 10.66.0.0/16 via 10.0.0.66" }
+routers:
+  r: { nics: [{ lan: l, ip: 10.0.0.1 }], frr: r.conf }
+checks:
+  answer: { from: pc, run: cat /etc/answer, contains: mine, deadline: 0s, points: ${points} }
+`
+  )
+}
+
+async function losses(entity: string): Promise<readonly string[]> {
+  const [ada] = (await readClass(teacher.folder, 'ex')).students
+  const coursework = courseworkOf(connectApi(join(teacher.folder, 'api.sock')), teacher.folder, 'ex')
+  return coursework.losses(ada ?? assert.fail(), entity)
+}
+
+test('a restart would lose what was typed, and nothing that the exercise or a saved file sets', async () => {
+  writeExercise(1)
+  write('roster.csv', 'name\nAda\nBob\n')
+  succeeded(await run('start', 'ex.violin.yaml', 'roster.csv'))
+  assert.deepEqual([await losses('pc'), await losses('r')], [[], []])
+  await sh(
+    'ada/pc',
+    `echo mine >/etc/answer; ip addr add 10.7.0.2/24 dev eth0; ip route add 10.8.0.0/16 via 10.7.0.1
+    ip route del 10.66.0.0/16; echo 1 >/proc/sys/net/ipv4/ip_forward`
+  )
+  await sh(
+    'ada/r',
+    `vtysh -c conf -c 'router ospf' -c 'network 10.7.0.0/24 area 0' -c 'do write' -c 'redistribute connected'
+    nft 'add table ip own; add chain ip own in { type filter hook input priority 0; }; add rule ip own in tcp dport 23 counter drop'`
+  )
+  assert.deepEqual(
+    [...(await losses('pc')), ...(await losses('r'))],
+    [
+      'the address 10.7.0.2/24 of eth0',
+      'the route 10.8.0.0/16 via 10.7.0.1 dev eth0',
+      'the forwarding of IPv4',
+      'the rules of table ip own',
+      'the line "router ospf > redistribute connected" of FRR'
+    ]
+  )
+})
+
+for (const number of [2, 3])
+  test(`version ${number} brings its corrections, and keeps the work`, async () => {
+    writeExercise(number)
+    const planned = await run('update', 'ex')
+    refused(planned, /add --yes/)
+    assert.match(
+      planned.stderr,
+      /for ada:.*restart +entity +pc.*pc keeps the student's \/etc\/answer.*for bob:/s
+    )
+    succeeded(await run('update', 'ex', '--yes'))
+    assert.equal(
+      await sh('ada/pc', 'cat /etc/answer /etc/answer.new /proc/sys/net/ipv4/ip_forward'),
+      `mine\nversion ${number}\n1`
+    )
+    assert.equal(await sh('bob/pc', 'cat /etc/answer*'), `version ${number}`)
+    assert.deepEqual((await sh('ada/pc', 'ip addr; ip route')).match(/(?<=inet )10\S+|^10\S+ via/gm), [
+      ...[`10.0.0.1${number}/24`, `10.5.0.${number}/24`],
+      ...['10.7.0.2/24', '10.8.0.0/16 via']
+    ])
+    const ospf = async (machine: string, command: string) =>
+      (await sh(machine, command)).match(/network \S+|redistribute/g)
+    for (const command of ['vtysh -c "show run"', 'cat /etc/frr/frr.conf']) {
+      const own = `network 10.${number}.0.0/24`
+      assert.deepEqual(await ospf('ada/r', command), ['redistribute', own, 'network 10.7.0.0/24'])
+      assert.deepEqual(await ospf('bob/r', command), [own])
+    }
+    assert.match(await sh('ada/r', 'nft list ruleset'), /dport 23/)
+  })
+
+test('a corrected check restarts no machine, and counts only in updated copies', async () => {
+  writeExercise(3, 5)
+  await sh('ada/pc', 'touch /run/mark')
+  assert.match(
+    succeeded(await run('update', 'ex', '--student', 'ada', '--yes')).stderr,
+    /changed checks: answer/
+  )
+  await sh('ada/pc', 'test -e /run/mark')
+  const { stdout, stderr } = succeeded(await run('grade', 'ex'))
+  assert.match(stdout, /ada +5\/5.*bob +0\/1/s)
+  assert.match(stderr, /earlier checks/)
+})
+
+test('a setting that cannot be made again fails the update of its copy', async () => {
+  await sh('bob/r', 'ip link add br9 type bridge; ip addr add 10.9.0.1/24 dev br9')
+  writeExercise(4)
+  const outcome = await run('update', 'ex', '--student', 'bob', '--yes')
+  refused(outcome, /not updated: bob/)
+  assert.match(outcome.stderr, /lacks the address 10.9.0.1\/24 of br9 in r/)
+  succeeded(await run('collect', 'ex', '--student', 'bob', '--use', 'last'))
+  succeeded(await teacher.run(['grep', '-q', '10.9.0.1', 'ex.work/bob/r/addresses.txt'], { cwd }))
+})
+
+test('a reset takes the stored version if the file is gone, and keeps the results', async () => {
+  for (const name of ['ex.violin.yaml', 'r.conf']) rmSync(join(cwd, name))
+  succeeded(await run('reset', 'ex', '--student', 'ada', '--yes'))
+  assert.equal(await sh('ada/pc', 'cat /etc/answer*'), 'version 4')
+  assert.match(succeeded(await run('grade', 'ex', '--use', 'best')).stdout, /ada +5\/5/)
+})
