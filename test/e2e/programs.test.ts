@@ -35,6 +35,15 @@ function apply(words: string, section = 'hosts') {
   return home.runViolin(['apply', '-'], { input, cwd: work })
 }
 
+test('a virtual machine runs once the program of its image has started its processes, even if it then stays busy', async (t) => {
+  removeAfter(t)
+  const script =
+    'end=$(($(date +%s) + 6)); while [ $(date +%s) -lt $end ]; do :; done; : >/tmp/started; while :; do :; done'
+  succeeded(await apply(`driver: ${vmDriver}, image: "web:1", command: [/bin/busybox, sh, -c, "${script}"]`))
+  await sh('test -e /tmp/started')
+  assert.deepEqual((await machine())?.warnings ?? [], [])
+})
+
 for (const driver of testedDrivers) {
   test(`a container has its users, and logs through the first process: ${driver}`, async (t) => {
     removeAfter(t)

@@ -21,7 +21,7 @@ const earlyEndMs = 300
 const pollMs = 100
 
 const tools = `/${toolsFolder}`
-const pidPath = '/run/violin/program.pid'
+export const pidPath = '/run/violin/program.pid'
 const statusPath = '/run/violin/program.status'
 const healthPath = '/run/violin/health'
 const failuresPath = '/run/violin/program.failures'

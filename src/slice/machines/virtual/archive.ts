@@ -25,6 +25,7 @@ import { installScript } from '../install-script.ts'
 import type { IncomingCopy } from '../contract.ts'
 import { receiveScript } from './layer.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
+import { startupWait } from './startup-wait.ts'
 
 /** The inputs of the archive. */
 export interface ArchiveInput {
@@ -68,7 +69,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (input.program !== null && input.program.argv.length > 0)
     scripts.push(programEntry(entity, input.program))
-  const check = commandCheck(input.program, entity.container)
+  const check = startupWait(input.program) + commandCheck(input.program, entity.container)
   if (check !== '') scripts.push(text('violin/command', check))
   if (input.moved !== null) {
     const [prepare, unpack] = installScripts(input)
