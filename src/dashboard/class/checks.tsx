@@ -1,46 +1,19 @@
-/** The panel with the results of a copy's checks. */
+/** The result of each check of a stored run. */
 import type { VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
-import type { CheckRun } from '#api/pages/class-page.ts'
+import type { StoredRun } from '#api/pages/class-page.ts'
 import type { CheckResult } from '#core/spec/check.ts'
-import { Icon } from '../base/icons.tsx'
-import { describeRun, Mark, Score } from './parts.tsx'
+import { Mark } from './parts.tsx'
 
-interface ChecksProps {
-  readonly run: CheckRun
-  readonly start: () => Promise<void>
-}
-
-export function Checks({ run, start }: ChecksProps): VNode {
-  const { state, last } = run
-  const [refusal, setRefusal] = useState('')
-  const check = (): void => {
-    setRefusal('')
-    start().catch((error: unknown) => setRefusal((error as Error).message))
-  }
-  // The results also list the tasks, so a new copy is checked at once.
-  useEffect(() => (last === null && run.problem === '' ? check() : undefined), [])
+export function Checks({ results, note }: StoredRun): VNode {
   return (
-    <aside class="panel checks" aria-label="Checks" aria-busy={state !== 'idle'}>
-      <div class="title">
-        <h2>Checks</h2>
-        <button class="main" aria-disabled={state !== 'idle'} onClick={check}>
-          <Icon name="play" /> Run checks
-        </button>
-      </div>
-      {last !== null && <Score {...last} />}
-      <p class="dim" role="status">
-        {state === 'idle' && last !== null ? `Checked at ${describeRun(run)}` : describeRun(run)}
-      </p>
-      <p class="reason broken" role="alert">
-        {refusal || run.problem}
-      </p>
-      <ul>
-        {last?.results.map((result) => (
+    <>
+      {note !== '' && <p class="reason starting">{note}</p>}
+      <ul class="checks">
+        {results.map((result) => (
           <Result key={result.name} {...result} />
         ))}
       </ul>
-    </aside>
+    </>
   )
 }
 

@@ -1,21 +1,23 @@
-/** The page of one copy: its map, its checks, and consoles. */
+/** The page of one copy: its map, its task and results, consoles and captures. */
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { CopyView, Visit } from '#api/pages/class-page.ts'
 import type { Show, Stats } from '#api/results.ts'
 import { addRates, type Rates } from '#picture/rates.ts'
-import { healthOf, summarize, type Summary } from '#picture/summary.ts'
+import { summarize, type Summary } from '#picture/summary.ts'
 import { ThemeButton } from '../components/header.tsx'
-import { Icon, stateIcon } from '../base/icons.tsx'
-import { type Dock, useDock } from '../dock/dock.ts'
-import { Panes } from '../dock/panes.tsx'
-import { Tabs } from '../dock/tabs.tsx'
+import { Icon } from '../base/icons.tsx'
+import { useDock } from '../dock/dock.ts'
 import { MapView } from '../map/map-view.tsx'
 import type { Selection } from '../state/selection.ts'
 import type { Zoom } from '../state/view.ts'
-import { Checks } from './checks.tsx'
+import { useTracing } from '../trace/state.ts'
+import { TracePanel } from '../trace/trace-panel.tsx'
+import { CourseworkPanel } from './coursework.tsx'
+import { LinkCaptures, MachineDock } from './machines.tsx'
 import { formatMoment, Notice } from './parts.tsx'
 import { askClass, useClassAnswer } from './requests.ts'
+import { SocketWarning } from './socket-warning.tsx'
 
 const copyEveryMs = 2_000
 
@@ -28,39 +30,46 @@ interface CopyProps {
 
 export function CopyPage(props: CopyProps): VNode {
   const { visit, student } = props
-  const { value: copy, problem, refresh } = useClassAnswer(() => askClass('copy', student), copyEveryMs)
+  const readCopy = async () => ({ askedMs: performance.now(), ...(await askClass('copy', student)) })
+  const { value: copy, problem, refresh } = useClassAnswer(readCopy, copyEveryMs)
   const dock = useDock(student, student)
   const rates = useRates(copy?.stats ?? null)
   const zoom = useRef<Zoom>(null)
   const [selection, setSelection] = useState<Selection | null>(null)
+  const tracing = useTracing(student, selection, setSelection, ({ from, ...target }) =>
+    askClass('trace', student, { entity: from, ...target })
+  )
   useEffect(() => void (document.title = `${visit.class} · ${copy?.name ?? student}`), [copy?.name])
   if (copy === null) return <Notice title="Loading" text={problem} />
-  const { show, run } = copy
+  const { show } = copy
+  const isTracing = tracing.isOpen && show !== null
   const select = (next: Selection | null): void => {
     setSelection(next)
-    if (next?.kind === 'entity') dock.openConsole(next.name)
+    if (next?.kind === 'entity' && !isTracing) dock.openConsole(next.name)
   }
   return (
     <div class="app copy">
       <CopyHeader {...props} {...{ copy, problem }} />
+      <SocketWarning />
       {show === null ? (
         <Notice title="This copy does not run" text="The page shows it as soon as the teacher starts it." />
       ) : (
         <MapView
           {...{ name: show.name, outline: show, show, rates, selection, select, zoom }}
-          {...{ isPast: false, highlight: null, draw: null }}
+          {...{ isPast: false, highlight: tracing.highlight, draw: null }}
         >
-          <p class="dim">Click a machine to open its console.</p>
+          <button aria-pressed={isTracing} onClick={tracing.toggle}>
+            Trace
+          </button>
+          <LinkCaptures {...{ show, selection, dock }} />
+          {selection === null && !isTracing && (
+            <p class="dim">Click a machine for its console, or a link to capture.</p>
+          )}
         </MapView>
       )}
-      {show !== null && <Checks run={run} start={() => askClass('check', student).then(refresh)} />}
-      <footer>
-        <div class="tabs">
-          <Tabs dock={dock} first="Machines" label="Machines and consoles" />
-        </div>
-        {dock.shown === null && <Machines entities={show?.entities ?? []} dock={dock} />}
-        <Panes violin={student} dock={dock} />
-      </footer>
+      {isTracing && <TracePanel {...{ show, tracing }} />}
+      <CourseworkPanel {...{ student, copy, refresh }} isOwn={visit.student !== null} isHidden={isTracing} />
+      <MachineDock {...{ student, dock }} entities={show?.entities ?? []} />
     </div>
   )
 }
@@ -88,26 +97,6 @@ function CopyHeader(props: CopyProps & { readonly copy: CopyView; readonly probl
 function summarizeCopy(show: Show): Summary {
   const isPaused = show.entities.every(({ state }) => state === 'stopped')
   return isPaused ? { health: 'starting', text: 'This copy is paused', details: '' } : summarize(show)
-}
-
-function Machines({ entities, dock }: Pick<Show, 'entities'> & { readonly dock: Dock }): VNode {
-  return (
-    <ul class="strip machines">
-      {entities.map((entity) => (
-        <li key={entity.name}>
-          <button class={`event ${healthOf(entity)}`} onClick={() => dock.openConsole(entity.name)}>
-            <Icon name={entity.state === 'running' ? 'console' : stateIcon(entity)} />
-            <b>{entity.name}</b>
-            <span>
-              {entity.state === 'running'
-                ? entity.nics.flatMap(({ ips }) => ips).join(', ') || 'running'
-                : entity.state}
-            </span>
-          </button>
-        </li>
-      ))}
-    </ul>
-  )
 }
 
 function useRates(stats: Stats | null): Rates {

@@ -1,6 +1,6 @@
 /** Parts that the pages of a class share. */
 import type { VNode } from 'preact'
-import type { CheckRun } from '#api/pages/class-page.ts'
+import type { CheckRun, HandIn } from '#api/pages/class-page.ts'
 import type { CheckResult } from '#core/spec/check.ts'
 import { Icon } from '../base/icons.tsx'
 
@@ -23,7 +23,7 @@ export function Mark({ status }: Pick<CheckResult, 'status'>): VNode {
   )
 }
 
-export function Score({ points, maxPoints, passed }: NonNullable<CheckRun['last']>): VNode {
+export function Score({ points, maxPoints, passed }: HandIn): VNode {
   return (
     <div class={`score${passed ? ' full' : ''}`}>
       <span>

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { ProgressRow, Visit } from '#api/pages/class-page.ts'
 import { ThemeButton } from '../components/header.tsx'
 import { Icon } from '../base/icons.tsx'
-import { describeRun, Mark, Notice, Score } from './parts.tsx'
+import { describeRun, formatMoment, Mark, Notice, Score } from './parts.tsx'
 import { askClass, useClassAnswer } from './requests.ts'
 
 const progressEveryMs = 2_000
@@ -34,7 +34,8 @@ export function ProgressPage({ visit, enter }: ProgressProps): VNode {
             {problem || `${count(({ run }) => run.last?.passed === true)} of ${rows.length} pass all checks`}
           </span>{' '}
           <small>
-            {count(({ consoles }) => consoles > 0)} at a console{busy > 0 && `, ${busy} being checked`}
+            {count(({ handIns }) => handIns !== null)} handed in, {count(({ consoles }) => consoles > 0)} at a
+            console{busy > 0 && `, ${busy} being checked`}
           </small>
         </p>
         <input
@@ -77,6 +78,7 @@ function Head({
     <thead>
       <tr>
         <th>Student</th>
+        <th>Last hand-in</th>
         <th>Points</th>
         {checks.map((check) => (
           <th key={check} class="check" title={check}>
@@ -97,6 +99,26 @@ interface RowProps extends Pick<ProgressProps, 'enter'> {
   readonly checks: readonly string[]
 }
 
+function HandIns({ handIns, run }: ProgressRow): VNode {
+  return (
+    <td class="hand-ins">
+      {handIns === null ? (
+        <span class="dim">none</span>
+      ) : (
+        <span title={`Version ${handIns.last.version} of the exercise`}>
+          <b>{handIns.last.points}</b> of {handIns.last.maxPoints}{' '}
+          <small>
+            {formatMoment(handIns.last.at)}
+            {handIns.count > 1 && ` · ${handIns.count} hand-ins`}
+          </small>
+        </span>
+      )}
+      {run.isHandingIn && <p class="starting">Handing in…</p>}
+      {run.handInProblem !== '' && <p class="broken">Not stored: {run.handInProblem}</p>}
+    </td>
+  )
+}
+
 function Row({ row, checks, enter }: RowProps): VNode {
   const { student, name, state, entities, running, hasLink, consoles, run } = row
   return (
@@ -107,6 +129,7 @@ function Row({ row, checks, enter }: RowProps): VNode {
         </button>
         <small>{student}</small>
       </td>
+      <HandIns {...row} />
       <td>{run.last !== null && <Score {...run.last} />}</td>
       {checks.map((check) => {
         const result = run.last?.results.find((one) => one.name === check)

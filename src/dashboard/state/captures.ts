@@ -30,7 +30,7 @@ export class Capture {
       changed()
     })
     this.#socket.addEventListener('close', ({ code }) => {
-      if (code !== 1_000) this.problem ||= 'the connection to violin ui ended'
+      if (code !== 1_000) this.problem ||= 'the connection to the server ended'
       this.isRunning = false
       const hasFailed = code !== 1_000 && this.packets.count === 0
       if (!this.#isDiscarded && !hasFailed) this.save()

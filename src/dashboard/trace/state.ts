@@ -29,7 +29,12 @@ export interface Tracing {
 }
 
 /** While the panel is open, selected machines become the sender and the target in turn. */
-export function useTracing(violin: string, selection: Selection | null, select: Select): Tracing {
+export function useTracing(
+  violin: string,
+  selection: Selection | null,
+  select: Select,
+  probe = (ends: TraceForm): Promise<Trace> => ask('trace', { violin, ...ends })
+): Tracing {
   const [isOpen, setOpen] = useState(false)
   const [form, setForm] = useState<TraceForm>({ from: '', to: '', ipv6: false })
   const [outcome, setOutcome] = useState<TraceOutcome>({ kind: 'none' })
@@ -43,7 +48,7 @@ export function useTracing(violin: string, selection: Selection | null, select: 
   const send = async ({ from, to, ipv6 }: TraceForm): Promise<void> => {
     const own = ++changes.current
     setOutcome({ kind: 'waiting' })
-    const next = await ask('trace', { violin, from: from.trim(), to: to.trim(), ipv6 }).then(
+    const next = await probe({ from: from.trim(), to: to.trim(), ipv6 }).then(
       (trace): TraceOutcome => ({ kind: 'done', trace }),
       (error: unknown): TraceOutcome => ({ kind: 'failed', message: (error as Error).message })
     )

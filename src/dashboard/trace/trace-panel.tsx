@@ -136,7 +136,7 @@ function Hop({ hop, notes }: { readonly hop: TraceHop; readonly notes: readonly 
             {note}
           </p>
         ))}
-        <p class="trace-hosts">
+        <p class="trace-hosts" hidden={hostsOf(hop).length === 0}>
           {hostsOf(hop).map((host, index) => (
             <Fragment key={host}>
               {index > 0 && '→'}

@@ -7,6 +7,7 @@ import { chmod } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import type { Service } from '#api/contract.ts'
 import { splice } from '#api/splice.ts'
+import type { Coursework } from '#class/coursework.ts'
 import {
   type Answer,
   callSchema,
@@ -16,10 +17,11 @@ import {
   readLine,
   type RouteCall
 } from './calls.ts'
-import { CheckRuns, type RunChecks } from './check-runs.ts'
+import { CheckRuns } from './check-runs.ts'
 import { Consoles } from './consoles.ts'
 import { Copies } from './copies.ts'
 import { disclose, Guard, Refusal, studentOf } from './guard.ts'
+import { Quotas } from './quotas.ts'
 import { type Route, type RouteParts, routes } from './routes.ts'
 
 /** Longest time for which a console outlasts its link. */
@@ -29,26 +31,25 @@ export interface BrokerOptions {
   /** The host's folder, and the name of a class in it. */
   readonly dir: string
   readonly name: string
-  readonly service: Pick<Service, 'list' | 'show' | 'stats' | 'session'>
-  readonly check: RunChecks
+  readonly service: Service
+  readonly coursework: Coursework
   readonly now: () => number
 }
 
 /** Listens on a Unix socket that every user can open, so the folder of `path` must be private. */
-export async function startBroker(options: BrokerOptions, path: string): Promise<Disposable> {
-  const { dir, name, service, now } = options
+export async function startBroker(options: BrokerOptions, path: string): Promise<AsyncDisposable> {
+  const { dir, name, service, coursework, now } = options
   const guard = new Guard(dir, name, now)
-  const copies = new Copies(service)
-  const consoles = new Consoles({ service, guard, copies })
-  const runs = new CheckRuns(
-    async (student, signal) => copies.withoutHosts(student, await options.check(student, signal)),
-    now
-  )
+  const copies = new Copies(service, coursework)
+  const quotas = new Quotas(now)
+  const consoles = new Consoles({ service, guard, copies, quotas })
+  const runs = new CheckRuns((...request) => copies.run(...request), now)
+  const parts = { name, service, coursework, guard, copies, quotas, runs, consoles }
   const open = new Set<Socket>()
   const server = createServer((socket) => {
     open.add(socket)
     socket.on('error', () => socket.destroy()).once('close', () => open.delete(socket))
-    serveCall({ name, service, guard, copies, runs, consoles }, socket).catch(() => socket.destroy())
+    serveCall(parts, socket).catch(() => socket.destroy())
   })
   server.maxConnections = maxConnections
   await once(server.listen({ path, backlog: maxConnections }), 'listening')
@@ -57,11 +58,11 @@ export async function startBroker(options: BrokerOptions, path: string): Promise
   await chmod(path, 0o666)
   const linkChecks = setInterval(() => void consoles.closeEnded(), linkCheckMs)
   return {
-    [Symbol.dispose]() {
+    async [Symbol.asyncDispose]() {
       clearInterval(linkChecks)
-      runs[Symbol.dispose]()
       for (const socket of open) socket.destroy()
       server.close()
+      await runs[Symbol.asyncDispose]()
     }
   }
 }
@@ -80,7 +81,8 @@ async function serveCall(parts: RouteParts, socket: Socket): Promise<void> {
   }
 }
 
-async function answerRoute(parts: RouteParts, { key, path, student }: RouteCall): Promise<Answer> {
+async function answerRoute(parts: RouteParts, call: RouteCall): Promise<Answer> {
+  const { key, path, student } = call
   const visitor = await parts.guard.admit(key)
   if (visitor === null)
     return { status: 401, message: 'this link is not valid', remedy: 'ask your teacher for a new one' }
@@ -92,7 +94,7 @@ async function answerRoute(parts: RouteParts, { key, path, student }: RouteCall)
   try {
     return {
       ok: await (route.needs === 'copy'
-        ? route.answer(parts, visitor, studentOf(visitor, student))
+        ? route.answer(parts, visitor, studentOf(visitor, student), call)
         : route.answer(parts, visitor))
     }
   } catch (error: unknown) {

@@ -1,9 +1,10 @@
 /**
  * The calls from the jailed server of a class to its broker. Each is one connection to a Unix socket, with one line of
- * JSON in each direction. After the answer to `console`, the connection carries session frames.
+ * JSON in each direction. After the answer to `console` or `capture`, the connection carries session frames.
  */
 import type { Socket } from 'node:net'
 import * as z from 'zod'
+import type { ClassRequest } from '#api/pages/class-page.ts'
 import { parseJson } from '#core/base/json.ts'
 
 /** Where the jail has the socket of the broker, and the descriptor of the socket on which browsers connect. */
@@ -12,7 +13,7 @@ export const listenerDescriptor = 3
 
 /** Longest text in a call, characters. No valid token, path or name is as long. */
 export const maxCallText = 256
-/** Enough for three texts in which every character is escaped. */
+/** Enough for five texts in which every character is escaped. */
 export const maxCallBytes = 8_192
 export const maxConnections = 8_192
 
@@ -20,9 +21,9 @@ const text = z.string().max(maxCallText)
 const size = z.int().min(1).max(1_000)
 
 /** `key` is the token of a link. The server has no rights of its own, and a call can name no VIOLIN. */
-export type Call = RouteCall | ConsoleCall
+export type Call = RouteCall | ConsoleCall | CaptureCall
 
-export interface RouteCall {
+export interface RouteCall extends ClassRequest {
   readonly kind: 'route'
   readonly key: string
   readonly path: string
@@ -38,8 +39,26 @@ export interface ConsoleCall {
   readonly columns: number
 }
 
+export interface CaptureCall {
+  readonly kind: 'capture'
+  readonly key: string
+  readonly student: string
+  /** `MACHINE:NIC`. */
+  readonly part: string
+}
+
 export const callSchema: z.ZodType<Call> = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('route'), key: text, path: text, student: text }),
+  z.strictObject({
+    kind: z.literal('route'),
+    key: text,
+    path: text,
+    student: text,
+    entity: text.exactOptional(),
+    to: text.exactOptional(),
+    ipv6: z.boolean().exactOptional(),
+    number: z.int().exactOptional()
+  }),
+  z.strictObject({ kind: z.literal('capture'), key: text, student: text, part: text }),
   z.strictObject({
     kind: z.literal('console'),
     key: text,

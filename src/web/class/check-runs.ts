@@ -1,88 +1,151 @@
-/** Runs the checks that the pages request, in the order of the requests, and keeps the last results of each copy. */
+/** Queues the runs of checks and the hand-ins that the pages request. Hand-ins go first. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { CheckRun } from '#api/pages/class-page.ts'
 import type { Student } from '#core/class/class.ts'
-import type { CheckReport } from '#core/spec/check.ts'
 import { Refusal, type Visitor } from './guard.ts'
 
 /** Most copies whose checks run at once. Each copy has at most one run. */
 export const maxCheckRuns = 8
-/** Shortest time from the end of a run to a student's next one. */
+/** Shortest time from the end of a run to a student's next check, and between two hand-ins. */
 export const checkPauseMs = 3_000
+/** Time for which a server that ends still completes accepted hand-ins. */
+const handInGraceMs = 20_000
 
-export type RunChecks = (student: Student, signal: AbortSignal) => Promise<CheckReport>
+type Kind = 'check' | 'hand-in'
+type Run = (student: Student, kind: Kind, signal: AbortSignal, atMs: number) => Promise<unknown>
 
-interface Run extends Omit<CheckRun, 'problem'> {
-  readonly failure: { readonly error: unknown } | null
-  readonly endedMs: number
+interface Job {
+  readonly student: Student
+  readonly kind: Kind
+  /** Time of the request. */
+  readonly atMs: number
+  readonly ended: PromiseWithResolvers<void>
+  state: 'waiting' | 'running'
 }
 
-const neverRun: Run = { state: 'idle', last: null, failure: null, endedMs: -Infinity }
+interface Past {
+  endedMs: number
+  /** A hand-in has just ended, so the next one waits. */
+  isPausing: boolean
+  readonly failures: Map<Kind, unknown>
+}
 
-export class CheckRuns implements Disposable {
-  readonly #check: RunChecks
+export class CheckRuns implements AsyncDisposable {
+  readonly #run: Run
   readonly #now: () => number
-  readonly #runs = new Map<string, Run>()
-  readonly #waiting: Student[] = []
-  readonly #closed = new AbortController()
-  #running = 0
+  readonly #pasts = new Map<string, Past>()
+  readonly #closed = { check: new AbortController(), 'hand-in': new AbortController() }
+  /** In the order of the requests. A copy has at most one running job, and one waiting job of each kind. */
+  #jobs: Job[] = []
 
-  constructor(check: RunChecks, now: () => number) {
-    this.#check = check
+  constructor(run: Run, now: () => number) {
+    this.#run = run
     this.#now = now
   }
 
   /** `describe` returns the text of an error for the reader. */
-  runOf(student: Student, describe: (error: unknown) => string): CheckRun {
-    const { state, last, failure } = this.#get(student)
-    return { state, last, problem: failure === null ? '' : describe(failure.error) }
+  runOf(student: Student, describe: (error: unknown) => string): Omit<CheckRun, 'last'> {
+    const jobs = this.#jobsOf(student)
+    const { failures } = this.#pastOf(student)
+    const problemOf = (kind: Kind): string => (failures.has(kind) ? describe(failures.get(kind)) : '')
+    return {
+      state: (jobs.find(isRunning) ?? jobs[0])?.state ?? 'idle',
+      problem: problemOf('check'),
+      isHandingIn: this.isHandingIn(student),
+      handInProblem: problemOf('hand-in')
+    }
+  }
+
+  isHandingIn(student: Student): boolean {
+    return this.#jobsOf(student).some(isHandIn)
   }
 
   /** Starts a run unless the copy has one. Throws {@link Refusal} during a student's pause. */
   start(student: Student, { isTeacher }: Visitor): void {
-    const run = this.#get(student)
-    if (run.state !== 'idle') return
-    if (!isTeacher && this.#now() - run.endedMs < checkPauseMs)
+    if (this.#jobsOf(student).length > 0) return
+    if (!isTeacher && this.#now() - this.#pastOf(student).endedMs < checkPauseMs)
       throw new Refusal('the checks have just run', `wait ${checkPauseMs / 1_000} s between runs`)
-    this.#update(student, { state: 'waiting', failure: null })
-    this.#waiting.push(student)
-    this.#next()
+    this.#add(student, 'check')
   }
 
-  [Symbol.dispose](): void {
-    this.#waiting.length = 0
-    this.#closed.abort()
+  /** Queues a hand-in, and returns its time. One that has not begun serves both requests, with the earlier time. */
+  handIn(student: Student): number {
+    const waiting = this.#jobsOf(student).find((job) => isHandIn(job) && !isRunning(job))
+    return (waiting ?? this.#add(student, 'hand-in')).atMs
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#jobs = this.#jobs.filter(isHandIn)
+    this.#closed.check.abort()
+    this.#next()
+    await Promise.race([
+      Promise.all(this.#jobs.map(({ ended }) => ended.promise)),
+      sleep(handInGraceMs, null, { signal: this.#closed['hand-in'].signal })
+    ])
+    this.#jobs = []
+    this.#closed['hand-in'].abort()
+  }
+
+  #add(student: Student, kind: Kind): Job {
+    const job: Job = { student, kind, atMs: this.#now(), state: 'waiting', ended: Promise.withResolvers() }
+    this.#pastOf(student).failures.delete(kind)
+    this.#jobs.push(job)
+    this.#next()
+    return job
   }
 
   #next(): void {
-    const student = this.#running < maxCheckRuns ? this.#waiting.shift() : undefined
-    if (student !== undefined) void this.#run(student)
-  }
-
-  async #run(student: Student): Promise<void> {
-    this.#running++
-    this.#update(student, { state: 'running' })
-    try {
-      const { passed, points, maxPoints, results } = await this.#check(student, this.#closed.signal)
-      const at = new Date(this.#now()).toISOString()
-      this.#update(student, { last: { at, passed, points, maxPoints, results } })
-    } catch (error: unknown) {
-      this.#update(student, { failure: { error } })
-    }
-    this.#update(student, { state: 'idle', endedMs: this.#now() })
-    this.#running--
+    const busy = new Set(this.#jobs.filter(isRunning).map(({ student }) => student.key))
+    if (busy.size >= maxCheckRuns) return
+    const ready = this.#jobs.filter(
+      (job) => !busy.has(job.student.key) && !(isHandIn(job) && this.#pastOf(job.student).isPausing)
+    )
+    const job = ready.find(isHandIn) ?? ready[0]
+    if (job === undefined) return
+    void this.#perform(job)
     this.#next()
   }
 
-  #get(student: Student): Run {
-    return this.#runs.get(keyOf(student)) ?? neverRun
+  async #perform(job: Job): Promise<void> {
+    const { student, kind, atMs } = job
+    const past = this.#pastOf(student)
+    job.state = 'running'
+    try {
+      await this.#run(student, kind, this.#closed[kind].signal, atMs)
+      past.failures.delete(kind)
+      past.failures.delete('check')
+    } catch (error: unknown) {
+      past.failures.set(kind, error)
+    }
+    past.endedMs = this.#now()
+    if (isHandIn(job)) void this.#pause(past)
+    this.#jobs = this.#jobs.filter((other) => other !== job)
+    job.ended.resolve()
+    this.#next()
   }
 
-  #update(student: Student, change: Partial<Run>): void {
-    this.#runs.set(keyOf(student), { ...this.#get(student), ...change })
+  async #pause(past: Past): Promise<void> {
+    past.isPausing = true
+    await sleep(checkPauseMs, null, { ref: false })
+    past.isPausing = false
+    this.#next()
+  }
+
+  #jobsOf({ key }: Student): Job[] {
+    return this.#jobs.filter(({ student }) => student.key === key)
+  }
+
+  #pastOf({ key }: Student): Past {
+    const past = this.#pasts.get(key) ?? { endedMs: -Infinity, isPausing: false, failures: new Map() }
+    this.#pasts.set(key, past)
+    return past
   }
 }
 
-/** Results belong to one copy of one student, so those of a replaced copy are not displayed. */
-function keyOf({ violin, key }: Student): string {
-  return `${violin} ${key}`
+function isRunning({ state }: Job): boolean {
+  return state === 'running'
+}
+
+function isHandIn({ kind }: Job): boolean {
+  return kind === 'hand-in'
 }

@@ -1,20 +1,27 @@
-/** Opens the consoles of a class, limits their number, and closes those whose link has ended. */
+/** Opens the consoles and captures of a class, limits their number, and closes those whose link has ended. */
 import type { Socket } from 'node:net'
 import { Duplex, finished } from 'node:stream'
 import type { Service } from '#api/contract.ts'
 import { readError } from '#core/base/errors.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import type { Student } from '#core/class/class.ts'
-import type { ConsoleCall } from './calls.ts'
+import type { CaptureCall, ConsoleCall } from './calls.ts'
+import { openCapture } from './capture.ts'
 import type { Copies } from './copies.ts'
 import { disclose, type Guard, Refusal, studentOf, type Visitor } from './guard.ts'
+import type { Quotas } from './quotas.ts'
 
 /** Most open consoles of one link. */
 export const maxConsoles = 16
 /** Most of these in one machine. Its other sessions stay free for the teacher and the checks. */
 export const maxMachineConsoles = 3
+/** Most running captures of one link. The others of a copy stay free for the teacher. */
+export const maxLinkCaptures = 4
+
+type SessionCall = ConsoleCall | CaptureCall
 
 interface OpenConsole {
+  readonly kind: SessionCall['kind']
   readonly token: string
   readonly isTeacher: boolean
   readonly student: Student
@@ -22,7 +29,8 @@ interface OpenConsole {
 }
 
 export interface ConsoleParts {
-  readonly service: Pick<Service, 'session'>
+  readonly service: Service
+  readonly quotas: Quotas
   readonly guard: Guard
   readonly copies: Copies
 }
@@ -37,11 +45,13 @@ export class Consoles {
 
   /** Returns the number of consoles that a student has open. */
   countOf({ id }: Student): number {
-    return [...this.#open.values()].filter(({ isTeacher, student }) => !isTeacher && student.id === id).length
+    return [...this.#open.values()].filter(
+      ({ kind, isTeacher, student }) => kind === 'console' && !isTeacher && student.id === id
+    ).length
   }
 
   /** Returns a session that lasts as long as the socket of its call. Throws {@link Refusal}. */
-  async open(socket: Socket, call: ConsoleCall): Promise<Duplex> {
+  async open(socket: Socket, call: SessionCall): Promise<Duplex> {
     const visitor = await this.#parts.guard.admit(call.key).catch(() => null)
     if (visitor === null) throw new Refusal('this link is not valid', 'ask your teacher for a new one')
     return this.#enter(socket, visitor, call).catch((error: unknown) => {
@@ -60,20 +70,24 @@ export class Consoles {
       else if (socket.isPaused() && socket.writable && socket.writableLength === 0) socket.write('')
   }
 
-  async #enter(socket: Socket, visitor: Visitor, call: ConsoleCall): Promise<Duplex> {
-    const { service, copies } = this.#parts
-    const { key, entity, rows, columns } = call
+  async #enter(socket: Socket, visitor: Visitor, call: SessionCall): Promise<Duplex> {
+    const { service, copies, quotas } = this.#parts
+    const { kind, key: token } = call
     const student = studentOf(visitor, call.student)
-    const closed = this.#reserve(socket, { token: key, isTeacher: visitor.isTeacher, student, entity })
-    const { show } = await copies.stateOf(student)
-    if (student.violin === null || show?.entities.some(({ name }) => name === entity) !== true)
-      throw new Refusal('this copy has no such machine', 'choose one on the map')
-    const session = await service.session({
-      violin: student.violin,
-      entity,
-      argv: [],
-      terminal: { rows, columns }
-    })
+    const [entity = ''] = kind === 'console' ? [call.entity] : call.part.split(':')
+    const closed = this.#reserve(socket, { kind, token, isTeacher: visitor.isTeacher, student, entity })
+    const { violin, nics } = await copies.machineOf(student, entity)
+    let session: Duplex
+    if (kind === 'console') {
+      const terminal = { rows: call.rows, columns: call.columns }
+      session = await service.session({ violin, entity, argv: [], terminal })
+    } else {
+      // A capture of a whole vLAN would contain the names and frames of attached hosts.
+      const nic = nics.find(({ name }) => call.part === `${entity}:${name}`)?.name
+      if (nic === undefined) throw new Refusal(`${entity} has no such interface`, 'choose a link on the map')
+      using _ = quotas.take(visitor, 'captures')
+      session = openCapture(service, violin, { entity, nic })
+    }
     // Otherwise input that the machine has not read yet would keep the session open.
     void closed.then(() => session.destroy())
     return replaceFailure(session, (error) => disclose(visitor, error))
@@ -82,13 +96,16 @@ export class Consoles {
   /** Counts a console until its socket closes, and resolves then. Throws {@link Refusal} above a limit. */
   #reserve(socket: Socket, wanted: OpenConsole): Promise<void> {
     if (socket.destroyed) throw new Refusal('the page was closed', 'open it again')
-    const own = [...this.#open.values()].filter(({ token }) => token === wanted.token)
+    const own = [...this.#open.values()].filter(
+      ({ kind, token }) => kind === wanted.kind && token === wanted.token
+    )
     const same = own.filter(
       ({ student, entity }) => student.id === wanted.student.id && entity === wanted.entity
     )
     const remedy = 'close one, perhaps in another window'
-    if (own.length >= maxConsoles) throw new Refusal(`this link has ${maxConsoles} open consoles`, remedy)
-    if (same.length >= maxMachineConsoles)
+    const most = wanted.kind === 'console' ? maxConsoles : maxLinkCaptures
+    if (own.length >= most) throw new Refusal(`this link has ${most} open ${wanted.kind}s`, remedy)
+    if (wanted.kind === 'console' && same.length >= maxMachineConsoles)
       throw new Refusal(`this link has ${maxMachineConsoles} open consoles of ${wanted.entity}`, remedy)
     this.#open.set(socket, wanted)
     return new Promise((resolve) =>

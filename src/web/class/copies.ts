@@ -1,43 +1,69 @@
-/** Reports the state of copies, without anything about the mesh. */
+/** Reports the state, the task and the results of copies, without anything about the mesh. */
 import type { CopyView } from '#api/pages/class-page.ts'
 import type { Service } from '#api/contract.ts'
 import type { Show, ShowEntity, Stats } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
-import type { CheckReport } from '#core/spec/check.ts'
+import type { Result } from '#core/class/results.ts'
+import type { Coursework } from '#class/coursework.ts'
 import { ownMachines } from '#client/input/names.ts'
+import { Refusal } from './guard.ts'
 
 /** Time for which all requests get the same state of a copy, so that a student cannot load the daemon. */
 const stateReuseMs = 1_000
 
-type State = Pick<CopyView, 'show' | 'stats'>
-const missing: State = { show: null, stats: null }
+/** Removes the names of hosts and of foreign machines, which a text can contain after a fault. */
+export type Redact = (text: string) => string
+
+type State = Pick<CopyView, 'show' | 'stats'> & { readonly redact: Redact }
+/** Without a copy, the names to remove are unknown. */
+const missing: State = { show: null, stats: null, redact: () => '' }
 
 export class Copies {
   readonly #service: Pick<Service, 'show' | 'stats'>
-  readonly #recent = new Map<string, Promise<State>>()
+  readonly #coursework: Coursework
+  readonly #recent = new Map<string, Promise<unknown>>()
 
-  constructor(service: Pick<Service, 'show' | 'stats'>) {
+  constructor(service: Pick<Service, 'show' | 'stats'>, coursework: Coursework) {
     this.#service = service
+    this.#coursework = coursework
   }
 
   stateOf({ violin }: Student): Promise<State> {
-    if (violin === null) return Promise.resolve(missing)
-    const state = this.#recent.get(violin) ?? this.#read(violin)
-    this.#recent.set(violin, state)
-    return state
+    return violin === null
+      ? Promise.resolve(missing)
+      : this.#reuse(`state ${violin}`, () => this.#read(violin))
   }
 
-  /** Removes the names of hosts, which a check reports if one of them has a fault. */
-  async withoutHosts({ violin }: Student, report: CheckReport): Promise<CheckReport> {
-    const { hosts, owner, stale, entities, lans } = await this.#service.show({ name: violin ?? '' })
-    const hidden = new Set([owner, ...hosts, ...stale, ...entities.flatMap(({ hostId }) => hostId ?? [])])
-    for (const { name } of [...entities, ...lans]) hidden.delete(name)
-    const results = report.results.map((result) => ({
-      ...result,
-      detail: result.detail.replaceAll(/[\w-]+/g, (word) => (hidden.has(word) ? '…' : word))
-    }))
-    return { ...report, results }
+  /** Returns a machine with the id of its copy. Throws {@link Refusal} for a foreign machine as for an unknown one. */
+  async machineOf(student: Student, entity?: string): Promise<ShowEntity & { readonly violin: string }> {
+    const machine = (await this.stateOf(student)).show?.entities.find(({ name }) => name === entity)
+    if (student.violin === null || machine === undefined)
+      throw new Refusal('this copy has no such machine', 'choose one on the map')
+    return { ...machine, violin: student.violin }
+  }
+
+  taskOf(student: Student): ReturnType<Coursework['task']> {
+    return this.#reuse(`task ${student.key}`, () => this.#coursework.task(student))
+  }
+
+  /** Returns the stored results, which are not redacted. */
+  resultsOf(student: Student): Promise<readonly Result[]> {
+    return this.#reuse(`results ${student.key}`, () => this.#coursework.results(student))
+  }
+
+  /** Measures and stores a result, which the next request then sees. */
+  async run(...request: Parameters<Coursework['run']>): Promise<void> {
+    await this.#coursework.run(...request)
+    this.#recent.delete(`results ${request[0].key}`)
+  }
+
+  #reuse<T>(key: string, read: () => Promise<T>): Promise<T> {
+    const answer =
+      (this.#recent.get(key) as Promise<T> | undefined) ??
+      read().finally(() => void setTimeout(() => this.#recent.delete(key), stateReuseMs).unref())
+    this.#recent.set(key, answer)
+    return answer
   }
 
   async #read(name: string): Promise<State> {
@@ -47,14 +73,35 @@ export class Copies {
         this.#service.stats({ name }).catch(() => null)
       ])
       const visible = publicShow(show)
-      return { show: visible, stats: stats === null ? null : publicStats(stats, visible) }
+      return {
+        show: visible,
+        stats: stats === null ? null : publicStats(stats, visible),
+        redact: redactorOf(show)
+      }
     } catch (error: unknown) {
       if (errorData(error).code === 'unknown-violin') return missing
       throw error
-    } finally {
-      setTimeout(() => this.#recent.delete(name), stateReuseMs).unref()
     }
   }
+}
+
+function redactorOf(show: Show): Redact {
+  const { hosts, owner, stale, entities, lans } = show
+  const hidden = new Set([
+    owner,
+    ...hosts,
+    ...stale,
+    ...entities.flatMap(({ name, hostId }) => [name, hostId])
+  ])
+  for (const { name } of [...ownMachines(show), ...lans]) hidden.delete(name)
+  return (text) =>
+    text
+      .replaceAll(/[\w-]+/g, (word) => (hidden.has(word) ? '…' : word))
+      // A stored result can name a host that the copy has left.
+      .replaceAll(
+        /(?<=\b(?:the|its) host (?:\S+ and did not reach )?)(?!(?:of|does|did|is|has) )[\w-]+/g,
+        '…'
+      )
 }
 
 /** Copies the fields that the map needs, so that a field added later stays private. */

@@ -4,6 +4,7 @@ import type { Class, Student } from '#core/class/class.ts'
 import { type Link, studentsOf } from '#core/class/links.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { LinkFiles } from '#class/link-files.ts'
+import { StudentError } from '#class/copies.ts'
 
 /** The holder of a valid link. */
 export interface Visitor {
@@ -56,7 +57,7 @@ export class Refusal extends ViolinError {
 /** Returns an error as a visitor may read it. */
 export function disclose({ isTeacher }: Pick<Visitor, 'isTeacher'>, error: unknown): Refusal {
   if (error instanceof Refusal) return error
-  if (!isTeacher)
+  if (!isTeacher && !(error instanceof StudentError))
     return new Refusal('this copy or machine is not available now', 'try again, or ask your teacher')
   const { message, remedy } = errorData(error)
   return new Refusal(message, remedy)

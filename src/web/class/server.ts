@@ -1,6 +1,6 @@
 /**
- * Serves a class over HTTPS, inside its jail (jail.ts). It sends the files of the pages itself, and turns their requests
- * and consoles into calls of the broker, which decides on each of them.
+ * Serves a class over HTTPS, inside its jail (jail.ts). It sends the files of the pages itself, and turns their requests,
+ * consoles and captures into calls of the broker, which decides on each of them.
  */
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -11,9 +11,10 @@ import { type WebSocket, WebSocketServer } from 'ws'
 import type { SocketRequest } from '#api/pages/dashboard.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'
+import { readSession } from '#core/base/session.ts'
 import { isOwnOrigin, keyOf } from '../base/access.ts'
 import { refuse, refuseUpgrade, sendFile, sharedFiles } from '../base/answers.ts'
-import { denySocket, maxMessageBytes, serveConsole, serveSocket } from '../base/socket.ts'
+import { maxMessageBytes, serveConsole, serveSocket } from '../base/socket.ts'
 import {
   type Answer,
   brokerPath,
@@ -55,7 +56,7 @@ export async function serveHttps(certificate: Certificate): Promise<void> {
   server.on('upgrade', (request, socket, head) => {
     if (request.url !== '/' || !isOwnOrigin(request.headers, 'https')) return refuseUpgrade(socket)
     sockets.handleUpgrade(request, socket, head, (client) =>
-      serveSocket(client, (opening) => openConsole(client, opening))
+      serveSocket(client, (opening) => serveSession(client, opening))
     )
   })
   await once(server.listen({ fd: listenerDescriptor }), 'listening')
@@ -70,37 +71,53 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
     return refuse(response, 403, 'only the page of the class may send requests')
   if (Number(headers['content-length'] ?? Infinity) > maxRequestBytes)
     return refuse(response, 413, `a request needs a length of at most ${maxRequestBytes} bytes`)
-  const student: unknown = Reflect.get(Object(parseJson(await text(request))) as object, 'student')
+  const { student, entity, to, ipv6, number } = Object(parseJson(await text(request))) as Record<
+    string,
+    unknown
+  >
   const { answer, socket } = await callBroker({
     kind: 'route',
     key: asCallText(keyOf(headers)),
     path: asCallText(url),
-    student: asCallText(student)
+    student: asCallText(student),
+    entity: asCallText(entity),
+    to: asCallText(to),
+    ipv6: ipv6 === true,
+    number: Number.isSafeInteger(number) ? Number(number) : -1
   })
   socket.destroy()
   if ('status' in answer) return refuse(response, answer.status, answer.message, answer.remedy)
   response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(answer))
 }
 
-/** Serves a socket. Every kind but `console` is denied. Throws the refusal of the broker. */
-async function openConsole(client: WebSocket, request: SocketRequest): Promise<void> {
-  if (request.kind !== 'console') return denySocket(client)
-  const { violin: student, ...rest } = request
+/** Serves a console or a capture. Throws the refusal of the broker. */
+async function serveSession(client: WebSocket, request: SocketRequest): Promise<void> {
   closeWhenSilent(client)
-  // The socket is read from now on, because keys can arrive while the link is checked.
-  await serveConsole(client, async () => {
-    const { answer, socket } = await callBroker({ ...rest, student }).catch(() => {
-      throw new ViolinError('refused', 'the server is busy', 'try again')
-    })
-    if ('status' in answer) {
-      socket.destroy()
-      throw new ViolinError('refused', answer.message, answer.remedy ?? '')
-    }
-    // Otherwise input that the machine has not read yet would keep the session open.
-    if (client.readyState === client.CLOSED) socket.destroy()
-    client.once('close', () => socket.destroy())
-    return socket
+  // The socket is read from now on, because input can arrive while the link is checked.
+  if (request.kind === 'console') return serveConsole(client, () => openSession(client, request))
+  const stopped = new Promise((resolve) => client.once('message', resolve))
+  const session = await openSession(client, request)
+  void stopped.then(() => session.write('\n'))
+  const status = await readSession(
+    session,
+    ({ payload }) => new Promise((resolve) => client.send(payload, () => resolve()))
+  )
+  if (status === null) throw new ViolinError('refused', 'the capture was interrupted', 'start it again')
+  client.close(1_000)
+}
+
+async function openSession(client: WebSocket, { violin: student, ...rest }: SocketRequest): Promise<Socket> {
+  const { answer, socket } = await callBroker({ ...rest, student }).catch(() => {
+    throw new ViolinError('refused', 'the server is busy', 'try again')
   })
+  if ('status' in answer) {
+    socket.destroy()
+    throw new ViolinError('refused', answer.message, answer.remedy ?? '')
+  }
+  // Otherwise input that the machine has not read yet would keep the session open.
+  if (client.readyState === client.CLOSED) socket.destroy()
+  client.once('close', () => socket.destroy())
+  return socket
 }
 
 function closeWhenSilent(client: WebSocket): void {

@@ -1,0 +1,152 @@
+/** The machines of a copy, with their consoles, captures and restarts. */
+import type { VNode } from 'preact'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { Show, ShowEntity } from '#api/results.ts'
+import { healthOf } from '#picture/summary.ts'
+import { Icon, stateIcon } from '../base/icons.tsx'
+import type { Dock } from '../dock/dock.ts'
+import { Panes } from '../dock/panes.tsx'
+import { Tabs } from '../dock/tabs.tsx'
+import { endsOf } from '../panel/link.tsx'
+import type { Selection } from '../state/selection.ts'
+import { askClass, useOneAnswer } from './requests.ts'
+
+interface DockProps extends Pick<Show, 'entities'> {
+  readonly student: string
+  readonly dock: Dock
+}
+
+export function MachineDock({ student, entities, dock }: DockProps): VNode {
+  const [restarting, setRestarting] = useState<string | null>(null)
+  const entered = entities.find(({ name }) => name === dock.shown?.name)
+  const actionsOf = ({ name, nics, state }: ShowEntity): VNode => (
+    <div class="machine-actions">
+      <button aria-label={`Restart ${name}`} onClick={() => setRestarting(name)}>
+        Restart…
+      </button>
+      {state === 'running' &&
+        nics.map((nic) => (
+          <CaptureButton key={nic.name} dock={dock} part={`${name}:${nic.name}`} label={nic.name} />
+        ))}
+    </div>
+  )
+  return (
+    <footer>
+      <div class="tabs">
+        <Tabs dock={dock} first="Machines" label="Machines, consoles and captures" />
+        {entered !== undefined && actionsOf(entered)}
+      </div>
+      {dock.shown === null && (
+        <ul class="strip machines">
+          {entities.map((entity) => (
+            <li key={entity.name}>
+              <button class={`event ${healthOf(entity)}`} onClick={() => dock.openConsole(entity.name)}>
+                <Icon name={entity.state === 'running' ? 'console' : stateIcon(entity)} />
+                <b>{entity.name}</b>
+                <span>
+                  {entity.state === 'running'
+                    ? entity.nics.flatMap(({ ips }) => ips).join(', ') || 'running'
+                    : entity.state}
+                </span>
+              </button>
+              {actionsOf(entity)}
+            </li>
+          ))}
+        </ul>
+      )}
+      <Panes violin={student} dock={dock} />
+      {restarting !== null && (
+        <RestartDialog student={student} entity={restarting} closed={() => setRestarting(null)} />
+      )}
+    </footer>
+  )
+}
+
+interface LinkProps {
+  readonly show: Show
+  readonly selection: Selection | null
+  readonly dock: Dock
+}
+
+/** Offers a capture of each vNIC of the selected link or vLAN. */
+export function LinkCaptures({ show, selection, dock }: LinkProps): VNode {
+  const parts =
+    selection?.kind === 'link'
+      ? endsOf(show, selection.name).map(({ entity, nic }) => `${entity}:${nic.name}`)
+      : show.lans
+          .find(({ name }) => selection?.kind === 'lan' && name === selection.name)
+          ?.ports.map(({ entity, nic }) => `${entity}:${nic}`)
+  return (
+    <>
+      {parts?.map((part) => (
+        <CaptureButton key={part} {...{ dock, part }} label={`Capture ${part}`} />
+      ))}
+    </>
+  )
+}
+
+function CaptureButton({
+  dock,
+  part,
+  label
+}: {
+  readonly dock: Dock
+  readonly part: string
+  readonly label: string
+}): VNode {
+  const open = (): void =>
+    dock.captures.running.has(part)
+      ? dock.show(dock.tabs.find(({ name }) => name === part) ?? null)
+      : dock.captures.toggle(part)
+  return (
+    <button aria-label={`Capture ${part}`} title={`Capture ${part}`} onClick={open}>
+      <Icon name="capture" /> {label}
+    </button>
+  )
+}
+
+interface RestartProps {
+  readonly student: string
+  readonly entity: string
+  readonly closed: () => void
+}
+
+function RestartDialog({ student, entity, closed }: RestartProps): VNode {
+  const dialog = useRef<HTMLDialogElement>(null)
+  const { value: losses, problem } = useOneAnswer(() => askClass('losses', student, { entity }))
+  const [{ isSent, refusal }, setRequest] = useState({ isSent: false, refusal: '' })
+  useLayoutEffect(() => dialog.current?.showModal(), [])
+  const close = (): void => dialog.current?.close()
+  const restart = (): void => {
+    setRequest({ isSent: true, refusal: '' })
+    askClass('restart', student, { entity }).then(close, (error: unknown) =>
+      setRequest({ isSent: false, refusal: (error as Error).message })
+    )
+  }
+  const isLoading = losses === null && problem === ''
+  return (
+    <dialog ref={dialog} class="restart" aria-labelledby="restart-title" onClose={closed}>
+      <h2 id="restart-title">Restart {entity}?</h2>
+      <p>{isLoading ? 'Finding out what would be lost…' : `${entity} loses:`}</p>
+      <ul hidden={isLoading}>
+        {losses?.map((loss) => (
+          <li key={loss}>{loss}</li>
+        ))}
+        {problem !== '' && <li>all that is not saved in a file, which cannot be listed ({problem})</li>}
+        <li>the programs that you started, and its open consoles</li>
+      </ul>
+      <p class="dim">Hand-ins do not change.</p>
+      <p class="broken" role="alert">
+        {refusal}
+      </p>
+      <div class="actions">
+        <button autofocus onClick={close}>
+          {isSent ? 'Close' : 'Cancel'}
+        </button>
+        <button class="main" disabled={isLoading || isSent} onClick={restart}>
+          {isSent ? 'Restarting…' : 'Restart'}
+        </button>
+      </div>
+    </dialog>
+  )
+}
