@@ -14,10 +14,14 @@ import { selfSignedCertificate } from '#web/class/certificate.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { type ClassServerOptions, serveClass } from '#web/class/start.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
-import { reportOf } from '#core/checks/report.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import type { CheckResult } from '#core/spec/check.ts'
+import type { Trace } from '#core/trace/result.ts'
+import { interfaceBlock } from '#frame/pcapng.ts'
+import { answeredTrace } from '../core/trace/traces.ts'
+import { blockOf, frameWith } from '../packet/frames.ts'
 import { scriptedDaemon, showOf } from '../ui/network.ts'
+import { type Exercise, memoryCoursework } from './coursework.ts'
 
 export function classOf(names: readonly string[]): Class {
   const students = names.map((name): Student => {
@@ -71,6 +75,13 @@ function copyOf({ copy }: Student): Show {
   return { ...show, ...mesh, entities, offers: [{ lan: 'right', to: host }] }
 }
 
+/** Its hosts and its last machine are not the student's. */
+export const secretTrace = JSON.parse(
+  JSON.stringify(answeredTrace)
+    .replaceAll(/"p\d"/g, '"secret-relay"')
+    .replaceAll('"entity":"b"', '"entity":"secret-laptop"')
+) as Trace
+
 const checks = [
   ['r1 has r2 as a neighbour', 1, 'r1 has no OSPF neighbour', 'Enable OSPF on eth1.'],
   ['r1 has a route to web', 2, 'r1 has no route to 10.0.4.0/24', 'Announce 10.0.4.0/24 on r3.'],
@@ -93,17 +104,17 @@ export interface Answer {
   readonly text: string
 }
 
-export interface Room {
+export interface Room extends Exercise {
   readonly dir: string
   readonly content: Class
   readonly links: LinkFiles
   /** Every call of the daemon and every run of checks, as `METHOD VIOLIN`. */
   readonly calls: string[]
-  /** The daemon's ends of all consoles. */
+  /** The daemon's ends of all consoles and captures. */
   readonly sessions: readonly Duplex[]
   nowMs: number
   origin: string
-  check: (student: Student) => Promise<readonly CheckResult[]>
+  trace: () => Promise<Trace>
   /** Returns the token of a student's link; null: the teacher's. */
   tokenOf(id: string | null): Promise<string>
   restart(): Promise<void>
@@ -126,11 +137,8 @@ export async function openRoom(stack: AsyncDisposableStack, names: readonly stri
   const [calls, sessions]: [string[], Duplex[]] = [[], []]
   const options: ClassServerOptions = {
     ...{ dir, name: content.name, certificate, listen: { host: '127.0.0.1', port: 0 } },
-    service: recordedDaemon(content, calls, sessions),
-    check: async (student) => {
-      calls.push(`check ${student.violin}`)
-      return reportOf('secret', await room.check(student))
-    },
+    service: recordedDaemon(content, calls, sessions, () => room.trace()),
+    coursework: memoryCoursework(() => room, calls),
     now: () => room.nowMs
   }
   let server = await serveClass(options)
@@ -139,6 +147,8 @@ export async function openRoom(stack: AsyncDisposableStack, names: readonly stri
     ...{ dir, content, calls, sessions, nowMs: Date.now(), origin: `https://127.0.0.1:${server.port}` },
     links: new LinkFiles(classFolder(dir, content.name)),
     check: async () => resultsOf(2),
+    task: '',
+    trace: async () => secretTrace,
     tokenOf: async (id) => {
       return (await room.links.issue([id], room.nowMs)).links[0]?.token ?? ''
     },
@@ -155,20 +165,37 @@ export async function openRoom(stack: AsyncDisposableStack, names: readonly stri
 }
 
 /** Records the calls of all methods, also of those that the server should not know. */
-function recordedDaemon(content: Class, calls: string[], sessions: Duplex[]): ClassServerOptions['service'] {
+function recordedDaemon(
+  content: Class,
+  calls: string[],
+  sessions: Duplex[],
+  trace: Room['trace']
+): ClassServerOptions['service'] {
   const daemon = scriptedDaemon(content.students.map(copyOf))
+  daemon.trace = trace
+  daemon.captureHosts = async function* () {
+    yield { hosts: [{ id: 'secret-id', name: 'secret-host' }] }
+  }
   daemon.session = async (request) => {
     const [near, far] = duplexPair()
-    const write = (type: number, data: string): boolean =>
+    const write = (type: number, data: string | Uint8Array): boolean =>
       far.write(encodeSessionFrame(type, Buffer.from(data)))
-    const entity = 'entity' in request ? request.entity : ''
+    const target = 'capture' in request ? request.capture : request
+    const entity = 'entity' in target ? target.entity : ''
     const failure = { code: 'nobody-reachable', message: 'secret-host does not answer', remedy: 'secret' }
     if (entity === 'r3') write(sessionFrameType.failed, JSON.stringify(failure))
+    else if ('capture' in request)
+      for (const block of [
+        interfaceBlock(`${entity}:eth0`, { high: 2, low: 1 }),
+        blockOf(frameWith('ARP'), 1)
+      ])
+        write(sessionFrameType.stdout, block)
     else write(sessionFrameType.stdout, `${entity}:~# `)
     const decoder = new SessionDecoder()
     far.on('data', (chunk: Buffer) => {
       for (const { type, payload } of decoder.push(chunk))
-        if (type === sessionFrameType.stdin) write(sessionFrameType.stdout, Buffer.from(payload).toString())
+        if (type === sessionFrameType.stdin) write(sessionFrameType.stdout, payload)
+        else if (type === sessionFrameType.stdinEnd) write(sessionFrameType.exit, new Uint8Array(4))
     })
     near.once('close', () => far.destroy())
     sessions.push(far.on('error', () => undefined))
@@ -233,6 +260,10 @@ export async function openSocket(origin: string, ca: string, request: object): P
     },
     type: (typed) => socket.send(encodeSessionFrame(sessionFrameType.stdin, Buffer.from(typed)))
   }
+}
+
+export function captureOf(key: string, violin: string, part: string = 'pc1:eth0'): object {
+  return { kind: 'capture', key, violin, part }
 }
 
 export function consoleOf(key: string, violin: string, entity: string = 'pc1'): object {

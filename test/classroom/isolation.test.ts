@@ -9,12 +9,16 @@ import { type Method, methodPath, methods } from '#api/methods.ts'
 import { routes } from '#web/class/routes.ts'
 import { classFiles } from '#web/class/server.ts'
 import { fileNeeds } from '../abilities.ts'
-import { consoleOf, openRoom, resultsOf, type Room } from './classroom.ts'
+import { captureOf, consoleOf, openRoom, resultsOf, type Room, secretTrace } from './classroom.ts'
 
 await fileNeeds('bubblewrap')
 
 /** A route that is added later gets no answer for a student until it is listed here. */
-const studentRoutes = ['/class/visit', '/class/copy', '/class/check']
+const studentRoutes = 'visit copy check handIn work task losses restart trace'
+  .split(' ')
+  .map((name) => `/class/${name}`)
+/** With these, every route has a valid request. */
+const fields = { student: 'alice', entity: 'pc1', to: 'web', number: 2 }
 const ownPaths = Object.keys(routes).map((name) => `/class/${name}`)
 const otherPaths = [
   ...(Object.keys(methods) as Method[]).flatMap((method) => [
@@ -39,7 +43,7 @@ const forbidden = /bob|secret|id-ospf|violin-classroom/i
 /** The compiler demands an entry for each kind of socket. */
 const sockets: Record<SocketRequest['kind'], (key: string, violin: string) => object> = {
   console: (key, violin) => consoleOf(key, violin),
-  capture: (key, violin) => ({ kind: 'capture', key, violin, part: 'left' })
+  capture: (key, violin) => captureOf(key, violin)
 }
 
 describe('the link of a student', () => {
@@ -51,19 +55,22 @@ describe('the link of a student', () => {
     alice = await room.tokenOf('alice')
     // Bob has a state, results and a console that could leak.
     const bob = await room.tokenOf('bob')
-    await room.send('/class/check', bob, { student: 'bob' })
+    await room.send('/class/handIn', bob, { student: 'bob' })
     await (await room.open(consoleOf(bob, 'bob'))).until(/pc1:~#/)
   })
   beforeEach(() => void (room.calls.length = 0))
   after(() => stack.disposeAsync())
   const foreignCalls = (): string[] =>
-    room.calls.filter((call) => !/^(show|stats|session|check) id-ospf-alice$/.test(call))
+    room.calls.filter(
+      (call) =>
+        !/^(show|stats|session|captureHosts|trace|check|hand-in|losses|restart) id-ospf-alice$/.test(call)
+    )
 
   it('gets an answer only from the listed routes, and only about the own copy', async () => {
     const answered: string[] = []
     for (const path of [...ownPaths, ...otherPaths]) {
       const { status, text } = await room.send(path, alice, {
-        student: 'alice',
+        ...fields,
         violin: 'id-ospf-bob',
         name: 'id-ospf-bob'
       })
@@ -79,10 +86,10 @@ describe('the link of a student', () => {
 
   it('gets the same answer from each route for another student as for nobody', async () => {
     for (const path of ownPaths) {
-      const unknown = await room.send(path, alice, { student: 'nobody' })
+      const unknown = await room.send(path, alice, { ...fields, student: 'nobody' })
       assert.ok(path === '/class/visit' || unknown.status >= 400, path)
       for (const student of [...foreignNames, ['bob'], null, { id: 'bob' }])
-        assert.deepEqual(await room.send(path, alice, { student }), unknown, path)
+        assert.deepEqual(await room.send(path, alice, { ...fields, student }), unknown, path)
     }
     assert.deepEqual(room.calls, [])
   })
@@ -112,10 +119,9 @@ describe('the link of a student', () => {
     assert.deepEqual(served.toSorted(), classFiles.toSorted())
   })
 
-  it('opens no socket of any kind into another copy, and no capture', async () => {
-    for (const [kind, request] of Object.entries(sockets)) {
+  it('opens no socket of any kind into another copy', async () => {
+    for (const request of Object.values(sockets)) {
       const attempts = [...foreignNames.map((name) => request(alice, name)), request('x', 'alice')]
-      if (kind !== 'console') attempts.push(request(alice, 'alice'))
       for (const attempt of attempts) assert.doesNotMatch(await (await room.open(attempt)).closed, forbidden)
     }
     assert.deepEqual(room.calls, [])
@@ -152,13 +158,66 @@ describe('the link of a student', () => {
     assert.deepEqual(foreignCalls(), [])
   })
 
+  it('reaches no foreign machine and no whole vLAN by a restart, a trace or a capture', async () => {
+    for (const name of ['secret-laptop', 'secret-guest', '../ospf-bob/pc1', 'right', '']) {
+      for (const [route, field] of [
+        ['losses', 'entity'],
+        ['restart', 'entity'],
+        ['trace', 'entity'],
+        ['trace', 'to']
+      ] as const)
+        assert.match(
+          (await room.send(`/class/${route}`, alice, { ...fields, [field]: name })).text,
+          /no such machine/
+        )
+      for (const part of [name, `${name}:eth0`, `pc1:${name}`])
+        assert.doesNotMatch(await (await room.open(captureOf(alice, 'alice', part))).closed, forbidden)
+    }
+    assert.doesNotMatch(room.calls.join(), /losses|restart|trace|capture|session/)
+  })
+
+  it('captures a vNIC of the own copy until the page ends the capture', async () => {
+    const { until, socket, closed } = await room.open(captureOf(alice, 'alice'))
+    assert.match(await until(/pc1:eth0/), /pc1:eth0/)
+    socket.send('end')
+    assert.equal((await once(socket, 'close'))[0], 1_000)
+    assert.doesNotMatch(await closed, forbidden)
+    assert.match(await (await room.open(captureOf(alice, 'alice', 'r3:eth0'))).closed, /not available now/)
+    assert.deepEqual(foreignCalls(), [])
+  })
+
+  it('reads only the own hand-ins, to which the teacher cannot add', async () => {
+    assert.match((await room.send('/class/work', alice, fields)).text, /<b>alice/)
+    // The first result of Bob is a hand-in, and that of Alice is not.
+    for (const number of [1, 99, -1, 1.5, '../bob/1'])
+      assert.match((await room.send('/class/work', alice, { ...fields, number })).text, /no such hand-in/)
+    assert.match((await room.send('/class/handIn', await room.tokenOf(null), fields)).text, /cannot hand in/)
+  })
+
+  it('gets the drop of a trace without hosts and commands', async () => {
+    const unwatched = [{ host: 'secret-relay', reason: 'secret' }]
+    const place = { direction: 'request', entity: 'secret-laptop', nic: null, lan: 'right' } as const
+    for (const [reason, text, expected] of [
+      ['lost', 'secret-relay lost it', /last seen on right/],
+      ['no-route', 'secret-laptop has no route', /"… has no route","remedy":"add a route"/]
+    ] as const) {
+      const drop = { ...place, reason, text, remedy: 'add a route: violin console secret/pc1' }
+      room.trace = async () => ({ ...secretTrace, drop, unwatched })
+      const answer = await room.send('/class/trace', alice, fields)
+      assert.match(answer.text, expected)
+      assert.doesNotMatch(answer.text, forbidden)
+    }
+    room.trace = () => Promise.reject(new Error('secret'))
+    assert.match((await room.send('/class/trace', alice, fields)).text, /not available now/)
+  })
+
   it('gets results of checks without the names of hosts', async () => {
-    const detail = 'not proven: the host secret-host did not answer'
+    const detail = 'not proven: the host secret-former did not answer secret-host'
     room.check = async () => resultsOf(0).map((result) => ({ ...result, detail }))
     await room.send('/class/check', await room.tokenOf(null), { student: 'alice' })
     assert.match(
       (await room.send('/class/copy', alice, { student: 'alice' })).text,
-      /the host … did not answer/
+      /the host … did not answer …/
     )
   })
 

@@ -5,10 +5,11 @@ import { describe, it } from 'node:test'
 import type { ProgressRow } from '#api/pages/class-page.ts'
 import { removeClass, writeClass } from '#store/classes/class-file.ts'
 import { checkPauseMs, maxCheckRuns } from '#web/class/check-runs.ts'
-import { maxConsoles, maxMachineConsoles } from '#web/class/consoles.ts'
+import { maxConsoles, maxLinkCaptures, maxMachineConsoles } from '#web/class/consoles.ts'
+import { maxMinuteRequests } from '#web/class/quotas.ts'
 import { defaultLinkMs } from '#core/class/links.ts'
 import { fileNeeds } from '../abilities.ts'
-import { consoleOf, openRoom, resultsOf, type Room, type TestSocket } from './classroom.ts'
+import { captureOf, consoleOf, openRoom, resultsOf, type Room, type TestSocket } from './classroom.ts'
 
 await fileNeeds('bubblewrap')
 
@@ -39,16 +40,19 @@ describe('a link', { concurrency: true }, () => {
       writeClass(dir, { ...content, students: content.students.slice(1) })
   }
   for (const [ending, end] of Object.entries(endings))
-    it(`that ${ending} opens nothing, and only its consoles close`, async () => {
+    it(`that ${ending} opens nothing, and only its consoles and captures close`, async () => {
       await using stack = new AsyncDisposableStack()
       const room = await openRoom(stack, ['Alice', 'Bob'])
       const [alice, bob] = [await room.tokenOf('alice'), await room.tokenOf('bob')]
       const [ended, other] = [await openConsole(room, alice, 'alice'), await openConsole(room, bob, 'bob')]
       const sessionEnded = once(room.sessions[0] ?? assert.fail(), 'close')
+      const capture = await room.open(captureOf(alice, 'alice'))
+      await capture.until(/pc1:eth0/)
+      const captureEnded = once(room.sessions[2] ?? assert.fail(), 'close')
       await end(room)
       assert.equal(await statusOf(room, alice), 401)
       assert.match(await (await room.open(consoleOf(alice, 'alice'))).closed, /this link is not valid/)
-      await Promise.all([ended.closed, sessionEnded])
+      await Promise.all([ended.closed, sessionEnded, capture.closed, captureEnded])
       other.type('still here')
       assert.match(await other.until(/still here/), /still here/)
     })
@@ -132,6 +136,48 @@ describe('the limits of a link', () => {
     assert.match(await check(), /"running".*"points":10/)
   })
 
+  it('drop no hand-in during a run, a pause or the end of the server, and keep its time', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice'])
+    const alice = await room.tokenOf('alice')
+    const ask = async (route: string): Promise<string> =>
+      (await room.send(`/class/${route}`, alice, { student: 'alice', entity: 'pc1' })).text
+    const results = Promise.withResolvers<ReturnType<typeof resultsOf>>()
+    room.check = () => results.promise
+    await ask('check')
+    const times = [room.nowMs, room.nowMs + 1_000].map((ms) => new Date(ms).toISOString())
+    const first = await ask('handIn')
+    room.nowMs += 1_000
+    assert.equal(await ask('handIn'), first)
+    assert.match(await ask('copy'), /"isHandingIn":true.*"handIns":\[\]/)
+    assert.match(await ask('restart'), /a hand-in of this copy is in progress/)
+    results.resolve(resultsOf(4))
+    await ask('handIn')
+    room.nowMs += 1_000
+    await room.restart()
+    assert.match(await ask('copy'), new RegExp(`"handIns":.*${times.join('.*')}`))
+    assert.equal((await progressOf(room))[0]?.handIns?.count, 2)
+  })
+
+  it('bound captures, traces and restarts', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice', 'Bob'])
+    const alice = await room.tokenOf('alice')
+    for (let count = 0; count < maxLinkCaptures; count++)
+      await (await room.open(captureOf(alice, 'alice'))).until(/eth0/)
+    assert.match(await (await room.open(captureOf(alice, 'alice'))).closed, /4 open captures; close one/)
+    const ask = async (route: string, student = 'alice'): Promise<string> =>
+      (await room.send(`/class/${route}`, await room.tokenOf(student), { student, entity: 'pc1', to: 'web' }))
+        .text
+    room.trace = () => new Promise(() => undefined)
+    assert.match(await Promise.race([ask('trace'), ask('trace'), ask('trace')]), /2 traces in progress/)
+    for (let count = 0; count < maxMinuteRequests; count++) assert.match(await ask('restart'), /"ok"/)
+    assert.match(await ask('restart'), /30 restarts in a minute/)
+    assert.match(await ask('restart', 'bob'), /"ok"/)
+    room.nowMs += 60_000
+    assert.match(await ask('restart'), /"ok"/)
+  })
+
   it('queue the runs of a whole class', async () => {
     await using stack = new AsyncDisposableStack()
     const room = await openRoom(
@@ -143,8 +189,12 @@ describe('the limits of a link', () => {
     await room.send('/class/checkAll', await room.tokenOf(null))
     const states = (await progressOf(room)).map(({ run }) => run.state)
     assert.deepEqual(states, [...Array.from({ length: maxCheckRuns }, () => 'running'), 'waiting', 'waiting'])
+    const student = `s${maxCheckRuns + 1}`
+    await room.send('/class/handIn', await room.tokenOf(student), { student })
+    room.calls.length = 0
     results.resolve(resultsOf(1))
     assert.ok((await progressOf(room)).every(({ run }) => run.last?.points === 1))
+    assert.equal(room.calls[0], `hand-in id-ospf-${student}`)
   })
 
   it('refuse a long request', async () => {

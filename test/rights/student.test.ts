@@ -19,6 +19,8 @@ const token = await room.tokenOf('alice')
 /** How the page causes a method for a student's copy. Returns whether it was served. */
 const pageActions: { readonly [M in keyof Service]?: (student: string) => Promise<boolean> } = {
   show: async (student) => (await room.send('/class/copy', token, { student })).status === 200,
+  trace: async (student) =>
+    (await room.send('/class/trace', token, { student, entity: 'pc1', to: 'web' })).status === 200,
   async session(student) {
     const shell = await room.open(consoleOf(token, student))
     const isOpen = /pc1:~#/.test(await shell.until(/pc1:~#/))
@@ -58,7 +60,7 @@ for (const column of columns)
     assert.deepEqual(others, [])
   })
 
-test('a student enters consoles, but captures nothing', async () => {
+test('a student captures no whole vLAN', async () => {
   room.calls.length = 0
   const capture = await room.open({ kind: 'capture', key: token, violin: 'alice', part: 'left' })
   await capture.closed

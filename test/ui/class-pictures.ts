@@ -15,13 +15,27 @@ const names = [
   'Hiro Tanaka'
 ]
 const passed = [2, 4, 1, 3, 4, 0, 2, 2]
+const task = `# Routing with OSPF
+Make **web** reachable from **pc1**, over r2.
+
+1. Enable OSPF on all three routers.
+2. Announce \`10.0.4.0/24\` on r3.
+3. Raise the cost of the link from r1 to r3.
+4. Filter on r3, so that web cannot reach pc1.
+
+Save the configuration of each router before you hand in:
+
+    vtysh -c write
+`
 
 export async function drawClass(browser: Browser, folder: string, window: Window): Promise<void> {
   await using stack = new AsyncDisposableStack()
   const room = await openRoom(stack, names)
+  room.task = task
   room.check = async ({ name }) => resultsOf(passed[names.indexOf(name)] ?? 0)
   for (const [place, { id }] of room.content.students.slice(0, -1).entries()) {
     const token = await room.tokenOf(id)
+    if (place < 5) await room.send('/class/handIn', token, { student: id })
     if (place % 3 === 2) await room.open(consoleOf(token, id))
   }
   const { page } = await openPage(
@@ -30,7 +44,7 @@ export async function drawClass(browser: Browser, folder: string, window: Window
     window,
     stack
   )
-  await page.waitForSelector('.hint')
+  await page.waitForSelector('.task')
   for (const name of ['pc1', 'r1']) await page.click(`.node[data-entity="${name}"]`)
   await page.frameLocator('[title="Console of r1"]').getByText('r1:~#').waitFor()
   await page.keyboard.type('vtysh -c "show ip ospf neighbor"')

@@ -1,0 +1,35 @@
+/** The coursework of a class in memory. */
+import type { Coursework } from '#class/coursework.ts'
+import { reportOf } from '#core/checks/report.ts'
+import type { Student } from '#core/class/class.ts'
+import type { Result } from '#core/class/results.ts'
+import type { CheckResult } from '#core/spec/check.ts'
+
+export interface Exercise {
+  check: (student: Student) => Promise<readonly CheckResult[]>
+  task: string
+}
+
+/** Adds each action in a copy to `calls`. */
+export function memoryCoursework(exercise: () => Exercise, calls: string[]): Coursework {
+  const stored = new Map<string, readonly Result[]>()
+  return {
+    async run(student, kind, signal, atMs) {
+      calls.push(`${kind} ${student.violin}`)
+      const report = reportOf('secret', await exercise().check(student))
+      signal.throwIfAborted()
+      const earlier = stored.get(student.id) ?? []
+      const result = { number: earlier.length + 1, kind, atMs, version: 1, report, note: '' }
+      stored.set(student.id, [...earlier, result])
+      return result
+    },
+    results: async ({ id }) => stored.get(id) ?? [],
+    task: async () => ({ version: 1, text: exercise().task }),
+    work: async ({ id }) => [{ path: 'r1/frr.conf', text: `! <b>${id}</b>\nrouter ospf\n` }],
+    async losses({ violin }) {
+      calls.push(`losses ${violin}`)
+      return ['the address 10.0.0.9/24 of eth0']
+    },
+    restart: async ({ violin }) => void calls.push(`restart ${violin}`)
+  }
+}
