@@ -23,7 +23,7 @@ Make **web** reachable from **pc1**, over r2.
 3. Raise the cost of the link from r1 to r3.
 4. Filter on r3, so that web cannot reach pc1.
 
-Save the configuration of each router before you hand in:
+Save the configuration of each router:
 
     vtysh -c write
 `

@@ -77,13 +77,16 @@ export function CourseworkPanel(props: CourseworkProps): VNode {
       <p class="hand-in" role="status" data-state={handIn.state}>
         {handIn.text}
       </p>
+      {isOwn && handIn.state === 'stored' && (last?.points ?? 0) > (handIns.at(-1)?.points ?? 0) && (
+        <p class="starting">The last run has more points than the last hand-in.</p>
+      )}
       <nav>
         {offered.map((one) => (
           <button key={one} aria-pressed={one === view} onClick={() => choose(one)}>
             {one}
           </button>
         ))}
-        {task !== null && <small>version {task.version}</small>}
+        {task !== null && task.version > 0 && <small>version {task.version}</small>}
       </nav>
       <section key={view} tabIndex={0} aria-label={view}>
         {view === 'Task' && (task === null ? <p class="broken">{problem}</p> : <Markdown text={task.text} />)}

@@ -24,6 +24,7 @@ export function MachineDock({ student, entities, dock }: DockProps): VNode {
       <button aria-label={`Restart ${name}`} onClick={() => setRestarting(name)}>
         Restart…
       </button>
+      {state === 'running' && nics.length > 0 && <small>Capture</small>}
       {state === 'running' &&
         nics.map((nic) => (
           <CaptureButton key={nic.name} dock={dock} part={`${name}:${nic.name}`} label={nic.name} />
@@ -100,7 +101,7 @@ function CaptureButton({
       : dock.captures.toggle(part)
   return (
     <button aria-label={`Capture ${part}`} title={`Capture ${part}`} onClick={open}>
-      <Icon name="capture" /> {label}
+      {label}
     </button>
   )
 }

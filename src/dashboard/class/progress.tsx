@@ -79,7 +79,7 @@ function Head({
       <tr>
         <th>Student</th>
         <th>Last hand-in</th>
-        <th>Points</th>
+        <th>Last run</th>
         {checks.map((check) => (
           <th key={check} class="check" title={check}>
             <span>{check}</span>

@@ -31,6 +31,7 @@ import type { Certificate } from './certificate.ts'
 const maxRequestBytes = 1024
 /** Time for a TLS handshake, and for a request to arrive. */
 const requestTimeoutMs = 10_000
+const idleTimeoutMs = 60_000
 /** A whole class can be behind one NAT. */
 const maxAddressConnections = 2_048
 /** Time after which a console closes if its browser does not answer, as when a laptop sleeps. */
@@ -49,7 +50,7 @@ export async function serveHttps(certificate: Certificate): Promise<void> {
     respond(request, response).catch(() => response.destroy())
   })
   // Closes a connection whose browser does not read its answer. `ws` removes this time-out from its sockets.
-  server.setTimeout(6 * requestTimeoutMs)
+  server.setTimeout(idleTimeoutMs)
   limitConnections(server)
   // Answers to pings would pile up in memory for a client that does not read.
   const sockets = new WebSocketServer({ noServer: true, maxPayload: maxMessageBytes, autoPong: false })
@@ -75,6 +76,8 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
     string,
     unknown
   >
+  // A restart can take longer than a connection may be idle.
+  request.socket.setTimeout(0)
   const { answer, socket } = await callBroker({
     kind: 'route',
     key: asCallText(keyOf(headers)),
@@ -86,6 +89,7 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
     number: Number.isSafeInteger(number) ? Number(number) : -1
   })
   socket.destroy()
+  request.socket.setTimeout(idleTimeoutMs)
   if ('status' in answer) return refuse(response, answer.status, answer.message, answer.remedy)
   response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(answer))
 }
