@@ -24,7 +24,6 @@ import {
   readCertificate,
   selfSignedCertificate
 } from '#web/class/certificate.ts'
-import type { RunChecks } from '#web/class/check-runs.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { serveClass } from '#web/class/start.ts'
 
@@ -71,9 +70,15 @@ export const serve: Command<Context> = buildCommand<Flags, [name: string], Conte
     // Fails before the server starts if no daemon is running.
     await service.about({})
     const coursework = courseworkOf(service, dir, name)
-    const check: RunChecks = async (student, signal) =>
-      (await coursework.run(student, 'check', signal, Date.now())).report
-    await using server = await serveClass({ dir, name, service, check, listen, certificate, now: Date.now })
+    await using server = await serveClass({
+      dir,
+      name,
+      service,
+      coursework,
+      listen,
+      certificate,
+      now: Date.now
+    })
     const address = { host: named.host, port: named.port || server.port }
     await storeAddress(folder, address)
     const [link] = (await new LinkFiles(folder).issue([null], Date.now())).links as [Link]
