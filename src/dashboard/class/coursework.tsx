@@ -77,9 +77,7 @@ export function CourseworkPanel(props: CourseworkProps): VNode {
       <p class="hand-in" role="status" data-state={handIn.state}>
         {handIn.text}
       </p>
-      {isOwn && handIn.state === 'stored' && (last?.points ?? 0) > (handIns.at(-1)?.points ?? 0) && (
-        <p class="starting">The last run has more points than the last hand-in.</p>
-      )}
+      {isOwn && handIn.state === 'stored' && <Difference {...copy} />}
       <nav>
         {offered.map((one) => (
           <button key={one} aria-pressed={one === view} onClick={() => choose(one)}>
@@ -94,6 +92,18 @@ export function CourseworkPanel(props: CourseworkProps): VNode {
         {view === 'History' && <History {...{ student, handIns }} />}
       </section>
     </aside>
+  )
+}
+
+function Difference({ run, handIns }: CopyView): VNode | null {
+  const gain = (run.last?.points ?? 0) - (handIns.at(-1)?.points ?? 0)
+  if (gain === 0) return null
+  return (
+    <p class="starting">
+      {gain > 0
+        ? 'The last run has more points than your hand-in.'
+        : 'Your hand-in keeps its points, but a new one could get fewer.'}
+    </p>
   )
 }
 

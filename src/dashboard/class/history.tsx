@@ -53,14 +53,22 @@ function Entry({
 function StoredWork({ student, number }: { readonly student: string; readonly number: number }): VNode {
   const { value: work, problem } = useOneAnswer(() => askClass('work', student, { number }))
   if (work === null) return <p class={problem === '' ? 'dim' : 'broken'}>{problem || 'Loading…'}</p>
+  const machines = new Set(work.files.map(({ path }) => path.split('/')[0]))
   return (
     <div class="work">
       <Checks {...work} />
       <h3>{work.files.length === 0 ? 'No stored configurations' : 'Stored configurations'}</h3>
-      {work.files.map(({ path, text }) => (
-        <details key={path} data-path={path}>
-          <summary>{path}</summary>
-          <pre>{text}</pre>
+      {[...machines].map((machine) => (
+        <details key={machine} data-machine={machine}>
+          <summary>{machine}</summary>
+          {work.files
+            .filter(({ path }) => path.startsWith(`${machine}/`))
+            .map(({ path, text }) => (
+              <details key={path} data-path={path}>
+                <summary>{path}</summary>
+                <pre>{text}</pre>
+              </details>
+            ))}
         </details>
       ))}
     </div>
