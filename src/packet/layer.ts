@@ -43,18 +43,86 @@ export interface Layer {
 export class MalformedPacketError extends Error {}
 
 /** Most items of a list, such as routes or records, that a summary names. */
-export const maxItems = 8
+const maxSummaryItems = 8
 /** Longest text from a packet that a summary contains. */
 const maxTextBytes = 255
+/** Most items of a list that an opened packet shows. */
+const maxOpenedItems = 128
 
-/** Reads fields in network byte order. Throws {@link MalformedPacketError} for a field beyond the end. */
+export interface Field {
+  readonly name: string
+  readonly value: string
+  /** Offsets in the frame. */
+  readonly start: number
+  readonly end: number
+}
+
+type Format = 'hex' | 'mac' | 'ipv4' | 'ipv6' | 'text' | Names | ((value: number) => string)
+
+/** Consecutive fields by name, each with its bits, and a format unless it is a decimal number. */
+export type Layout = Readonly<Record<string, number | readonly [bits: number, format: Format]>>
+
+/**
+ * Reads fields in network byte order. Throws {@link MalformedPacketError} for a field beyond the end. For an opened
+ * packet, it also collects the fields that the readers name.
+ */
 export class Bytes {
   readonly #bytes: Uint8Array
+  readonly #fields: Field[] | null
+  /** Offset in the frame. */
+  readonly start: number
   readonly length: number
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, fields: Field[] | null = null, start: number = 0) {
     this.#bytes = bytes
+    this.#fields = fields
+    this.start = start
     this.length = bytes.length
+  }
+
+  /** Most items of a list that a reader reads. */
+  get maxItems(): number {
+    return this.#fields === null ? maxSummaryItems : maxOpenedItems
+  }
+
+  /** Names a field, and returns its value. */
+  field(name: string, value: string, at: number = 0, length: number = this.length): string {
+    const end = Math.min(at + length, this.length)
+    if (at < end) this.#fields?.push({ name, value, start: this.start + at, end: this.start + end })
+    return value
+  }
+
+  /** Names consecutive fields, as far as the bytes reach. */
+  fields(layout: Layout, at: number = 0): void {
+    this.whenOpened(() => {
+      let bit = at * 8
+      for (const [name, entry] of Object.entries(layout)) {
+        const [bits, format] = typeof entry === 'number' ? [entry, String] : entry
+        const [start, end] = [bit >> 3, (bit + bits + 7) >> 3]
+        if (end > this.length) return
+        this.field(name, this.#format(bit, bits, format), start, end - start)
+        bit += bits
+      }
+    })
+  }
+
+  /** Reads parts that no summary needs. A malformed one stays without names. */
+  whenOpened(read: () => void): void {
+    try {
+      if (this.#fields !== null) read()
+    } catch (error: unknown) {
+      if (!(error instanceof MalformedPacketError)) throw error
+    }
+  }
+
+  #format(first: number, bits: number, format: Format): string {
+    if (format === 'mac' || format === 'ipv4' || format === 'ipv6') return this[format](first / 8)
+    if (format === 'text') return this.slice(first / 8, (first + bits) / 8).text()
+    let value = 0
+    for (let bit = first; bit < first + bits; bit++)
+      value = value * 2 + ((this.u8(bit >> 3) >> (7 - (bit & 7))) & 1)
+    if (format === 'hex') return `0x${hex(value, Math.ceil(bits / 4))}`
+    return typeof format === 'function' ? format(value) : explained(value, format[value])
   }
 
   u8(at: number): number {
@@ -74,7 +142,7 @@ export class Bytes {
   /** Returns the bytes from `start`. They end before `end` in a truncated or quoted packet. */
   slice(start: number, end: number = this.length): Bytes {
     if (start > this.length || end < start) throw new MalformedPacketError()
-    return new Bytes(this.#bytes.subarray(start, end))
+    return new Bytes(this.#bytes.subarray(start, end), this.#fields, this.start + start)
   }
 
   /** Returns the bytes followed by zeros, as for the address of a prefix. */
@@ -109,16 +177,20 @@ export function hex(value: number, digits: number): string {
 }
 
 /**
- * Describes the first {@link maxItems} items of a list. `read` gets the offset of an item, and returns its text (empty:
- * it is left out) and its length.
+ * Describes the first items of a list, and names each as a field. `read` gets the offset of an item, and returns its
+ * text (empty: it is left out) and its length.
  */
-export function listItems(bytes: Bytes, read: (at: number) => readonly [string, number]): string {
+export function listItems(
+  bytes: Bytes,
+  name: string,
+  read: (at: number) => readonly [string, number]
+): string {
   const texts: string[] = []
   let at = 0
-  for (let count = 0; count < maxItems && at < bytes.length; count++) {
+  for (let count = 0; count < bytes.maxItems && at < bytes.length; count++) {
     const [text, length] = read(at)
     if (length <= 0) throw new MalformedPacketError()
-    texts.push(text)
+    if (text !== '') texts.push(bytes.field(name, text, at, length))
     at += length
   }
   return joined(...texts, at < bytes.length && '…')
@@ -127,4 +199,20 @@ export function listItems(bytes: Bytes, read: (at: number) => readonly [string, 
 /** Joins the parts that are present. */
 export function joined(...parts: readonly (string | false | undefined)[]): string {
   return parts.filter(Boolean).join(', ')
+}
+
+/** Returns a value with its meaning, if it has one. */
+export function explained(value: number | string, meaning: string = ''): string {
+  return meaning === '' ? String(value) : `${value} (${meaning})`
+}
+
+/** Returns the format of flags whose names begin with the lowest bit. */
+export function flagsOf(...names: readonly string[]): (value: number) => string {
+  return (value) =>
+    explained(`0x${hex(value, 2)}`, joined(...names.filter((_, bit) => (value & (1 << bit)) !== 0)))
+}
+
+/** Returns the format of a length that counts in units of several bytes. */
+export function unitsOf(bytes: number): (value: number) => string {
+  return (value) => explained(value, `${value * bytes} bytes`)
 }

@@ -11,6 +11,8 @@ export interface ListedPacket extends Packet {
   /** Microseconds since 1970. */
   readonly atUs: number
   readonly length: number
+  /** Fewer than `length` if the capture has cut the frame. */
+  readonly bytes: Uint8Array
 }
 
 export class PacketList {
@@ -41,7 +43,8 @@ export class PacketList {
       ...decodePacket(bytes),
       number: this.count - all.length + place + 1,
       atUs,
-      length
+      length,
+      bytes
     }))
     this.#waiting = []
     const kept = this.#listed.filter(({ number }) => number > this.count - maxListedPackets)

@@ -1,5 +1,5 @@
 /** Reads the interior routing protocols: OSPF versions 2 and 3, RIP, RIPng and IS-IS. */
-import { type Bytes, hex, joined, type Layer, listItems, type Names } from './layer.ts'
+import { type Bytes, flagsOf, hex, joined, type Layer, type Layout, listItems, type Names } from './layer.ts'
 
 const ospfTypes: Names = {
   1: 'hello',
@@ -9,10 +9,65 @@ const ospfTypes: Names = {
   5: 'LS acknowledgement'
 }
 
+const routers: Layout = { 'Designated router': [32, 'ipv4'], 'Backup router': [32, 'ipv4'] }
+const exchange: Layout = { Flags: [8, flagsOf('master', 'more', 'init')], 'Sequence number': 32 }
+/** The first fields of a body, by version and type. */
+const ospfBodies: Readonly<Record<2 | 3, Readonly<Record<number, Layout>>>> = {
+  2: {
+    1: {
+      Mask: [32, 'ipv4'],
+      'Hello interval': 16,
+      Options: [8, 'hex'],
+      Priority: 8,
+      'Dead interval': 32,
+      ...routers
+    },
+    2: { MTU: 16, Options: [8, 'hex'], ...exchange },
+    4: { LSAs: 32 }
+  },
+  3: {
+    1: {
+      Interface: 32,
+      Priority: 8,
+      Options: [24, 'hex'],
+      'Hello interval': 16,
+      'Dead interval': 16,
+      ...routers
+    },
+    2: { Options: [32, 'hex'], MTU: 16, Reserved: 8, ...exchange },
+    4: { LSAs: 32 }
+  }
+}
+const lsaTypes: Names = {
+  1: 'router',
+  2: 'network',
+  3: 'summary',
+  4: 'ASBR summary',
+  5: 'external',
+  7: 'NSSA'
+}
+
 export function readOspf(bytes: Bytes): Layer {
+  bytes.fields({
+    Version: 8,
+    Type: [8, ospfTypes],
+    Length: 16,
+    Router: [32, 'ipv4'],
+    Area: [32, 'ipv4'],
+    Checksum: [16, 'hex']
+  })
   const [version, type] = [bytes.u8(0), bytes.u8(1)]
   if (version !== 2 && version !== 3) return { summary: `version ${version}` }
   const body = bytes.slice(version === 2 ? 24 : 16, bytes.u16(2))
+  bytes.fields(
+    version === 2
+      ? { Authentication: [16, { 0: 'none', 1: 'password', 2: 'cryptographic' }] }
+      : { Instance: 8 },
+    14
+  )
+  body.fields(ospfBodies[version][type] ?? {})
+  const lsasAt = { 2: version === 2 ? 8 : 12, 4: 4, 5: 0 }[type]
+  if (lsasAt !== undefined) body.whenOpened(() => listLsas(body.slice(lsasAt), type === 4))
   return {
     summary: joined(
       `v${version} ${ospfTypes[type] ?? `type ${type}`}`,
@@ -24,9 +79,22 @@ export function readOspf(bytes: Bytes): Layer {
   }
 }
 
+/** Only an update contains more than the headers. */
+function listLsas(bytes: Bytes, isUpdate: boolean): void {
+  listItems(bytes, 'LSA', (at) => [
+    joined(
+      `${lsaTypes[bytes.u8(at + 3)] ?? `type ${bytes.u8(at + 3)}`} ${bytes.ipv4(at + 4)}`,
+      `from ${bytes.ipv4(at + 8)}`,
+      `seq 0x${hex(bytes.u32(at + 12), 8)}`,
+      `age ${bytes.u16(at) & 0x7fff} s`
+    ),
+    isUpdate ? bytes.u16(at + 18) : 20
+  ])
+}
+
 /** Both versions have the designated router and the neighbours at the same offsets. */
 function describeHello(body: Bytes): string {
-  const neighbours = listItems(body.slice(20), (at) => [body.ipv4(20 + at), 4])
+  const neighbours = listItems(body.slice(20), 'Neighbour', (at) => [body.ipv4(20 + at), 4])
   return joined(body.u32(12) !== 0 && `DR ${body.ipv4(12)}`, neighbours && `neighbours ${neighbours}`)
 }
 
@@ -51,9 +119,10 @@ export function readRipng(bytes: Bytes): Layer {
 }
 
 function describeRip(version: string, bytes: Bytes, describe: (entry: Bytes) => string): Layer {
+  bytes.fields({ Command: [8, { 1: 'request', 2: 'response' }], Version: 8, Reserved: 16 })
   const command = bytes.u8(0)
   if (command !== 2) return { summary: `${version}${command === 1 ? 'request' : `command ${command}`}` }
-  const routes = listItems(bytes.slice(4), (at) => [describe(bytes.slice(4 + at)), ripEntryBytes])
+  const routes = listItems(bytes.slice(4), 'Route', (at) => [describe(bytes.slice(4 + at)), ripEntryBytes])
   return { summary: joined(`${version}response`, routes) }
 }
 
@@ -70,12 +139,27 @@ const isisTypes: Names = {
 }
 
 export function readIsis(bytes: Bytes): Layer {
+  bytes.fields({
+    Discriminator: [8, 'hex'],
+    'Header length': 8,
+    Version: 8,
+    'ID length': 8,
+    Reserved: 3,
+    Type: [5, isisTypes]
+  })
   const type = bytes.u8(4) & 0x1f
   const name = isisTypes[type]
-  const system = (at: number): string => [0, 2, 4].map((part) => hex(bytes.u16(at + part), 4)).join('.')
+  const system = (at: number): string =>
+    bytes.field('System', [0, 2, 4].map((part) => hex(bytes.u16(at + part), 4)).join('.'), at, 6)
   if (name === undefined) return { summary: `type ${type}` }
-  if (name.endsWith('hello')) return { summary: `${name}, system ${system(9)}, hold time ${bytes.u16(15)} s` }
+  if (name.endsWith('hello')) {
+    bytes.fields({ 'Hold time': 16, Length: 16 }, 15)
+    return { summary: `${name}, system ${system(9)}, hold time ${bytes.u16(15)} s` }
+  }
+  bytes.fields({ Length: 16 }, 8)
   if (name.endsWith('SNP')) return { summary: `${name}, system ${system(10)}` }
+  bytes.fields({ Lifetime: 16 }, 10)
+  bytes.fields({ Pseudonode: 8, Fragment: 8, 'Sequence number': 32, Checksum: [16, 'hex'] }, 18)
   const id = `${system(12)}.${hex(bytes.u8(18), 2)}-${hex(bytes.u8(19), 2)}`
   return { summary: `${name} ${id}, seq ${bytes.u32(20)}, lifetime ${bytes.u16(10)} s` }
 }

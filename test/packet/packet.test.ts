@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sectionBlock, statisticsBlock } from '#frame/pcapng.ts'
-import { decodePacket, protocolNames } from '#packet/decode.ts'
+import { decodeHeaders, decodePacket, protocolNames } from '#packet/decode.ts'
 import { filterOf } from '#packet/filter.ts'
 import { maxListedPackets, PacketList } from '#packet/list.ts'
-import { blockOf, frameWith, samples } from './frames.ts'
+import { assertCovered, blockOf, frameWith, samples } from './frames.ts'
 
 test('each sample frame has its line, and the samples cover every protocol', () => {
   const seen = new Set<string>()
@@ -24,6 +24,30 @@ test('a truncated frame keeps the addresses of its complete headers', () => {
   assert.deepEqual([source, protocol, summary], ['10.0.0.1', 'DNS', 'malformed or truncated'])
   for (const { frame } of samples)
     for (let length = 0; length < frame.length; length++) decodePacket(frame.subarray(0, length))
+})
+
+test('an opened frame has its headers, and each field its bytes', () => {
+  const frame = frameWith('query')
+  const lines = decodeHeaders(frame).flatMap((header) =>
+    header.fields.map(
+      ({ name, value, start, end }) => `${header.name} ${name} ${value} ${frame.toString('hex', start, end)}`
+    )
+  )
+  for (const line of [
+    'Ethernet Type 0x0800 (IPv4) 0800',
+    'IPv4 Header length 5 (20 bytes) 45',
+    'IPv4 Source 10.0.0.1 0a000001',
+    'UDP Destination port 53 0035',
+    'DNS Question web.lab 03776562036c616200'
+  ])
+    assert.ok(lines.includes(line), line)
+})
+
+test('an opened frame that is truncated keeps its complete fields', () => {
+  const last = decodeHeaders(frameWith('query').subarray(0, 37)).at(-1)
+  assert.deepEqual([last?.isMalformed, last?.fields.map(({ name }) => name)], [true, ['Source port', 'Data']])
+  for (const { frame } of samples)
+    for (let length = 0; length <= frame.length; length++) assertCovered(frame.subarray(0, length))
 })
 
 test('a DNS name that points to itself is malformed, and control characters of names are replaced', () => {
