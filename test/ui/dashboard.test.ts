@@ -130,8 +130,8 @@ describe('the dashboard', { timeout: 120_000 }, () => {
 
   it('begins the events with those before the page was opened', async () => {
     const { page } = await open()
-    await page.waitForSelector('.event:disabled >> text=version 1')
-    assert.deepEqual(await page.locator('.event:disabled b').allTextContents(), [
+    await page.waitForSelector('.event[aria-disabled] >> text=version 1')
+    assert.deepEqual(await page.locator('.event[aria-disabled] b').allTextContents(), [
       'version 1',
       'chicago is the active vSwitch of core (term 1)'
     ])

@@ -5,6 +5,7 @@ import { after, before, describe, it } from 'node:test'
 import type { FrameLocator, Page } from 'playwright-core'
 import { connectApi } from '#api/client.ts'
 import type { ShowEntity } from '#api/results.ts'
+import type { ConditionName } from '#core/spec/link/conditions.ts'
 import { serveDashboard } from '#web/ui/server.ts'
 import type { Lab } from '#lab/lab.ts'
 import { recordTime } from '../time-limits.ts'
@@ -58,6 +59,17 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
       return page.locator('[data-protocol="ICMP"] >> text=echo reply').count()
     }
     await until('a listed reply', replies, (count) => count > 0)
+    await page.locator('[data-protocol="ICMP"] >> text=echo reply').first().click()
+    const marked = async (): Promise<string> => (await page.locator('.hex mark').allTextContents()).join('')
+    await page.click('.packet [role=option]:has-text("Source 10.0.0.2")')
+    assert.equal(await marked(), '0a000002')
+    await page.keyboard.press('ArrowDown')
+    assert.equal(await marked(), '0a000001')
+    await page.keyboard.press('Escape')
+    await page.waitForSelector('.packet', { state: 'detached' })
+    await page.keyboard.press('Enter')
+    await page.click('.packet .hex > * >> nth=12')
+    await page.waitForSelector('.packet [aria-selected=true] >> text=Type')
     const [download] = await Promise.all([page.waitForEvent('download'), page.click('.panel >> text=Save')])
     const bytes = await readFile(await download.path())
     // A section header, then frames of the pings.
@@ -147,7 +159,10 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await page.click('.panel >> text=Restore')
     await page.waitForSelector('.link.cut', { state: 'detached' })
     const form = page.locator('[aria-label="b:eth0"]')
-    const all = {
+    await form.locator('text=Clear').press('Enter')
+    await page.waitForSelector('[role=alert] >> text=This end has no conditions')
+    const chosen = { distribution: 'normal', discipline: 'codel', ecn: 'true' }
+    const typed = {
       delay: '2ms',
       jitter: '1ms',
       loss: '1%',
@@ -155,9 +170,19 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
       reorder: '3%',
       rate: '5mbit',
       queue: '50',
-      seed: '7'
+      seed: '7',
+      bursts: '1% 25%',
+      corrupt: '0.1%',
+      target: '6ms',
+      interval: '90ms'
     }
-    for (const [word, value] of Object.entries({ ...all, loss: 'much' }))
+    const all: Record<ConditionName | 'seed', string> = { ...typed, ...chosen, trace: 'lte.csv' }
+    for (const [word, value] of Object.entries(chosen))
+      await form.locator(`[name=${word}]`).selectOption(value)
+    await form
+      .locator('[name=trace]')
+      .setInputFiles({ name: all.trace, mimeType: 'text/csv', buffer: Buffer.from('time,rate\n0,5\n1,8\n') })
+    for (const [word, value] of Object.entries({ ...typed, loss: 'much' }))
       await form.locator(`[name=${word}]`).fill(value)
     await page.keyboard.press('Enter')
     await form.locator('text=Not a valid loss: write it as 1%, or 0').waitFor()
@@ -166,8 +191,11 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await form.locator('button:text-is("Set")').click()
     await page.waitForSelector('text=The link of b:eth0 changed')
     assert.deepEqual((await entity('b'))?.nics[0]?.link, all)
-    await lab.host('p1').violin('link', 'set', 'net/b:eth0', '--direction', 'send', '--discipline', 'pie')
-    await form.locator('text=Also: send discipline pie').waitFor()
+    await form.locator('button:text-is("Send")').click()
+    await form.locator('[name=discipline]').selectOption('pie')
+    await form.locator('button:text-is("Set")').click()
+    await form.locator('text=Both ways').click()
+    await form.locator('text=Also: send discipline pie, receive discipline codel').waitFor()
     await form.locator('text=Clear').click()
     await until(
       'a plain link',

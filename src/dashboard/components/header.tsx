@@ -3,6 +3,7 @@ import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { ListRow, Show } from '#api/results.ts'
 import { summarize } from '#picture/summary.ts'
+import { Action } from '../base/action.tsx'
 import { Find } from './find.tsx'
 import { Icon } from '../base/icons.tsx'
 import { ChosenPage } from '../state/page.ts'
@@ -49,16 +50,20 @@ export function Header(props: HeaderProps): VNode {
           Map
         </button>
       </div>
-      <button aria-pressed={props.tracing.isOpen} disabled={view.isEditing} onClick={props.tracing.toggle}>
+      <Action
+        aria-pressed={props.tracing.isOpen}
+        obstacle={view.isEditing && isMine && 'Close the editor to trace a packet'}
+        onClick={props.tracing.toggle}
+      >
         Trace
-      </button>
-      <button
+      </Action>
+      <Action
         aria-pressed={view.isEditing && isMine}
-        disabled={!isMine}
+        obstacle={!isMine && `Only an owner can edit ${show.name}`}
         onClick={() => view.setEditing(!view.isEditing)}
       >
         Edit
-      </button>
+      </Action>
       <ThemeButton />
       <button class="plain" onClick={() => view.setHelp(true)} aria-label="Keys">
         ?

@@ -1,9 +1,11 @@
 /** The live list of the packets of a capture. Only the rows in view are drawn. */
-import type { VNode } from 'preact'
+import type { RefObject, VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { filterOf } from '#packet/filter.ts'
 import { type ListedPacket, maxListedPackets } from '#packet/list.ts'
+import { Action } from '../base/action.tsx'
 import type { Capture } from '../state/captures.ts'
+import { PacketDetails, placeAfter } from './packet-details.tsx'
 
 /** Height of a row in dock.css, pixels. */
 const rowHeight = 22
@@ -17,6 +19,7 @@ interface PacketsProps {
 interface Pause {
   readonly capture: Capture
   readonly packets: readonly ListedPacket[]
+  readonly opened: ListedPacket | null
 }
 
 export function Packets({ capture, isShown }: PacketsProps): VNode {
@@ -27,9 +30,23 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
   if (isShown) last.current = isPaused ? pause.packets : capture.packets.read()
   const packets = last.current
   const rows = useMemo(() => packets.filter(filterOf(filter)), [packets, filter])
-  const setPaused = (isWanted: boolean): void => setPause(isWanted ? { capture, packets } : null)
+  const setPaused = (isWanted: boolean): void =>
+    setPause(isWanted ? { capture, packets, opened: null } : null)
+  const opened = isPaused ? pause.opened : null
+  // The list pauses, or new packets would move the opened one out of view.
+  const open = (packet: ListedPacket | null): void => setPause({ capture, packets, opened: packet })
+  const root = useRef<HTMLDivElement>(null)
+  const close = (): void => {
+    open(null)
+    root.current?.querySelector<HTMLElement>('.rows')?.focus()
+  }
+  const pressed = (event: KeyboardEvent): void => {
+    if (event.key !== 'Escape' || opened === null) return
+    event.stopPropagation()
+    close()
+  }
   return (
-    <div class="packets">
+    <div ref={root} class="packets" onKeyDown={pressed}>
       <div class="tools">
         <input
           type="search"
@@ -39,22 +56,29 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
           value={filter}
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
-        <button
+        <Action
           class={isPaused ? 'call' : ''}
-          disabled={!capture.isRunning && !isPaused}
+          obstacle={!capture.isRunning && !isPaused && 'The capture has ended'}
           onClick={() => setPaused(!isPaused)}
         >
           {isPaused ? 'Resume' : 'Pause'}
-        </button>
+        </Action>
         <span class="count">
           {describeCount(capture, filter.trim() === '' ? null : rows.length)}
           {capture.problem !== '' && <span class="broken" role="alert">{` · ${capture.problem}`}</span>}
         </span>
-        <button disabled={capture.bytes === 0} onClick={() => capture.save()}>
+        <Action obstacle={capture.bytes === 0 && 'Nothing has been captured'} onClick={() => capture.save()}>
           {capture.isRunning ? 'Stop and save' : 'Save again'}
-        </button>
+        </Action>
       </div>
-      <Rows rows={rows} isFollowing={!isPaused} scrolledBack={() => setPaused(capture.isRunning)} />
+      <div class="split">
+        <Rows
+          {...{ rows, opened, open }}
+          isFollowing={!isPaused}
+          scrolledBack={() => setPaused(capture.isRunning)}
+        />
+        {opened !== null && <PacketDetails key={opened.number} packet={opened} close={close} />}
+      </div>
     </div>
   )
 }
@@ -73,13 +97,15 @@ function describeCount({ packets: { count, dropped }, isRunning }: Capture, matc
 
 interface RowsProps {
   readonly rows: readonly ListedPacket[]
+  readonly opened: ListedPacket | null
+  readonly open: (packet: ListedPacket | null) => void
   /** The list scrolls to each new packet. */
   readonly isFollowing: boolean
   /** Called when the user leaves the end of a list that follows. */
   readonly scrolledBack: () => void
 }
 
-function Rows({ rows, isFollowing, scrolledBack }: RowsProps): VNode {
+function Rows({ rows, opened, open, isFollowing, scrolledBack }: RowsProps): VNode {
   const list = useRef<HTMLDivElement>(null)
   const [top, setTop] = useState(0)
   const endTop = useRef(0)
@@ -95,16 +121,18 @@ function Rows({ rows, isFollowing, scrolledBack }: RowsProps): VNode {
     const isAtEnd = scrollTop + clientHeight > scrollHeight - 2
     if (isFollowing && scrollTop < endTop.current && !isAtEnd) scrolledBack()
   }
+  const pressed = useRowKeys(list, { rows, opened, open })
   const count = Math.ceil(innerHeight / rowHeight)
   const first = Math.max(0, Math.min(Math.floor(top / rowHeight), rows.length - count))
   return (
     <div
       ref={list}
       class="rows"
-      role="table"
+      role="grid"
       aria-label="Packets"
       aria-rowcount={rows.length + 1}
       tabIndex={0}
+      onKeyDown={pressed}
       onScroll={({ currentTarget }) => scrolled(currentTarget)}
     >
       <div class="row head" role="row">
@@ -119,20 +147,63 @@ function Rows({ rows, isFollowing, scrolledBack }: RowsProps): VNode {
         style={{ height: `${rows.length * rowHeight}px`, paddingTop: `${first * rowHeight}px` }}
       >
         {rows.slice(first, first + count).map((packet, place) => (
-          <Row key={packet.number} packet={packet} index={first + place + 2} />
+          <Row
+            key={packet.number}
+            packet={packet}
+            index={first + place + 2}
+            isOpen={packet === opened}
+            open={open}
+          />
         ))}
       </div>
     </div>
   )
 }
 
-function Row({ packet, index }: { readonly packet: ListedPacket; readonly index: number }): VNode {
+/** Keeps the opened packet in view, and returns the handler of the keys that open another. */
+function useRowKeys(
+  list: RefObject<HTMLElement | null>,
+  { rows, opened, open }: Pick<RowsProps, 'rows' | 'opened' | 'open'>
+): (event: KeyboardEvent) => void {
+  const place = opened === null ? -1 : rows.indexOf(opened)
+  useLayoutEffect(() => {
+    const element = list.current as HTMLElement
+    // The head covers one row.
+    const least = (place + 2) * rowHeight - element.clientHeight
+    if (place >= 0) element.scrollTop = Math.min(place * rowHeight, Math.max(element.scrollTop, least))
+  }, [place])
+  return (event) => {
+    const firstVisible = Math.ceil((list.current?.scrollTop ?? 0) / rowHeight)
+    const next =
+      event.key === 'Enter' && place < 0
+        ? firstVisible
+        : placeAfter(event, place < 0 ? firstVisible - 1 : place, rows.length)
+    const packet = rows[next ?? -1]
+    if (packet !== undefined) open(packet)
+  }
+}
+
+interface RowProps extends Pick<RowsProps, 'open'> {
+  readonly packet: ListedPacket
+  readonly index: number
+  readonly isOpen: boolean
+}
+
+function Row({ packet, index, isOpen, open }: RowProps): VNode {
   const { atUs, source, destination, protocol, length, summary } = packet
   const time = `${new Date(atUs / 1_000).toTimeString().slice(0, 8)}.${String(atUs % 1e6).padStart(6, '0')}`
+  // A list that follows can move between the press and the release of a click.
   return (
-    <div class="row" role="row" aria-rowindex={index} data-protocol={protocol}>
+    <div
+      class="row"
+      role="row"
+      aria-rowindex={index}
+      aria-selected={isOpen}
+      data-protocol={protocol}
+      onMouseDown={() => open(packet)}
+    >
       {[time, source, destination, protocol, String(length), summary].map((text, column) => (
-        <span key={column} role="cell" title={text}>
+        <span key={column} role="gridcell" title={text}>
           {text}
         </span>
       ))}

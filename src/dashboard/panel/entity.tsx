@@ -2,16 +2,24 @@
 import type { VNode } from 'preact'
 import type { ShowEntity } from '#api/results.ts'
 import { healthOf } from '#picture/summary.ts'
+import { Action } from '../base/action.tsx'
 import { Icon, stateIcon } from '../base/icons.tsx'
 import { NicSummary } from './link.tsx'
 import { Go, MoveTo, type PanelProps } from './parts.tsx'
 
+/** Returns why no console can be opened; empty: one can. */
+export function consoleObstacle(entity: ShowEntity | undefined): string {
+  if (entity === undefined) return 'Select a machine to open its console'
+  return entity.state === 'running'
+    ? ''
+    : `${entity.name} is ${entity.state}; only a running machine has a console`
+}
+
 export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity }): VNode {
-  const { show, entity, select, actions, isReadOnly } = props
+  const { show, entity, select, actions, obstacle } = props
   const { name, host, hosts, state, reason, warnings = [] } = entity
   const others = show.hosts.filter((one) => one !== host && !show.stale.includes(one))
   const next = hosts.filter((one) => one !== host)
-  const isRunning = state === 'running'
   return (
     <>
       <h2>{name}</h2>
@@ -35,27 +43,31 @@ export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity })
         <p class="dim">{`If its host fails: ${next.join(', then ')}`}</p>
       )}
       <div class="actions">
-        <button class="main" disabled={!isRunning || isReadOnly} onClick={() => actions.openConsole(name)}>
+        <Action
+          class="main"
+          obstacle={obstacle || consoleObstacle(entity)}
+          onClick={() => actions.openConsole(name)}
+        >
           <Icon name="console" /> Console
-        </button>
+        </Action>
         {state === 'stopped' ? (
-          <button disabled={isReadOnly} onClick={() => actions.power(name, true)}>
+          <Action obstacle={obstacle} onClick={() => actions.power(name, true)}>
             Start
-          </button>
+          </Action>
         ) : (
           <>
-            <button disabled={isReadOnly} onClick={() => actions.power(name, false)}>
+            <Action obstacle={obstacle} onClick={() => actions.power(name, false)}>
               Stop
-            </button>
-            <button disabled={isReadOnly} onClick={() => actions.restart(name)}>
+            </Action>
+            <Action obstacle={obstacle} onClick={() => actions.restart(name)}>
               Restart
-            </button>
+            </Action>
           </>
         )}
         <MoveTo
           title={`Move ${name} to another host`}
           hosts={others}
-          isReadOnly={isReadOnly}
+          obstacle={obstacle}
           move={(to) => actions.move(name, to)}
         />
       </div>

@@ -6,7 +6,7 @@ import { CaptureButton, Curve, Go, MoveTo, type PanelProps } from './parts.tsx'
 import { counted } from '#core/base/list-first.ts'
 
 export function LanPanel(props: PanelProps & { readonly lan: ShowLan }): VNode {
-  const { show, lan, rates, select, actions, isReadOnly } = props
+  const { show, lan, rates, select, actions, obstacle } = props
   const { active, standby, term } = lan.vswitch
   const others = show.hosts.filter((one) => one !== active && !show.stale.includes(one))
   return (
@@ -35,7 +35,7 @@ export function LanPanel(props: PanelProps & { readonly lan: ShowLan }): VNode {
         <MoveTo
           title={`Move the vSwitch of ${lan.name}`}
           hosts={others}
-          isReadOnly={isReadOnly}
+          obstacle={obstacle}
           move={(to) => actions.moveVswitch(lan.name, to)}
         />
       </div>

@@ -1,19 +1,10 @@
 /** The panel of a link: cuts it, restores it, and sets the conditions of each of its vNICs. */
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
 import type { Show, ShowEntity } from '#api/results.ts'
-import {
-  cutOf,
-  joinLinkSettings,
-  type LinkChange,
-  type LinkParameter,
-  linkParameterHint,
-  linkParameters,
-  parseLinkParameter
-} from '#core/spec/link.ts'
-import { conditionWords } from '#core/spec/link/conditions.ts'
 import { describeLink, isCut } from '#picture/conditions.ts'
-import { CaptureButton, Command, Curve, Go, type PanelProps } from './parts.tsx'
+import { Action } from '../base/action.tsx'
+import { Conditions, SameCommands } from './conditions.tsx'
+import { CaptureButton, Curve, Go, type PanelProps } from './parts.tsx'
 
 interface End {
   readonly entity: string
@@ -23,7 +14,6 @@ interface End {
 type EndProps = PanelProps & { readonly end: End }
 
 const idOf = ({ entity, nic }: End): string => `${entity}:${nic.name}`
-const words = Object.keys(linkParameters) as LinkParameter[]
 
 /** Returns the vNIC `ENTITY:NIC`, and after it the other one if its vLAN has only two. */
 export function endsOf({ entities }: Show, id: string): End[] {
@@ -56,8 +46,12 @@ export function LinkPanel(props: PanelProps & { readonly ends: readonly End[] })
             <span class="small dim">{end.nic.ips[0]}</span>
           </h3>
           {isCut(end.nic.link) && <p class="broken">{`This end is ${describeLink(end.nic.link)}.`}</p>}
-          <Conditions {...props} end={end} />
-          <SameCommand {...props} end={end} />
+          <Conditions
+            link={end.nic.link}
+            obstacle={props.obstacle}
+            change={(request) => props.actions.setLink(end.entity, end.nic.name, request)}
+          />
+          <SameCommands target={`${show.name}/${idOf(end)}`} link={end.nic.link} />
         </section>
       ))}
     </>
@@ -65,7 +59,7 @@ export function LinkPanel(props: PanelProps & { readonly ends: readonly End[] })
 }
 
 /** Cuts the first end, which stops both directions, or restores all ends. */
-function CutButtons({ ends, actions, isReadOnly }: PanelProps & { readonly ends: readonly End[] }): VNode {
+function CutButtons({ ends, actions, obstacle }: PanelProps & { readonly ends: readonly End[] }): VNode {
   const [{ entity, nic }] = ends as [End]
   const cut = ends.filter((end) => isCut(end.nic.link))
   const restore = async (): Promise<void> => {
@@ -73,112 +67,28 @@ function CutButtons({ ends, actions, isReadOnly }: PanelProps & { readonly ends:
   }
   if (cut.length > 0)
     return (
-      <button class="main" disabled={isReadOnly} onClick={() => void restore()}>
+      <Action class="main" obstacle={obstacle} onClick={() => void restore()}>
         Restore
-      </button>
+      </Action>
     )
   return (
     <>
-      <button
+      <Action
         title="Drop all frames; the machines see no change of their interfaces"
-        disabled={isReadOnly}
+        obstacle={obstacle}
         onClick={() => void actions.setLink(entity, nic.name, { down: true })}
       >
         Cut
-      </button>
-      <button
+      </Action>
+      <Action
         title={`Drop all frames, and remove the carrier of ${entity}:${nic.name}`}
-        disabled={isReadOnly}
+        obstacle={obstacle}
         onClick={() => void actions.setLink(entity, nic.name, { down: true, carrier: false })}
       >
         Unplug
-      </button>
+      </Action>
     </>
   )
-}
-
-/** Returns null for an invalid text. */
-function changeOf(word: LinkParameter, text: string): LinkChange | null {
-  if (word === 'queue') return conditionWords.queue.read(text)
-  const value = parseLinkParameter(word, text)
-  return value === null ? null : { [linkParameters[word].field]: value }
-}
-
-/** Returns the conditions for which the form has no field; empty: none. */
-function otherConditions(link: End['nic']['link']): string {
-  const shown: readonly string[] = [...words, 'down', 'carrier']
-  return joinLinkSettings(Object.fromEntries(Object.entries(link).filter(([word]) => !shown.includes(word))))
-}
-
-function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VNode {
-  const [typed, setTyped] = useState<Partial<Record<LinkParameter, string>>>({})
-  const [invalid, setInvalid] = useState<LinkParameter | null>(null)
-  const send = async (texts: typeof typed): Promise<void> => {
-    const values = words.flatMap((word) => {
-      const text = texts[word]?.trim()
-      return text === undefined ? [] : [{ word, value: changeOf(word, text || '0') }]
-    })
-    const wrong = values.find(({ value }) => value === null)?.word ?? null
-    setInvalid(wrong)
-    if (wrong !== null || values.length === 0) return
-    const set = Object.assign({}, ...values.map(({ value }) => value)) as LinkChange
-    await actions.setLink(entity, nic.name, { set })
-    setTyped((latest) => (latest === typed ? {} : latest))
-  }
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    void send(typed)
-  }
-  const others = otherConditions(nic.link)
-  const clear = (): void => {
-    const cut = cutOf({ down: 'down' in nic.link, carrier: !('carrier' in nic.link) })
-    setInvalid(null)
-    setTyped({})
-    void actions.setLink(entity, nic.name, { reset: true, ...cut })
-  }
-  return (
-    <form class="conditions" onSubmit={submit}>
-      {words.map((word) => (
-        <label key={word} title={`${linkParameters[word].brief}; such as ${linkParameters[word].example}`}>
-          {word}
-          <input
-            name={word}
-            value={typed[word] ?? nic.link[word] ?? ''}
-            placeholder={word === 'queue' ? 'default' : 'none'}
-            autocomplete="off"
-            disabled={isReadOnly}
-            aria-invalid={invalid === word}
-            onInput={({ currentTarget: { value } }) => setTyped((before) => ({ ...before, [word]: value }))}
-          />
-        </label>
-      ))}
-      {others !== '' && <p>{`Also: ${others}`}</p>}
-      {invalid !== null && (
-        <p class="broken" role="alert">{`Not a valid ${invalid}: ${linkParameterHint(invalid)}`}</p>
-      )}
-      <div class="actions">
-        <button type="submit" disabled={isReadOnly || Object.keys(typed).length === 0}>
-          Set
-        </button>
-        <button
-          type="button"
-          disabled={isReadOnly || (others === '' && !words.some((word) => word in nic.link))}
-          onClick={clear}
-        >
-          Clear
-        </button>
-      </div>
-    </form>
-  )
-}
-
-/** Shows the command that sets the present conditions, or that lists them if the form lacks some. */
-function SameCommand({ show, end }: EndProps): VNode | null {
-  const flags = words.flatMap((word) => (word in end.nic.link ? [`--${word} ${end.nic.link[word]}`] : []))
-  if (otherConditions(end.nic.link) !== '')
-    return <Command text={`violin link show ${show.name}/${idOf(end)}`} />
-  if (flags.length === 0) return null
-  return <Command text={`violin link set ${show.name}/${idOf(end)} ${flags.join(' ')}`} />
 }
 
 /** A vNIC in the panel of its entity. */

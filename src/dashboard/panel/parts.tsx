@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import type { HostRow, Show } from '#api/results.ts'
 import { formatRate, type Rates } from '#picture/rates.ts'
 import type { Shortcut } from '#picture/shortcuts.ts'
+import { Action } from '../base/action.tsx'
 import { Icon } from '../base/icons.tsx'
 import type { Actions } from '../state/actions.ts'
 import type { Select, Selection } from '../state/selection.ts'
@@ -19,8 +20,8 @@ export interface PanelProps {
   readonly actions: Actions
   /** Running captures by `ENTITY:NIC` or vLAN, with the bytes captured so far. */
   readonly captures: ReadonlyMap<string, number>
-  /** The page shows a past state, or the VIOLIN belongs to another owner. */
-  readonly isReadOnly: boolean
+  /** Why nothing can be changed, as in a past state; empty: it can. */
+  readonly obstacle: string
 }
 
 export function Go({ kind, name, select }: Selection & { readonly select: Select }): VNode {
@@ -47,36 +48,36 @@ export function Command({ text }: { readonly text: string }): VNode {
 interface MoveToProps {
   readonly title: string
   readonly hosts: readonly string[]
-  readonly isReadOnly: boolean
+  readonly obstacle: string
   readonly move: (host: string) => void
 }
 
 /** Lists the hosts as buttons. In a `<select>`, an arrow key would move at once to the first host. */
-export function MoveTo({ title, hosts, isReadOnly, move }: MoveToProps): VNode {
+export function MoveTo({ title, hosts, obstacle, move }: MoveToProps): VNode {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
-      <button
+      <Action
         title={title}
         aria-expanded={isOpen}
-        disabled={isReadOnly || hosts.length === 0}
+        obstacle={obstacle || (hosts.length === 0 && 'This VIOLIN has no other host that answers')}
         onClick={() => setOpen(!isOpen)}
       >
         Move to…
-      </button>
+      </Action>
       {isOpen && (
         <div class="hosts" role="group" aria-label={title}>
           {hosts.map((host) => (
-            <button
+            <Action
               key={host}
-              disabled={isReadOnly}
+              obstacle={obstacle}
               onClick={() => {
                 setOpen(false)
                 move(host)
               }}
             >
               {host}
-            </button>
+            </Action>
           ))}
         </div>
       )}
@@ -88,17 +89,17 @@ export function CaptureButton({
   part,
   captures,
   actions,
-  isReadOnly
+  obstacle
 }: PanelProps & { readonly part: string }): VNode {
   const bytes = captures.get(part)
   return (
-    <button
+    <Action
       class={`small${bytes === undefined ? '' : ' on'}`}
-      disabled={isReadOnly && bytes === undefined}
+      obstacle={bytes === undefined && obstacle}
       onClick={() => actions.toggleCapture(part)}
     >
       <Icon name="capture" /> {bytes === undefined ? 'Capture' : `Save ${Math.ceil(bytes / 1024)} KiB`}
-    </button>
+    </Action>
   )
 }
 

@@ -8,6 +8,7 @@ export const keyHelp: readonly (readonly [key: string, text: string])[] = [
   ['← ↑ → ↓', 'Go to the next entity; Enter selects it'],
   ['C', 'Console of the selected entity; Ctrl-] goes to its tab'],
   ['← → Del', 'On a tab: choose another tab, or close it'],
+  ['↑ ↓', 'In a capture: open a packet, or choose one of its fields'],
   ['[ ]', 'Previous and next event'],
   ['L', 'Back to the present'],
   ['M', 'Map, or by host'],

@@ -4,6 +4,7 @@ import { useMemo } from 'preact/hooks'
 import type { Show } from '#api/results.ts'
 import { describeResult, describeWay, hostsOf, rowsOf } from '#core/trace/describe.ts'
 import type { Trace, TraceDrop, TraceHop } from '#core/trace/result.ts'
+import { Action } from '../base/action.tsx'
 import { Icon } from '../base/icons.tsx'
 import type { Tracing } from './state.ts'
 
@@ -60,7 +61,9 @@ function Ends({ show, tracing }: { readonly show: Show; readonly tracing: Tracin
       <label class="trace-family">
         <input type="checkbox" checked={form.ipv6} onChange={() => change({ ipv6: !form.ipv6 })} /> IPv6
       </label>
-      <button disabled={outcome.kind === 'waiting'}>Send a probe</button>
+      <Action obstacle={outcome.kind === 'waiting' && 'The last probe is still on its way'}>
+        Send a probe
+      </Action>
     </form>
   )
 }

@@ -82,6 +82,8 @@ export interface ConditionWord {
   readonly fields: readonly (keyof ConditionChange)[]
   readonly example: string
   readonly brief: string
+  /** All valid texts, with the default first; absent: there are too many. */
+  readonly choices?: readonly string[]
   /** How to write a valid text. */
   readonly hint: string
   /** Returns null for an invalid text. Without `readTrace`, which reads a file, any path is valid and removes the trace. */
@@ -144,6 +146,7 @@ export const conditionWords: Readonly<Record<ConditionName, ConditionWord>> = {
   ecn: {
     fields: ['ecn'],
     example: 'true',
+    choices: ['false', 'true'],
     brief: 'Mark frames with ECN instead of dropping them early',
     hint: 'write true or false',
     read: (text) => (/^(?:true|false|0)$/i.test(text) ? { ecn: /^t/i.test(text) } : null),
@@ -195,6 +198,7 @@ function choiceWord(
   return {
     fields: [field],
     example: 'NAME',
+    choices,
     brief: `${brief}: ${choices[0]} (default), ${choices.slice(1).join(', ')}`,
     hint: `write one of ${choices.join(', ')}`,
     read: (text) => {

@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { HostRow, Revoked } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
+import { Action } from '../../base/action.tsx'
 import { ask } from '../../state/api.ts'
 import { Problem } from './parts.tsx'
 
@@ -40,13 +41,18 @@ export function RevokeDialog({ host, revoked, closed }: RevokeProps): VNode {
         <button autofocus onClick={() => dialog.current?.close()}>
           Cancel
         </button>
-        <button
+        <Action
           class="danger"
-          disabled={planned === null || isSent}
+          obstacle={
+            problem ||
+            (planned === null
+              ? 'The consequences are not known yet'
+              : isSent && 'The revocation is being sent')
+          }
           onClick={() => void revoke().catch(failed)}
         >
           {`Revoke ${name}`}
-        </button>
+        </Action>
       </div>
     </dialog>
   )

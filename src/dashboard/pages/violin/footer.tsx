@@ -1,5 +1,6 @@
 /** The footer: the events, or a console or capture. */
 import type { VNode } from 'preact'
+import { Action } from '../../base/action.tsx'
 import type { Dock } from '../../dock/dock.ts'
 import { Panes } from '../../dock/panes.tsx'
 import { Tabs } from '../../dock/tabs.tsx'
@@ -33,12 +34,19 @@ export function Footer(props: FooterProps): VNode {
           {message}
         </span>
         {past !== null && <span class="past">You see {formatTime(past.at)}</span>}
-        <button onClick={replay} disabled={moments.length < 2}>
+        <Action
+          onClick={replay}
+          obstacle={moments.length < 2 && 'Nothing has changed since this page was opened'}
+        >
           <Icon name="play" /> Replay
-        </button>
-        <button class={past === null ? '' : 'call'} disabled={past === null} onClick={() => choose(null)}>
+        </Action>
+        <Action
+          class={past === null ? '' : 'call'}
+          obstacle={past === null && 'The page already shows the present'}
+          onClick={() => choose(null)}
+        >
           {past === null ? 'Live' : 'Back to live'}
-        </button>
+        </Action>
       </div>
       <div hidden={dock.shown !== null}>
         <Timeline earlier={earlier} moments={moments} current={past} choose={choose} />

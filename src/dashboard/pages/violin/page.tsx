@@ -9,6 +9,7 @@ import { Help } from './help.tsx'
 import type { Moment } from '../../state/history.ts'
 import { useKeys } from '../../state/keys.ts'
 import type { Live } from '../../state/live.ts'
+import { consoleObstacle } from '../../panel/entity.tsx'
 import { Panel } from './panel.tsx'
 import { Picture } from './picture.tsx'
 import { usePast } from '../../state/replay.ts'
@@ -41,12 +42,12 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
   const isMine = live.violins?.find(({ id }) => id === violin)?.mine ?? false
   const isEditing = view.isEditing && isMine
   const draft = useDraft({ violin, name: show.name, version: latest.show.version, isOpen: isEditing, report })
-  const actOn = selection?.kind === 'entity' ? selection.name : null
+  const actOn = show.entities.find(({ name }) => selection?.kind === 'entity' && name === selection.name)
   useKeys({
     ...view.keys,
     ...shown.keys,
     '/': () => findField.current?.focus(),
-    c: () => (actOn === null ? undefined : dock.openConsole(actOn)),
+    c: () => (actOn?.state === 'running' ? dock.openConsole(actOn.name) : report(consoleObstacle(actOn))),
     Escape: () => (view.isHelp ? view.setHelp(false) : select(null))
   })
   useEffect(() => void (document.title = `${show.name} · VIOLIN`), [show.name])
@@ -80,7 +81,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
           {...chosen}
           actions={actions}
           captures={dock.captures.running}
-          isReadOnly={past !== null || !isMine}
+          obstacle={obstacleOf(isMine, past)}
         />
       )}
       <Footer
@@ -95,6 +96,11 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
       {view.isHelp && <Help close={() => view.setHelp(false)} />}
     </div>
   )
+}
+
+function obstacleOf(isMine: boolean, past: Moment | null): string {
+  if (!isMine) return 'This VIOLIN belongs to another owner'
+  return past === null ? '' : 'The page shows the past; choose “Back to live” first'
 }
 
 interface ActionState {

@@ -1,6 +1,7 @@
 /** The events in order, with the time between them. Choosing one shows the network as it was. */
 import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
+import { Action } from '../../base/action.tsx'
 import type { EarlierEvent } from '../../state/earlier.ts'
 import type { Moment } from '../../state/history.ts'
 import { Icon } from '../../base/icons.tsx'
@@ -36,10 +37,11 @@ export function Timeline({ earlier, moments, current, choose }: TimelineProps): 
             {before !== undefined && (
               <span class="gap">{formatGap(Date.parse(at) - Date.parse(before))}</span>
             )}
-            <button
+            <Action
               class={`event ${story.health}`}
-              disabled={moment === null}
-              title={moment === null ? 'Before this page was opened' : ''}
+              obstacle={
+                moment === null && 'This happened before the page was opened, so its state is not known'
+              }
               onClick={() => moment !== null && choose(moment)}
               {...(moment !== null && moment === current ? { 'aria-current': 'true' } : {})}
             >
@@ -47,7 +49,7 @@ export function Timeline({ earlier, moments, current, choose }: TimelineProps): 
               <b>{story.title}</b>
               <span>{story.text}</span>
               <time>{formatTime(at)}</time>
-            </button>
+            </Action>
           </li>
         )
       })}
