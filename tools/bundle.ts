@@ -30,6 +30,7 @@ const programs = {
   lab: 'src/lab/main.ts',
   'lab-folder': 'src/client/lab-folder/main.ts',
   'class-server': 'src/web/class/main.ts',
+  'class-service': 'src/web/class/service.ts',
   'guest-tree': 'src/process/trees/main.ts',
   library: 'src/library/index.ts'
 } as const

@@ -6,6 +6,7 @@ import type { AccessExplanation, AccessQuestion, NetworkRules } from './access.t
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { Duplex } from 'node:stream'
 import type { Finding } from '#core/run/nat.ts'
+import type { PageSettings } from '#core/class/pages.ts'
 import type { LinkChange } from '#core/spec/link.ts'
 import type { CaptureTarget, CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { Check, CheckReport } from '#core/spec/check.ts'
@@ -301,6 +302,13 @@ export interface Service extends ClassService, DeviceService, TrashService {
   enableNetworkIpv6(request: { readonly name: string }): AsyncIterable<Progress>
   /** Probes the doors of this host and the DNS of its exit. Returns what a firewall drops, each as `problem; remedy`. */
   firewalls(request: Record<string, never>): Promise<{ readonly warnings: readonly string[] }>
+  /** Serves the pages of a class from now on, and returns their port when they answer. Null ends that. */
+  servePages(request: {
+    readonly name: string
+    readonly settings: PageSettings | null
+  }): Promise<{ readonly port: number | null }>
+  /** Returns a check for each class whose pages the daemon is to serve. */
+  checkPages(request: Record<string, never>): Promise<Pick<FolderState, 'checks'>>
   /** Returns the exit through which this host reaches the Internet. */
   exit(request: Record<string, never>): Promise<{ readonly use: ExitUse | null }>
   /** Sends the Internet traffic of this host through the first of these exits that works. Default: any exit. */

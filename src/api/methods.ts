@@ -89,6 +89,8 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   openPortal: 'stream',
   closePortal: 'stream',
   firewalls: 'value',
+  servePages: 'value',
+  checkPages: 'value',
   exit: 'value',
   useExit: 'stream',
   stopExit: 'stream',

@@ -332,6 +332,19 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   } satisfies Shape<Request<'openPortal'>>),
   closePortal: z.strictObject({ violin: name } satisfies Shape<Request<'closePortal'>>),
   firewalls: noFields,
+  servePages: z.strictObject({
+    name,
+    settings: z
+      .strictObject({
+        listen: z.strictObject({ host: name, port: z.int().min(0).max(65_535) }),
+        certificate: z.union([
+          z.strictObject({ cert: path, key: path }),
+          z.strictObject({ selfSigned: name })
+        ])
+      })
+      .nullable()
+  } satisfies Shape<Request<'servePages'>>),
+  checkPages: noFields,
   exit: noFields,
   useExit: z.strictObject({ name, exits: z.array(name).max(64).exactOptional() } satisfies Shape<
     Request<'useExit'>

@@ -7,6 +7,7 @@ import type { DeviceService } from '#api/devices.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { Classes } from './classes/classes.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
+import { ClassPages } from './classes/pages.ts'
 import { createDeviceService } from './devices/create.ts'
 import { Portals } from './devices/portals.ts'
 import { Doors } from './doors/doors.ts'
@@ -30,6 +31,7 @@ export interface DaemonParts extends OpenHost, ControlPlane, HostNetworks, Retur
   readonly pathRates: PathRates
   readonly deviceService: DeviceService
   readonly classes: Classes
+  readonly classPages: ClassPages
   readonly confirmation: Confirmation
   readonly reachability: Reachability
   readonly departure: Departure
@@ -104,6 +106,7 @@ export function connectParts(
     ...{ mesh, doors, slices, pathRates },
     deviceService: createDeviceService({ ...open, ...plane, mesh, portals, firewalls: doors.firewalls }),
     classes: new Classes(dir),
+    classPages: cleanup.adopt(new ClassPages(dir, log), (one) => one.close()),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
     departure,

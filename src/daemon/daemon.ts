@@ -81,6 +81,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   parts.upkeep.check()
   parts.confirmation.start(running)
   parts.ownName.start()
+  void parts.classPages.update()
   void parts.pendingJoins.start()
   void parts.attachments.removeStale((violin) => parts.memberships.get(violin)?.entity === null)
   void parts.images.sweep(Date.now())

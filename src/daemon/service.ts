@@ -93,6 +93,7 @@ function methodsOf(parts: DaemonParts): Service {
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
     leave: ({ stop, trash = true }) => unlessCloned(parts, leaveMesh(parts, stop, trash)),
     ...probeMethods(parts),
+    ...pageMethods(parts),
     ...checkpointMethods(parts),
     ...parts.deviceService,
     ...parts.classes.service,
@@ -154,6 +155,13 @@ function networkReports(
     network: ({ name }) => showNetwork(parts, name),
     networkRules: ({ name }) => showRules(parts, name),
     explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question))
+  }
+}
+
+function pageMethods({ classPages }: DaemonParts): Pick<Service, 'servePages' | 'checkPages'> {
+  return {
+    servePages: async ({ name, settings }) => ({ port: await classPages.serve(name, settings) }),
+    checkPages: async () => ({ checks: await classPages.checks() })
   }
 }
 

@@ -45,7 +45,7 @@ const types6: Names = {
 
 /** The fields after the checksum, by type. */
 const bodies: Readonly<Record<number, Layout>> = {
-  3: { Unused: 16, MTU: 16, ...quoted(ipv4Header) },
+  3: { Unused: 16, 'Next-hop MTU': [16, { 0: 'unused' }], ...quoted(ipv4Header) },
   5: { Gateway: [32, 'ipv4'], ...quoted(ipv4Header) },
   11: { Unused: 32, ...quoted(ipv4Header) }
 }

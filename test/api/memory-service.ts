@@ -308,6 +308,8 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     async *closePortal({ violin }) {
       yield { kind: 'done', text: `this host is no longer a portal of ${violin}` } satisfies Progress
     },
+    servePages: () => Promise.resolve({ port: null }),
+    checkPages: () => Promise.resolve({ checks: [] }),
     firewalls: () => Promise.resolve({ warnings: [] }),
     exit: () => Promise.resolve({ use: null }),
     async *useExit({ name }) {

@@ -116,6 +116,7 @@ export const groups: Readonly<Record<string, Group>> = {
       ),
       ...tests('cli', 'changes full-disk habits output'),
       'ui/',
+      'e2e/class-pages.test.ts',
       'lab/'
     ]
   },

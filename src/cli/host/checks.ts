@@ -21,6 +21,7 @@ export async function daemonChecks(context: Context, rows: readonly HostRow[]): 
     ...(await networkKeyChecks(context, rows)),
     ...(await privateNetworkChecks(context)),
     ...(await firewallChecks(context)),
+    ...(await context.service.checkPages({}).catch(() => ({ checks: [] }))).checks,
     ...(await exitChecks(context))
   ]
 }

@@ -5,6 +5,7 @@ import { isIP } from 'node:net'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import type { PageSettings } from '#core/class/pages.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { readFileAt, writeUserFile } from '#client/base/user-file.ts'
@@ -16,6 +17,16 @@ const selfSignedDays = 825
 export interface Certificate {
   readonly cert: string
   readonly key: string
+}
+
+/** Returns the certificate of a server. Throws ViolinError. */
+export async function loadCertificate(
+  dir: string,
+  source: PageSettings['certificate']
+): Promise<Certificate> {
+  return 'selfSigned' in source
+    ? selfSignedCertificate(dir, source.selfSigned, Date.now())
+    : readCertificate(source.cert, source.key)
 }
 
 /** Reads a certificate with its chain, and its key. Throws ViolinError `usage`. */

@@ -27,7 +27,7 @@ export const links: Command<Context> = buildCommand<Flags, [name: string], Conte
   docs: {
     brief: 'Print the link of each student, as CSV for a mail merge',
     fullDescription:
-      'Creates a link for each student who has no valid one and no host in the roster. The links work while `violin class serve` runs.'
+      'Creates a link for each student who has no valid one and no host in the roster. The links work while `violin class serve` serves the class.'
   },
   parameters: {
     flags: {
@@ -76,7 +76,7 @@ export const links: Command<Context> = buildCommand<Flags, [name: string], Conte
     if (flags.json === true) return printJson(rows)
     if (flags.output === undefined) print(lines(csv))
     reportLine(
-      `${rows.length === 1 ? '1 link' : `${rows.length} links`}, ${issued.created} new; they work while \`violin class serve ${name}\` runs`
+      `${rows.length === 1 ? '1 link' : `${rows.length} links`}, ${issued.created} new; \`violin class serve ${name} --detach\` serves their pages`
     )
   }
 })
