@@ -29,7 +29,11 @@ export function placeAfter(event: KeyboardEvent, place: number, count: number): 
   return Math.max(0, Math.min(next, count - 1))
 }
 
-export function PacketDetails({ packet: { number, length, bytes }, close }: DetailsProps): VNode {
+export function formatPacketTime(atUs: number): string {
+  return `${new Date(atUs / 1_000).toTimeString().slice(0, 8)}.${String(atUs % 1e6).padStart(6, '0')}`
+}
+
+export function PacketDetails({ packet: { number, atUs, length, bytes }, close }: DetailsProps): VNode {
   const lines = useMemo(() => linesOf(bytes), [bytes])
   const [chosen, choose] = useState(-1)
   const id = useId()
@@ -44,7 +48,7 @@ export function PacketDetails({ packet: { number, length, bytes }, close }: Deta
       <p>
         <b>{`Packet ${number}`}</b>
         <span>
-          {counted(length, 'byte')}
+          {`${formatPacketTime(atUs)}, ${counted(length, 'byte')}`}
           {shown.length < length && `, the first ${shown.length} are shown`}
         </span>
         <button class="plain" aria-label="Close the packet" onClick={close}>

@@ -5,7 +5,7 @@ import { filterOf } from '#packet/filter.ts'
 import { type ListedPacket, maxListedPackets } from '#packet/list.ts'
 import { Action } from '../base/action.tsx'
 import type { Capture } from '../state/captures.ts'
-import { PacketDetails, placeAfter } from './packet-details.tsx'
+import { formatPacketTime, PacketDetails, placeAfter } from './packet-details.tsx'
 
 /** Height of a row in dock.css, pixels. */
 const rowHeight = 22
@@ -191,7 +191,6 @@ interface RowProps extends Pick<RowsProps, 'open'> {
 
 function Row({ packet, index, isOpen, open }: RowProps): VNode {
   const { atUs, source, destination, protocol, length, summary } = packet
-  const time = `${new Date(atUs / 1_000).toTimeString().slice(0, 8)}.${String(atUs % 1e6).padStart(6, '0')}`
   // A list that follows can move between the press and the release of a click.
   return (
     <div
@@ -200,13 +199,15 @@ function Row({ packet, index, isOpen, open }: RowProps): VNode {
       aria-rowindex={index}
       aria-selected={isOpen}
       data-protocol={protocol}
-      onMouseDown={() => open(packet)}
+      onMouseDown={({ button }) => button === 0 && open(packet)}
     >
-      {[time, source, destination, protocol, String(length), summary].map((text, column) => (
-        <span key={column} role="gridcell" title={text}>
-          {text}
-        </span>
-      ))}
+      {[formatPacketTime(atUs), source, destination, protocol, String(length), summary].map(
+        (text, column) => (
+          <span key={column} role="gridcell" title={text}>
+            {text}
+          </span>
+        )
+      )}
     </div>
   )
 }
