@@ -72,6 +72,8 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   const parts = connectParts(open, mesh, { onLeft, shutdown: hasLeft.resolve }, running)
   await adoptSlices(parts)
   cleanup.adopt(await serve(parts), (api) => api.close())
+  // The pages end before the API, which their last hand-ins need.
+  cleanup.defer(() => parts.classPages.close())
   parts.records.attach(mesh)
   await startMaintenance(parts, mappings, running)
   // Only now, because a service that fails to start every second would displace all earlier events.

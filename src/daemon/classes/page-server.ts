@@ -12,7 +12,8 @@ const program = fileURLToPath(
   )
 )
 const startTimeoutMs = 60_000
-const stopTimeoutMs = 5_000
+/** The program first stores the hand-ins that wait. systemd gives the daemon 30 s. */
+const stopTimeoutMs = 25_000
 
 export interface PageServer {
   readonly port: number
@@ -57,7 +58,7 @@ export async function startPageServer(
   }
   const cancel = (): void => {
     reason ??= failure('did not start in time')
-    void stop()
+    child.kill('SIGKILL')
   }
   const timer = setTimeout(cancel, startTimeoutMs)
   signal.addEventListener('abort', cancel)

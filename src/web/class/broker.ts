@@ -36,40 +36,78 @@ export interface BrokerOptions {
   readonly now: () => number
 }
 
-/** Listens on a Unix socket that every user can open, so the folder of `path` must be private. */
-export async function startBroker(options: BrokerOptions, path: string): Promise<AsyncDisposable> {
+export interface ServedClasses {
+  /** Returns the classes that are served now. */
+  readonly names: () => Promise<readonly string[]>
+  readonly optionsOf: (name: string) => BrokerOptions
+}
+
+const invalidLink = {
+  status: 401,
+  message: 'this link is not valid',
+  remedy: 'ask your teacher for a new one'
+}
+
+/** Returns the parts of one class, which shares none with another. */
+function partsOf(options: BrokerOptions, isServed: () => Promise<boolean>): RouteParts {
   const { dir, name, service, coursework, now } = options
-  const guard = new Guard(dir, name, now)
+  const guard = new Guard(dir, name, now, isServed)
   const copies = new Copies(service, coursework)
   const quotas = new Quotas(now)
   const consoles = new Consoles({ service, guard, copies, quotas })
   const runs = new CheckRuns((...request) => copies.run(...request), now)
-  const parts = { name, service, coursework, guard, copies, quotas, runs, consoles }
+  return { name, service, coursework, guard, copies, quotas, runs, consoles }
+}
+
+/** Listens on a Unix socket that every user can open, so the folder of `path` must be private. */
+export async function startBroker(
+  { names, optionsOf }: ServedClasses,
+  path: string
+): Promise<AsyncDisposable> {
+  const classes = new Map<string, RouteParts>()
+  const isServed = async (name: string): Promise<boolean> => (await names()).includes(name)
+  const classOf = async (token: string): Promise<RouteParts | null> => {
+    for (const name of await names()) {
+      const parts = classes.get(name) ?? partsOf(optionsOf(name), () => isServed(name))
+      classes.set(name, parts)
+      // Unreadable links of one class must not close the others.
+      if ((await parts.guard.links.find(token).catch(() => null)) !== null) return parts
+    }
+    return null
+  }
   const open = new Set<Socket>()
   const server = createServer((socket) => {
     open.add(socket)
     socket.on('error', () => socket.destroy()).once('close', () => open.delete(socket))
-    serveCall(parts, socket).catch(() => socket.destroy())
+    serveCall(classOf, socket).catch(() => socket.destroy())
   })
   server.maxConnections = maxConnections
   await once(server.listen({ path, backlog: maxConnections }), 'listening')
   // Without a listener, a failed accept, as with too many open files, would end the process.
   server.on('error', () => undefined)
   await chmod(path, 0o666)
-  const linkChecks = setInterval(() => void consoles.closeEnded(), linkCheckMs)
+  const linkChecks = setInterval(
+    () => classes.forEach(({ consoles }) => void consoles.closeEnded()),
+    linkCheckMs
+  )
   return {
     async [Symbol.asyncDispose]() {
       clearInterval(linkChecks)
       for (const socket of open) socket.destroy()
       server.close()
-      await runs[Symbol.asyncDispose]()
+      await Promise.all([...classes.values()].map(({ runs }) => runs[Symbol.asyncDispose]()))
     }
   }
 }
 
-async function serveCall(parts: RouteParts, socket: Socket): Promise<void> {
+async function serveCall(
+  classOf: (token: string) => Promise<RouteParts | null>,
+  socket: Socket
+): Promise<void> {
   const call = callSchema.parse(await readLine(socket, maxCallBytes))
   const finish = (answer: Answer): void => void socket.resume().end(encodeLine(answer))
+  const parts = await classOf(call.key)
+  if (parts === null) return finish(invalidLink)
   if (call.kind === 'route') return finish(await answerRoute(parts, call))
   try {
     const session = await parts.consoles.open(socket, call)
@@ -84,8 +122,7 @@ async function serveCall(parts: RouteParts, socket: Socket): Promise<void> {
 async function answerRoute(parts: RouteParts, call: RouteCall): Promise<Answer> {
   const { key, path, student } = call
   const visitor = await parts.guard.admit(key)
-  if (visitor === null)
-    return { status: 401, message: 'this link is not valid', remedy: 'ask your teacher for a new one' }
+  if (visitor === null) return invalidLink
   const route: Route<unknown> | undefined = Object.entries(routes).find(
     ([name]) => path === `/class/${name}`
   )?.[1]

@@ -19,12 +19,14 @@ export class Guard {
   readonly now: () => number
   readonly #dir: string
   readonly #name: string
+  readonly #isServed: () => Promise<boolean>
 
-  constructor(dir: string, name: string, now: () => number) {
+  constructor(dir: string, name: string, now: () => number, isServed: () => Promise<boolean>) {
     this.links = new LinkFiles(classFolder(dir, name))
     this.now = now
     this.#dir = dir
     this.#name = name
+    this.#isServed = isServed
   }
 
   /** Returns null if the token is not valid now. */
@@ -39,6 +41,7 @@ export class Guard {
     for (const token of tokens) {
       const link = await this.links.find(token)
       if (link === null) continue
+      if (content === undefined && !(await this.#isServed())) break
       content ??= await readClass(this.#dir, this.#name)
       const students = studentsOf(link, content, this.now())
       if (students !== null) visitors.set(token, { link, isTeacher: link.holder === null, students })

@@ -3,6 +3,7 @@
  * settings, prints its port when the page answers or an error as JSON, and ends with its standard input.
  */
 import { once } from 'node:events'
+import { stat } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { get } from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -21,7 +22,13 @@ const answerTimeoutMs = 20_000
 async function serve(dir: string, wanted: PageSettings): Promise<number> {
   const ended = once(process.stdin.resume(), 'end').then(() => null)
   const service = serviceOf(dir)
-  const load = (): Promise<Certificate> => loadCertificate(dir, wanted.certificate)
+  const load = async (): Promise<Certificate> => {
+    // A path such as /dev/stdin means something else here than in the user's shell.
+    for (const path of 'cert' in wanted.certificate ? Object.values(wanted.certificate) : [])
+      if ((await stat(path).catch(() => null))?.isFile() === false)
+        throw new ViolinError('usage', `${path} is not a regular file`, 'name one')
+    return loadCertificate(dir, wanted.certificate)
+  }
   const certificate = await load().catch((error: unknown) => {
     if ('selfSigned' in wanted.certificate) throw error
     throw new ViolinError(

@@ -1,11 +1,14 @@
 import { once } from 'node:events'
+import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Link } from '#core/class/links.ts'
+import type { PageSettings } from '#core/class/pages.ts'
+import { readPageSettings } from '#store/classes/page-settings.ts'
 import { printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../../base/context.ts'
+import { switchFlag } from '../../base/flags.ts'
 import { classArgument } from './arguments.ts'
-import { courseworkOf } from '#class/coursework.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import {
   type Address,
@@ -17,21 +20,17 @@ import {
   storeAddress,
   urlOf
 } from '#web/class/address.ts'
-import {
-  browserWarning,
-  type Certificate,
-  fingerprintOf,
-  readCertificate,
-  selfSignedCertificate
-} from '#web/class/certificate.ts'
+import { browserWarning, fingerprintOf, loadCertificate } from '#web/class/certificate.ts'
 import { LinkFiles } from '#class/link-files.ts'
-import { serveClass } from '#web/class/start.ts'
+import { brokerOptionsOf, serveClass } from '#web/class/start.ts'
 
 interface Flags {
   readonly address?: Address
   readonly listen?: ReturnType<typeof parseHostAndPort>
   readonly cert?: string
   readonly key?: string
+  readonly detach?: boolean
+  readonly stop?: boolean
 }
 
 const file = { kind: 'parsed', parse: String, optional: true, placeholder: 'FILE' } as const
@@ -40,7 +39,7 @@ export const serve: Command<Context> = buildCommand<Flags, [name: string], Conte
   docs: {
     brief: 'Serve the pages of the students and the teacher over HTTPS',
     fullDescription:
-      'Prints the teacher’s link and serves the class until Ctrl-C. `violin class links` prints the links of the students. All links work again after a restart.'
+      'Prints the teacher’s link and serves the class until Ctrl-C, or with --detach until --stop. `violin class links` prints the links of the students. All links work again after a restart.'
   },
   parameters: {
     flags: {
@@ -53,40 +52,48 @@ export const serve: Command<Context> = buildCommand<Flags, [name: string], Conte
         brief: 'Listen here, as behind a NAT (default: only on --address)'
       },
       cert: { ...file, brief: 'Certificate with its chain, in PEM (default: a self-signed one)' },
-      key: { ...file, brief: 'Private key of --cert, in PEM' }
+      key: { ...file, brief: 'Private key of --cert, in PEM' },
+      detach: switchFlag('Let the daemon serve the pages, also after a reboot'),
+      stop: switchFlag('End the serving by the daemon')
     },
     positional: { kind: 'tuple', parameters: [classArgument] }
   },
   async func(flags, name) {
     const { dir, service } = this
     await readClass(dir, name)
+    if (flags.stop === true) return stop(this, flags, name)
     const folder = classFolder(dir, name)
     const named = await chooseAddress(folder, flags.address)
-    const listen = await resolveAddress({
-      host: flags.listen?.host ?? named.host,
-      port: flags.listen?.port ?? named.port
-    })
-    const certificate = await chooseCertificate(dir, flags, named.host)
+    const settings: PageSettings = {
+      listen: { host: flags.listen?.host ?? named.host, port: flags.listen?.port ?? named.port },
+      certificate: chooseCertificate(flags, named.host)
+    }
+    const listen = await resolveAddress(settings.listen)
+    const certificate = await loadCertificate(dir, settings.certificate)
+    const warning = browserWarning(certificate, named.host, Date.now())
+    if (warning !== null && flags.cert !== undefined)
+      reportLine(`browsers will warn about ${flags.cert}: ${warning}`)
+    const announce = async (port: number): Promise<void> => {
+      const address = { host: named.host, port: named.port || port }
+      await storeAddress(folder, address)
+      const [link] = (await new LinkFiles(folder).issue([null], Date.now())).links as [Link]
+      if (/^(127\.|::1$)/.test(listen.host) && flags.listen === undefined)
+        reportLine(
+          `only this computer reaches ${listen.host}; name another address with --address or --listen`
+        )
+      printLine(`listening on ${formatAddress({ host: listen.host, port })}`)
+      if (flags.cert === undefined)
+        printLine(`self-signed certificate, SHA-256 ${fingerprintOf(certificate)}`)
+      printLine(`the teacher’s link, which opens all copies: ${urlOf(address, link.token)}`)
+    }
+    if (flags.detach === true) {
+      await announce((await service.servePages({ name, settings })).port as number)
+      return printLine(`the daemon serves the pages until \`violin class serve ${name} --stop\``)
+    }
     // Fails before the server starts if no daemon is running.
     await service.about({})
-    const coursework = courseworkOf(service, dir, name)
-    await using server = await serveClass({
-      dir,
-      name,
-      service,
-      coursework,
-      listen,
-      certificate,
-      now: Date.now
-    })
-    const address = { host: named.host, port: named.port || server.port }
-    await storeAddress(folder, address)
-    const [link] = (await new LinkFiles(folder).issue([null], Date.now())).links as [Link]
-    if (/^(127\.|::1$)/.test(listen.host) && flags.listen === undefined)
-      reportLine(`only this computer reaches ${listen.host}; name another address with --address or --listen`)
-    printLine(`listening on ${formatAddress({ host: listen.host, port: server.port })}`)
-    if (flags.cert === undefined) printLine(`self-signed certificate, SHA-256 ${fingerprintOf(certificate)}`)
-    printLine(`the teacher’s link, which opens all copies: ${urlOf(address, link.token)}`)
+    await using server = await serveClass({ ...brokerOptionsOf(service, dir, name), listen, certificate })
+    await announce(server.port)
     printLine('Ctrl-C ends the server; the copies keep running')
     const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'].map((signal) => once(process, signal).then(() => null))
     const failure = await Promise.race([server.exited, ...signals])
@@ -94,16 +101,25 @@ export const serve: Command<Context> = buildCommand<Flags, [name: string], Conte
   }
 })
 
-async function chooseCertificate(dir: string, { cert, key }: Flags, host: string): Promise<Certificate> {
-  if (cert === undefined && key === undefined) return selfSignedCertificate(dir, host, Date.now())
-  if (cert === undefined || key === undefined)
-    throw new ViolinError(
-      'usage',
-      '--cert and --key belong together',
-      'name both, or neither for a self-signed certificate'
-    )
-  const certificate = readCertificate(cert, key)
-  const warning = browserWarning(certificate, host, Date.now())
-  if (warning !== null) reportLine(`browsers will warn about ${cert}: ${warning}`)
-  return certificate
+async function stop({ dir, service }: Context, flags: Flags, name: string): Promise<void> {
+  const [other] = Object.entries(flags).find(([flag, value]) => flag !== 'stop' && Boolean(value)) ?? []
+  if (other !== undefined)
+    throw new ViolinError('usage', `--stop cannot be combined with --${other}`, 'omit one of them')
+  const wasServed = (await readPageSettings(dir)).has(name)
+  await service.servePages({ name, settings: null })
+  printLine(
+    wasServed
+      ? `the daemon no longer serves ${name}; the copies keep running`
+      : `the daemon does not serve ${name}; Ctrl-C ends a server in the foreground`
+  )
+}
+
+function chooseCertificate({ cert, key }: Flags, host: string): PageSettings['certificate'] {
+  if (cert === undefined && key === undefined) return { selfSigned: host }
+  if (cert !== undefined && key !== undefined) return { cert: resolve(cert), key: resolve(key) }
+  throw new ViolinError(
+    'usage',
+    '--cert and --key belong together',
+    'name both, or neither for a self-signed certificate'
+  )
 }
