@@ -105,14 +105,21 @@ export function connectParts(
     ...networks,
     ...{ mesh, doors, slices, pathRates },
     deviceService: createDeviceService({ ...open, ...plane, mesh, portals, firewalls: doors.firewalls }),
-    classes: new Classes(dir),
-    classPages: cleanup.adopt(new ClassPages(dir, log), (one) => one.close()),
+    ...createClasses(open, cleanup),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
     departure,
     ...createJoining({ ...open, ...plane, ...networks, mesh, departure }, cleanup),
     sessions: new Sessions(host, records, slices, mesh, () => settings.limits, { ...plane, records })
   }
+}
+
+function createClasses(
+  { dir, log }: OpenHost,
+  cleanup: AsyncDisposableStack
+): Pick<DaemonParts, 'classes' | 'classPages'> {
+  const classPages = cleanup.adopt(new ClassPages(dir, log), (one) => one.close())
+  return { classPages, classes: new Classes(dir, () => classPages.update()) }
 }
 
 function openSlices(

@@ -23,6 +23,7 @@ import { countedBytes, filesBelow, restoreClasses, type SavedClasses, storedByte
 /** Its methods throw ViolinError, and the errors of the disk. */
 export class Classes {
   readonly #dir: string
+  readonly #changed: () => Promise<void>
   readonly #queue = new SerialQueue()
   /** Null: they must be measured. */
   #usedBytes: number | null = null
@@ -30,19 +31,27 @@ export class Classes {
   readonly service: ClassService = {
     putClass: (request) => this.#queue.run(() => this.#put(request)).then(() => ({})),
     addClassResult: (request) => this.#queue.run(() => this.#addResult(request)),
-    removeStudents: (request) => this.#queue.run(() => this.#remove(request)).then(() => ({}))
+    removeStudents: (request) =>
+      this.#queue
+        .run(() => this.#remove(request))
+        .finally(this.#changed)
+        .then(() => ({}))
   }
 
-  constructor(dir: string) {
+  /** `changed` is called after classes may have been removed or taken over. */
+  constructor(dir: string, changed: () => Promise<void> = async () => undefined) {
     this.#dir = dir
+    this.#changed = changed
   }
 
   /** Adds the classes of a recovery file. Returns the names that this host had already. */
   takeOver(saved: SavedClasses): Promise<string[]> {
-    return this.#queue.run(() => {
-      this.#usedBytes = null
-      return restoreClasses(this.#dir, saved)
-    })
+    return this.#queue
+      .run(() => {
+        this.#usedBytes = null
+        return restoreClasses(this.#dir, saved)
+      })
+      .finally(this.#changed)
   }
 
   async #put({ content, version }: Request<'putClass'>): Promise<void> {
