@@ -110,6 +110,8 @@ test('--stop and the end of a class end only its pages', async () => {
   succeeded(await run('serve', 'two', '--stop'))
   assert.match(await ask('two'), /not valid/)
   assert.match(await ask('one'), /"one-ada"/)
+  // A damaged file is replaced, and so is the server that it had started.
+  writeFileSync(join(host.folder, 'classes/one/pages.json'), '{')
   succeeded(await detach('one', '--cert', 'own.pem', '--key', 'own.pem'))
   assert.match(await ask('one'), /"one-ada"/)
   succeeded(await run('end', 'one', '--yes'))

@@ -82,7 +82,6 @@ export class ClassPages {
   async #provide(name: string, settings: PageSettings): Promise<PageSettings> {
     if (this.#servers.has(serverKeyOf(settings))) return settings
     const all = await readPageSettings(this.#dir)
-    const former = all.get(name)
     all.delete(name)
     const running = [...all].flatMap(([other, its]) =>
       its !== null && this.#servers.has(serverKeyOf(its)) ? { other, its } : []
@@ -95,8 +94,9 @@ export class ClassPages {
         `name the same one or another port, or run \`violin class serve ${rival} --stop\``
       )
     // The former server of this class can occupy the port.
-    if (former?.listen.port === settings.listen.port && !running.some(({ its }) => isDeepEqual(its, former)))
-      await this.#stop(serverKeyOf(former))
+    for (const [key, { port }] of this.#servers)
+      if (port === settings.listen.port && !running.some(({ its }) => serverKeyOf(its) === key))
+        await this.#stop(key)
     return this.#start(settings)
   }
 
