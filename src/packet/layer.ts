@@ -57,7 +57,8 @@ export interface Field {
   readonly end: number
 }
 
-type Format = 'hex' | 'mac' | 'ipv4' | 'ipv6' | 'text' | Names | ((value: number) => string)
+/** A string would also be of the type `Names`. */
+type Format = 'hex' | 'mac' | 'ipv4' | 'ipv6' | 'text' | (Names & object) | ((value: number) => string)
 
 /** Consecutive fields by name, each with its bits, and a format unless it is a decimal number. */
 export type Layout = Readonly<Record<string, number | readonly [bits: number, format: Format]>>
@@ -116,8 +117,8 @@ export class Bytes {
   }
 
   #format(first: number, bits: number, format: Format): string {
-    if (format === 'mac' || format === 'ipv4' || format === 'ipv6') return this[format](first / 8)
     if (format === 'text') return this.slice(first / 8, (first + bits) / 8).text()
+    if (typeof format === 'string' && format !== 'hex') return this[format](first / 8)
     let value = 0
     for (let bit = first; bit < first + bits; bit++)
       value = value * 2 + ((this.u8(bit >> 3) >> (7 - (bit & 7))) & 1)
