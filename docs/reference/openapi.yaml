@@ -634,6 +634,16 @@ paths:
                           format: base64
                           contentEncoding: base64
                           pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                    classFiles:
+                      type: object
+                      propertyNames:
+                        type: string
+                        pattern: ^\w[\w.-]{0,99}(?:\/\w[\w.-]{0,99}){0,3}$
+                      additionalProperties:
+                        type: string
+                        format: base64
+                        contentEncoding: base64
+                        pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
                     entries:
                       type: array
                       items:
@@ -1555,6 +1565,317 @@ paths:
                       ok:
                         type: object
                   - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /putClass:
+    post:
+      operationId: putClass
+      summary: Stores the roster of a class, and first a version of its exercise, if the request has one
+      description: Stores the roster of a class, and first a version of its exercise, if the request has one.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                content:
+                  type: object
+                  properties:
+                    format:
+                      type: number
+                      const: 1
+                    name:
+                      type: string
+                    exercise:
+                      type: object
+                      properties:
+                        file:
+                          type: string
+                        variables:
+                          type: object
+                          propertyNames:
+                            type: string
+                          additionalProperties:
+                            type: string
+                        driver:
+                          type: string
+                          enum:
+                            - uml
+                            - netns
+                            - qemu
+                        labRoot:
+                          type: string
+                        checks:
+                          type: string
+                        hosts:
+                          type: array
+                          items:
+                            type: string
+                      required:
+                        - file
+                        - variables
+                    delimiter:
+                      type: string
+                      minLength: 1
+                      maxLength: 1
+                    students:
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          id:
+                            type: string
+                          name:
+                            type: string
+                          key:
+                            type: string
+                          email:
+                            type: string
+                          host:
+                            type:
+                              - string
+                              - "null"
+                          hostId:
+                            type:
+                              - string
+                              - "null"
+                          copy:
+                            type: string
+                          violin:
+                            type:
+                              - string
+                              - "null"
+                          version:
+                            type: integer
+                            minimum: 1
+                            maximum: 9007199254740991
+                          cells:
+                            type: object
+                            propertyNames:
+                              type: string
+                            additionalProperties:
+                              type: string
+                        required:
+                          - id
+                          - name
+                          - key
+                          - host
+                          - copy
+                          - violin
+                  required:
+                    - format
+                    - name
+                    - exercise
+                    - delimiter
+                    - students
+                version:
+                  type: object
+                  properties:
+                    number:
+                      type: integer
+                      minimum: 1
+                      maximum: 9007199254740991
+                    data:
+                      type: string
+                      format: base64
+                      contentEncoding: base64
+                      pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                  required:
+                    - number
+                    - data
+                  additionalProperties: false
+              required:
+                - content
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /addClassResult:
+    post:
+      operationId: addClassResult
+      summary: Stores a result of a student, which then never changes
+      description: Stores a result of a student, which then never changes.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                student:
+                  type: string
+                result:
+                  type: object
+                  properties:
+                    kind:
+                      type: string
+                      enum:
+                        - check
+                        - hand-in
+                        - grade
+                    atMs:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                    version:
+                      type: integer
+                      minimum: 0
+                      maximum: 9007199254740991
+                    report:
+                      type: object
+                      properties:
+                        violin:
+                          type: string
+                        passed:
+                          type: boolean
+                        points:
+                          type: number
+                        maxPoints:
+                          type: number
+                        results:
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              name:
+                                type: string
+                              status:
+                                type: string
+                                enum:
+                                  - passed
+                                  - failed
+                                  - skipped
+                              points:
+                                type: number
+                              maxPoints:
+                                type: number
+                              hint:
+                                type:
+                                  - string
+                                  - "null"
+                              detail:
+                                type: string
+                              attempts:
+                                type: number
+                              durationMs:
+                                type: number
+                            required:
+                              - name
+                              - status
+                              - points
+                              - maxPoints
+                              - hint
+                              - detail
+                              - attempts
+                              - durationMs
+                            additionalProperties: false
+                      required:
+                        - violin
+                        - passed
+                        - points
+                        - maxPoints
+                        - results
+                      additionalProperties: false
+                    note:
+                      type: string
+                    checks:
+                      type: string
+                  required:
+                    - kind
+                    - atMs
+                    - version
+                    - report
+                    - note
+                  additionalProperties: false
+                work:
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      path:
+                        type: string
+                      data:
+                        type: string
+                        format: base64
+                        contentEncoding: base64
+                        pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                    required:
+                      - path
+                      - data
+                    additionalProperties: false
+              required:
+                - name
+                - student
+                - result
+                - work
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - number
+                    properties:
+                      number:
+                        type: number
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /removeStudents:
+    post:
+      operationId: removeStudents
+      summary: Removes students with their results, and the class with its last student
+      description: Removes students with their results, and the class with its last student.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                students:
+                  type: array
+                  items:
+                    type: string
+              required:
+                - name
+                - students
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
         4XX:
           $ref: "#/components/responses/Failed"
   /migrate:
@@ -2831,6 +3152,128 @@ paths:
                         type: array
                         items:
                           type: string
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /servePages:
+    post:
+      operationId: servePages
+      summary: Serves the pages of a class from now on, and returns their port when they answer
+      description: Serves the pages of a class from now on, and returns their port when they answer. Null ends that.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                settings:
+                  anyOf:
+                    - type: object
+                      properties:
+                        listen:
+                          type: object
+                          properties:
+                            host:
+                              type: string
+                              minLength: 1
+                              maxLength: 256
+                            port:
+                              type: integer
+                              minimum: 0
+                              maximum: 65535
+                          required:
+                            - host
+                            - port
+                          additionalProperties: false
+                        certificate:
+                          anyOf:
+                            - type: object
+                              properties:
+                                cert:
+                                  type: string
+                                  maxLength: 4096
+                                key:
+                                  type: string
+                                  maxLength: 4096
+                              required:
+                                - cert
+                                - key
+                              additionalProperties: false
+                            - type: object
+                              properties:
+                                selfSigned:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 256
+                              required:
+                                - selfSigned
+                              additionalProperties: false
+                      required:
+                        - listen
+                        - certificate
+                      additionalProperties: false
+                    - type: "null"
+              required:
+                - name
+                - settings
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - port
+                    properties:
+                      port:
+                        anyOf:
+                          - type: number
+                          - type: "null"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /checkPages:
+    post:
+      operationId: checkPages
+      summary: Returns a check for each class whose pages the daemon is to serve
+      description: Returns a check for each class whose pages the daemon is to serve.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - checks
+                    properties:
+                      checks:
+                        type: array
+                        items:
+                          $ref: "#/components/schemas/Check"
         4XX:
           $ref: "#/components/responses/Failed"
   /exit:
@@ -6712,6 +7155,19 @@ components:
         start:
           description: "Script that starts the services; empty: none."
           type: string
+        routes:
+          description: "Those that the topology sets; absent: none."
+          type: array
+          items:
+            type: object
+            required:
+              - to
+              - via
+            properties:
+              to:
+                type: string
+              via:
+                type: string
     EventRow:
       type: object
       required:
@@ -8371,6 +8827,11 @@ components:
           type: boolean
         ownerKeys:
           description: Public keys.
+          type: array
+          items:
+            type: string
+        classes:
+          description: "Names; absent: none."
           type: array
           items:
             type: string
