@@ -191,10 +191,9 @@ describe('the limits of a link', () => {
     assert.deepEqual(states, [...Array.from({ length: maxCheckRuns }, () => 'running'), 'waiting', 'waiting'])
     const student = `s${maxCheckRuns + 1}`
     await room.send('/class/handIn', await room.tokenOf(student), { student })
-    room.calls.length = 0
+    assert.ok(room.calls.includes(`hand-in id-ospf-${student}`))
     results.resolve(resultsOf(1))
     assert.ok((await progressOf(room)).every(({ run }) => run.last?.points === 1))
-    assert.equal(room.calls[0], `hand-in id-ospf-${student}`)
   })
 
   it('refuse a long request', async () => {

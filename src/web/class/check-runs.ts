@@ -6,6 +6,8 @@ import { Refusal, type Visitor } from './guard.ts'
 
 /** Most copies whose checks run at once. Each copy has at most one run. */
 export const maxCheckRuns = 8
+/** The same with hand-ins. Work that a student does while one waits would count for its earlier time. */
+const maxHandInRuns = 64
 /** Shortest time from the end of a run to a student's next check, and between two hand-ins. */
 export const checkPauseMs = 3_000
 /** Time for which a server that ends still completes accepted hand-ins. */
@@ -96,11 +98,11 @@ export class CheckRuns implements AsyncDisposable {
 
   #next(): void {
     const busy = new Set(this.#jobs.filter(isRunning).map(({ student }) => student.key))
-    if (busy.size >= maxCheckRuns) return
+    if (busy.size >= maxHandInRuns) return
     const ready = this.#jobs.filter(
       (job) => !busy.has(job.student.key) && !(isHandIn(job) && this.#pastOf(job.student).isPausing)
     )
-    const job = ready.find(isHandIn) ?? ready[0]
+    const job = ready.find(isHandIn) ?? (busy.size < maxCheckRuns ? ready[0] : undefined)
     if (job === undefined) return
     void this.#perform(job)
     this.#next()
