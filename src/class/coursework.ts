@@ -48,7 +48,7 @@ export function courseworkOf(service: Service, dir: string, name: string): Cours
     async run(waiting, kind, signal, atMs) {
       const student = await reread(waiting)
       await openCopy(service, student)
-      const checks = await new CopyVersions(service, folder).checksOf(student)
+      const checks = await new CopyVersions(service, folder).checksOf(await readClass(dir, name), student)
       const extent =
         kind === 'check' ? { withWork: false, maxDeadlineMs: pageDeadlineMs } : { withWork: true }
       const measured = await measureCopy(service, student, { kind, atMs, checks, signal, ...extent })

@@ -39,6 +39,16 @@ export function readCopyChecks(stored: Class, student: Student, file?: string): 
   return readChecksFile(path, { variables })
 }
 
+/** Returns the checks that the exercise has now; null: it has none, is invalid or is gone. */
+export function checksOfFile(stored: Class, student: Student): Check[] | null {
+  try {
+    return readCopyChecks(stored, student)
+  } catch (error: unknown) {
+    if (error instanceof ViolinError) return null
+    throw error
+  }
+}
+
 export type ReadCopy = (student: Student) => Promise<Topology>
 
 /**

@@ -22,7 +22,7 @@ import {
   versionOf
 } from '#store/classes/version-files.ts'
 import { getCopy } from './copies.ts'
-import { copyReader, hostsOf } from './exercise.ts'
+import { checksOfFile, copyReader, hostsOf } from './exercise.ts'
 
 /** The exercise as it is now. The caller has the lock of the classes. Methods throw ViolinError. */
 export interface CurrentVersion {
@@ -123,9 +123,12 @@ export class CopyVersions {
     return (await this.#versionOf(student))?.task ?? ''
   }
 
-  async checksOf(student: Student): Promise<readonly Check[]> {
+  /** If a version has no checks, those count that the teacher has added to the file since. */
+  async checksOf(stored: Class, student: Student): Promise<readonly Check[]> {
     const version = await this.#versionOf(student)
-    return version === null ? ((await this.topologyOf(student)).checks ?? []) : checksIn(version, student.id)
+    const own =
+      version === null ? ((await this.topologyOf(student)).checks ?? []) : checksIn(version, student.id)
+    return own.length > 0 ? own : (checksOfFile(stored, student) ?? [])
   }
 
   /** A copy of release 0.3.0 has no version, but the daemon has the topology and the checks with which it started. */

@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Warn } from '#class/copies.ts'
-import { readCopyChecks } from '#class/exercise.ts'
+import { checksOfFile, readCopyChecks } from '#class/exercise.ts'
 import { measureCopy } from '#class/measure.ts'
 import { CopyVersions } from '#class/versions.ts'
 import { parseDuration } from '#client/base/duration.ts'
@@ -163,21 +163,17 @@ async function measuring(
   }
 }
 
-/** Returns the checks of a copy's version. If it has none, the teacher may have added some to the file. */
+/** Returns the checks of a copy's version. Throws ViolinError if it has none. */
 async function ownChecks(versions: CopyVersions, stored: Class, student: Student): Promise<readonly Check[]> {
-  const own = await versions.checksOf(student).catch((error: unknown) => {
+  const own = await versions.checksOf(stored, student).catch((error: unknown) => {
     if (errorData(error).code === 'unknown-violin') return null
     throw error
   })
   // The missing copy is reported when it is measured.
   if (own === null) return []
   if (own.length === 0) return readCopyChecks(stored, student)
-  try {
-    if (!isDeepEqual(own, readCopyChecks(stored, student)))
-      reportFileNote(`some copies keep their earlier checks until: violin class update ${stored.name}`)
-  } catch {
-    // The grades do not depend on the file, which may be gone.
-  }
+  if (!isDeepEqual(own, checksOfFile(stored, student) ?? own))
+    reportFileNote(`some copies keep their earlier checks until: violin class update ${stored.name}`)
   return own
 }
 

@@ -64,7 +64,7 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
     const current = await readCurrentVersion(this, stored, imageSources(this, 'missing', json === true))
     const versions = new CopyVersions(this.service, classFolder(this.dir, name))
     const outdated = chooseStudents(stored, ids).filter(({ version }) => version !== current.number)
-    const parts = { ...this, name, current, versions, timeoutMs: timeout }
+    const parts = { ...this, stored, current, versions, timeoutMs: timeout }
     const updates = new Map<Student, CopyUpdate>()
     const planned = await forEachCopy(outdated, `planning ${name}`, async (student) => {
       updates.set(student, await plan(parts, student))
@@ -93,7 +93,7 @@ function withFiles(stored: Class, file: string | undefined, checks: string | und
 }
 
 interface Parts extends Pick<Context, 'service'> {
-  readonly name: string
+  readonly stored: Class
   readonly current: CurrentVersion
   readonly versions: CopyVersions
   readonly timeoutMs: number
@@ -104,15 +104,15 @@ async function plan({ service, current, versions }: Parts, student: Student): Pr
 }
 
 async function updateCopy(parts: Parts, student: Student, warn: Warn): Promise<void> {
-  const { service, name, current, versions, timeoutMs } = parts
-  const checks = await versions.checksOf(student)
+  const { service, stored, current, versions, timeoutMs } = parts
+  const checks = await versions.checksOf(stored, student)
   const measured = await measureCopy(service, student, {
     kind: 'grade',
     atMs: Date.now(),
     checks,
     withWork: true
   })
-  await service.addClassResult({ name, ...measured })
+  await service.addClassResult({ name: stored.name, ...measured })
   // The student may have worked since the plan was shown.
   const planned = await plan(parts, student)
   await applyUpdate(service, planned, {
