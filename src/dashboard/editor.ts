@@ -2,19 +2,18 @@
  * The text field of the topology editor. The page loads this file when the editor is first opened. The field is in a
  * shadow tree, where CodeMirror adds its styles without the inline `<style>` that the policy of the page forbids.
  */
-import { defaultKeymap, history, historyKeymap, isolateHistory, undo } from '@codemirror/commands'
+import { defaultKeymap } from '@codemirror/commands'
 import { yaml } from '@codemirror/lang-yaml'
 import { HighlightStyle, indentOnInput, syntaxHighlighting } from '@codemirror/language'
 import { lintGutter, setDiagnostics } from '@codemirror/lint'
-import { Compartment, EditorState, Transaction } from '@codemirror/state'
+import { EditorState, Transaction } from '@codemirror/state'
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
 import type { TextProblem } from '#api/pages/dashboard.ts'
 
 export interface TextField {
-  /** Replaces the text, without calling `changed`. Undo does not go back beyond a text that `isLoaded`. */
-  setText(text: string, isLoaded: boolean): void
-  undo(): void
+  /** Replaces the text, without calling `changed`. */
+  setText(text: string): void
   /** Marks the place of a problem; null: there is none. */
   setProblem(problem: TextProblem | null): void
   /** Shows the line that defines a name. */
@@ -43,10 +42,9 @@ const colours = HighlightStyle.define([
   { tag: [tags.propertyName, tags.definition(tags.propertyName)], color: 'var(--accent)' },
   { tag: tags.comment, color: 'var(--secondary)', fontStyle: 'italic' }
 ])
-const undoHistory = new Compartment()
 
-/** Replaces only the part that differs, so that the cursor stays and the change comes into view. */
-function replaceText(view: EditorView, text: string, isLoaded: boolean): void {
+/** Replaces only the part that differs, so that the change comes into view. */
+function replaceText(view: EditorView, text: string): void {
   const before = view.state.doc.toString()
   if (before === text) return
   const shorter = Math.min(before.length, text.length)
@@ -56,12 +54,8 @@ function replaceText(view: EditorView, text: string, isLoaded: boolean): void {
   view.dispatch({
     changes: { from, to: before.length - tail, insert: text.slice(from, text.length - tail) },
     effects: EditorView.scrollIntoView(from),
-    annotations: before === '' ? Transaction.addToHistory.of(false) : isolateHistory.of('full')
+    ...(view.hasFocus && { selection: { anchor: text.length - tail } })
   })
-  if (!isLoaded) return
-  // An older text would lack what the user has changed in the file, and Save would accept it.
-  view.dispatch({ effects: undoHistory.reconfigure([]) })
-  view.dispatch({ effects: undoHistory.reconfigure(history()) })
 }
 
 export function createTextField(parent: HTMLElement, changed: (text: string) => void): TextField {
@@ -72,7 +66,6 @@ export function createTextField(parent: HTMLElement, changed: (text: string) => 
     extensions: [
       lineNumbers(),
       lintGutter(),
-      undoHistory.of(history()),
       drawSelection(),
       highlightActiveLine(),
       indentOnInput(),
@@ -81,7 +74,7 @@ export function createTextField(parent: HTMLElement, changed: (text: string) => 
       theme,
       EditorState.tabSize.of(2),
       EditorView.contentAttributes.of({ 'aria-label': 'Topology' }),
-      keymap.of([...defaultKeymap, ...historyKeymap]),
+      keymap.of(defaultKeymap),
       EditorView.updateListener.of(({ docChanged, transactions, state }) => {
         const isTyped = transactions.some((one) => one.annotation(Transaction.userEvent) !== undefined)
         if (docChanged && isTyped) changed(state.doc.toString())
@@ -89,8 +82,7 @@ export function createTextField(parent: HTMLElement, changed: (text: string) => 
     ]
   })
   return {
-    setText: (text, isLoaded) => replaceText(view, text, isLoaded),
-    undo: () => void undo(view),
+    setText: (text) => replaceText(view, text),
     setProblem: (problem) => {
       const { doc } = view.state
       if (problem === null || problem.line === 0 || problem.line > doc.lines)

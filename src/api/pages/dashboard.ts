@@ -29,18 +29,21 @@ export interface EditRequest {
   readonly stroke?: Stroke
 }
 
-/** What the user has drawn: a node, or a link between two machines or vLANs. */
+/** What the user has drawn: a node, a link between two machines or vLANs, a new name, or a deletion. */
 export type Stroke =
   | { readonly add: 'host' | 'router' | 'switch' }
   | { readonly link: readonly [string, string] }
+  | { readonly rename: string; readonly to: string }
+  /** Entities, vLANs, and vNICs as `ENTITY:NIC`. */
+  | { readonly remove: readonly string[] }
 
 /** The answers of the actions, apart from `apply`, which sends rows of progress. */
 export interface EditAnswers {
   readonly start: Start
   readonly read: SourceText
   readonly plan: PlannedText
-  /** `name`: the part that was added or joined. */
-  readonly draw: { readonly text: string; readonly name: string }
+  /** `name`: the part that was added, joined or renamed. `note`: what else has changed, or needs a look. */
+  readonly draw: { readonly text: string; readonly name: string; readonly note?: string }
   readonly save: SourceText
 }
 

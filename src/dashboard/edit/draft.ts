@@ -1,9 +1,17 @@
 /** The text that the user edits or draws, and what applying it would change. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { EditRequest, Outline, PlannedText, SourceText, Stroke } from '#api/pages/dashboard.ts'
+import type {
+  EditAnswers,
+  EditRequest,
+  Outline,
+  PlannedText,
+  SourceText,
+  Stroke
+} from '#api/pages/dashboard.ts'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { applyTopology, askEditor } from '../state/api.ts'
 import { keptText, keepText } from './kept-text.ts'
+import { UndoHistory } from './undo.ts'
 
 /** Pause in typing after which the text is planned. */
 const planAfterMs = 350
@@ -19,8 +27,12 @@ export interface Draft {
   readonly outline: Outline | null
   readonly isApplying: boolean
   readonly type: (text: string) => void
-  /** Resolves to the name of the new part; null: the stroke was refused. */
-  readonly draw: (stroke: Stroke) => Promise<string | null>
+  /** Rejects with the reason if the stroke is impossible. */
+  readonly draw: (stroke: Stroke) => Promise<EditAnswers['draw']>
+  /** Null: there is no such step. */
+  readonly undo: (() => void) | null
+  readonly redo: (() => void) | null
+  /** Also saves the user's file. */
   readonly apply: () => void
   readonly save: () => void
   readonly discard: () => void
@@ -41,38 +53,41 @@ interface DraftOptions {
 /** Edits the topology of a VIOLIN. Without edits, the text follows each new version. */
 export function useDraft(options: DraftOptions): Draft {
   const { violin, report, applied } = options
-  const { source, isEdited, latest, change, saved } = useSource(options)
+  const { source, isEdited, latest, load, change, saved } = useSource(options)
+  const [history] = useState(() => new UndoHistory())
   const [isApplying, setApplying] = useState(false)
   const strokes = useRef(new SerialQueue())
-  const isTyped = useRef(false)
   const isPlanned = options.isOpen && (isEdited || source?.file !== undefined)
-  const { planned, outline } = usePlan(options, isPlanned ? source : null, isTyped.current ? planAfterMs : 0)
-  const fail = (error: unknown): null => {
-    report((error as Error).message)
-    return null
+  const { planned, outline } = usePlan(options, isPlanned ? source : null, history.isTyping ? planAfterMs : 0)
+  const fail = (error: unknown): void => report((error as Error).message)
+  const edit = (text: string, isTyped: boolean): void => {
+    history.record(latest().text, text, isTyped)
+    change({ ...latest(), text })
   }
-  const draw = async (stroke: Stroke): Promise<string> => {
-    const before = latest()
-    const { text, name } = await askEditor('draw', { ...requestOf(violin, before), stroke })
+  const step = (direction: 'undo' | 'redo'): (() => void) | null =>
+    history.has(direction, latest().text)
+      ? () => change({ ...latest(), text: history.step(direction, latest().text) })
+      : null
+  const draw: Draft['draw'] = async (stroke) => {
+    const before = await load()
+    const drawn = await askEditor('draw', { ...requestOf(violin, before), stroke })
     // The user has typed meanwhile.
     if (latest().text !== before.text) return draw(stroke)
-    isTyped.current = false
-    change({ ...latest(), text })
+    edit(drawn.text, false)
     report('')
-    return name
+    return drawn
   }
-  const apply = async (): Promise<void> => {
-    const warnings: string[] = []
-    for await (const row of applyTopology(requestOf(violin, latest()))) {
-      if (row.kind !== 'plan' && row.text !== '') report([row.text, ...warnings].join('; '))
-      if (row.kind === 'warning') warnings.push(row.text)
-    }
+  const save = async (text: SourceText): Promise<string> => {
+    saved(await askEditor('save', requestOf(violin, text)))
+    return `Saved ${text.file?.path}`
+  }
+  const apply = async (text: SourceText): Promise<void> => {
+    await applyAndSave(
+      requestOf(violin, text),
+      isEdited && text.file !== undefined ? () => save(text) : null,
+      report
+    )
     if (outline !== null) applied?.(outline.name)
-  }
-  const save = async (): Promise<void> => {
-    const answer = await askEditor('save', requestOf(violin, latest()))
-    saved(answer)
-    report(`Saved ${answer.file?.path}`)
   }
   return {
     source,
@@ -80,20 +95,34 @@ export function useDraft(options: DraftOptions): Draft {
     planned,
     outline,
     isApplying,
-    type: (text) => {
-      isTyped.current = true
-      change({ ...latest(), text })
-    },
+    type: (text) => edit(text, true),
+    undo: step('undo'),
+    redo: step('redo'),
     // Each stroke begins with the text of the previous one.
-    draw: (stroke) => strokes.current.run(() => draw(stroke)).catch(fail),
+    draw: (stroke) => strokes.current.run(() => draw(stroke)),
     apply: () => {
       setApplying(true)
-      void apply()
+      void apply(latest())
         .catch(fail)
         .finally(() => setApplying(false))
     },
-    save: () => void save().catch(fail),
+    save: () => void save(latest()).then(report, fail),
     discard: () => change(null)
+  }
+}
+
+/** Saves as soon as the server has accepted the text, so that a machine that fails to start loses no edit. */
+async function applyAndSave(
+  request: EditRequest,
+  save: (() => Promise<string>) | null,
+  report: DraftOptions['report']
+): Promise<void> {
+  const notes: string[] = []
+  for await (const row of applyTopology(request)) {
+    if (save !== null && notes.length === 0)
+      notes.push(await save().catch((error: unknown) => (error as Error).message))
+    if (row.kind !== 'plan' && row.text !== '') report([row.text, ...notes].join('; '))
+    if (row.kind === 'warning') notes.push(row.text)
   }
 }
 
@@ -104,6 +133,8 @@ function requestOf(violin: string, { text, file }: SourceText): EditRequest {
 interface SourceState extends Pick<Draft, 'source' | 'isEdited'> {
   /** Returns the text of this moment, also in a callback of an earlier one. */
   readonly latest: () => SourceText
+  /** Returns the same, but first reads a text that the closed editor has not followed. */
+  readonly load: () => Promise<SourceText>
   /** Null: discards the edits. */
   readonly change: (edited: SourceText | null) => void
   readonly saved: (onDisk: SourceText) => void
@@ -132,6 +163,13 @@ function useSource({ violin, name, version, isOpen, report }: DraftOptions): Sou
     return () => removeEventListener('focus', reload)
   }, [])
   const latest = (): SourceText => current.current ?? { text: '' }
+  const load = async (): Promise<SourceText> => {
+    if (!isOpen && keptText(name) === null) {
+      current.current = await askEditor('read', { violin, text: '' })
+      setRead(current.current)
+    }
+    return latest()
+  }
   const change = (next: SourceText | null): void => {
     current.current = next ?? read
     keepText(name, next)
@@ -143,7 +181,9 @@ function useSource({ violin, name, version, isOpen, report }: DraftOptions): Sou
     setRead(onDisk)
     change(text === onDisk.text ? null : { ...onDisk, text })
   }
-  return { source, isEdited: edited !== null, latest, change, saved }
+  // Undo can lead back to the text of the file.
+  const isSaved = read?.file !== undefined && read.text === source?.text
+  return { source, isEdited: edited !== null && !isSaved, latest, load, change, saved }
 }
 
 function usePlan(

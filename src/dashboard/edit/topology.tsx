@@ -4,7 +4,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Plan, PlanStep } from '#api/results.ts'
 import { Icon } from '../base/icons.tsx'
 import type { TextField } from '../editor.ts'
-import { saveFile } from '../state/save-file.ts'
+import { Buttons } from './buttons.tsx'
 import type { Draft } from './draft.ts'
 
 interface TopologyProps {
@@ -19,14 +19,12 @@ interface TopologyProps {
 }
 
 export function TopologyEditor({ draft, selected, report, message = '', close }: TopologyProps): VNode {
-  const { source, planned, isEdited, isApplying } = draft
+  const { source, planned, isEdited } = draft
   const place = useRef<HTMLDivElement>(null)
-  const field = useTextField(place, draft, selected, report)
+  useTextField(place, draft, selected, report)
   const plan = planned !== null && 'plan' in planned ? planned.plan : null
   const changes = plan?.steps.filter(({ kind }) => kind !== 'keep') ?? []
-  const canApply = !isApplying && changes.length > 0 && plan?.refused === undefined
   const file = source?.file
-  const canDiscard = !isApplying && (isEdited || file !== undefined || close === undefined)
   return (
     <aside class="panel editor" aria-label="Topology">
       <h2>
@@ -55,41 +53,18 @@ export function TopologyEditor({ draft, selected, report, message = '', close }:
         )}
         {plan !== null && <Changes plan={plan} changes={changes} />}
       </div>
-      <div class="actions">
-        <button class="main" disabled={!canApply} onClick={draft.apply}>
-          {isApplying ? 'Applying…' : `Apply${changes.length === 0 ? '' : ` ${changes.length}`}`}
-        </button>
-        {file !== undefined && (
-          <button disabled={!isEdited} onClick={draft.save}>
-            Save
-          </button>
-        )}
-        <button disabled={source === null} onClick={() => download(source?.text ?? '')}>
-          Download
-        </button>
-        <button class="small" disabled={!isEdited || isApplying} onClick={() => field?.undo()}>
-          Undo
-        </button>
-        <button disabled={!canDiscard} onClick={draft.discard}>
-          Discard
-        </button>
-      </div>
+      <Buttons draft={draft} changes={changes.length} isNew={close === undefined} report={report} />
     </aside>
   )
 }
 
-function download(text: string): void {
-  const [, name = 'topology'] = /^name: *([a-z0-9-]+)/m.exec(text) ?? []
-  saveFile(`${name}.violin.yaml`, new Blob([text]))
-}
-
-/** Creates the text field inside `place`, and keeps it equal to the draft; null: it is being loaded. */
+/** Creates the text field inside `place`, and keeps it equal to the draft. */
 function useTextField(
   place: RefObject<HTMLDivElement | null>,
-  { source, isEdited, planned, type }: Draft,
+  { source, planned, type }: Draft,
   selected: string | null,
   report: (text: string) => void
-): TextField | null {
+): void {
   const [field, setField] = useState<TextField | null>(null)
   useEffect(() => {
     let open: TextField | null = null
@@ -110,7 +85,7 @@ function useTextField(
   }, [])
   // A later effect could put back a text to which the user has added since.
   useLayoutEffect(() => {
-    if (source !== null) field?.setText(source.text, !isEdited)
+    if (source !== null) field?.setText(source.text)
   }, [field, source?.text])
   useEffect(
     () => field?.setProblem(planned !== null && 'problem' in planned ? planned.problem : null),
@@ -119,7 +94,6 @@ function useTextField(
   useEffect(() => {
     if (selected !== null) field?.reveal(selected.split(':')[0] as string)
   }, [field, selected, source === null])
-  return field
 }
 
 const signs = { add: '+', change: '~', restart: '↻', remove: '−', keep: '' } as const

@@ -1,11 +1,13 @@
 /** Draws the links of the map with their interfaces, subnets, conditions and rates. */
 import type { VNode } from 'preact'
 import { isCut } from '#picture/conditions.ts'
-import { type DrawnLink, type Label, statesOf } from '#picture/map/drawing.ts'
+import type { DrawnLink } from '#picture/map/drawing.ts'
+import { dropText, statesOf } from '#picture/map/label-sizes.ts'
+import type { Label } from '#picture/map/room.ts'
 import { formatRate, type Rates } from '#picture/rates.ts'
 import { pure } from '../base/pure.ts'
 import type { Select, Selection } from '../state/selection.ts'
-import { type PartsProps, placeAt } from './nodes.tsx'
+import { Leaders, type PartsProps, placeAt } from './nodes.tsx'
 
 /** Bits per second below which a link counts as idle, so that hellos of routers do not flicker on the map. */
 const idleBits = 500
@@ -78,6 +80,7 @@ const LinkView = pure(({ link, classes, rate, isDrop, select }: LinkProps): VNod
         <path class="grip" d={path} />
         <path class="cable" d={path} />
       </svg>
+      <Leaders labels={subnet + rate === '' && states.length === 0 ? ends : [middle, ...ends]} />
       {ends.map((end) => (
         <span key={end.port.id} class={`tag port${crowded(end)}`} style={placeAt(end)}>
           {end.port.nic} <b>{end.port.address}</b>
@@ -85,8 +88,8 @@ const LinkView = pure(({ link, classes, rate, isDrop, select }: LinkProps): VNod
       ))}
       <span class={`tag middle${crowded(middle)}`} style={placeAt(middle)}>
         {subnet !== '' && <small title={`vLAN ${lan}`}>{subnet}</small>}
-        {states.length > 0 && <em>{states.join('\n+ ').replaceAll(', ', '\n')}</em>}
-        {isDrop && <em class="drop">dropped here</em>}
+        {states.length > 0 && <em>{states.join('\n')}</em>}
+        {isDrop && <em class="drop">{dropText}</em>}
         {rate !== '' && <small class="rate">{rate}</small>}
       </span>
     </div>

@@ -3,16 +3,22 @@ import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
 import type { Outline } from '#api/pages/dashboard.ts'
 import type { Show } from '#api/results.ts'
-import { type Box, drawMap } from '#picture/map/drawing.ts'
+import { drawMap, isDense } from '#picture/map/drawing.ts'
 import { type Highlight, marksOf } from '#picture/map/highlight.ts'
+import type { Box } from '#picture/map/room.ts'
 import type { Rates } from '#picture/rates.ts'
 import type { Select, Selection } from '../state/selection.ts'
 import { type Zoom, zoomStep } from '../state/view.ts'
+import { type Draw, Notice, useEdits } from './edits.tsx'
 import { Links } from './links.tsx'
+import { useMenu } from './menu.tsx'
 import { Nodes } from './nodes.tsx'
 import { type Arrangement, useArrangement } from './places.ts'
-import { Band, type Draw, Toolbar, type Tools, useTools } from './tools.tsx'
-import { createViewport, type Viewport } from './viewport.ts'
+import { Band, Toolbar, type Tools, useTools } from './tools.tsx'
+import { canvasOf, createViewport, type Viewport } from './viewport.ts'
+
+/** Pause in resizing after which the map takes the new shape of its canvas. */
+const arrangeAfterMs = 80
 
 interface MapProps {
   /** The name under which the places of nodes are stored. */
@@ -30,16 +36,25 @@ interface MapProps {
   readonly zoom: RefObject<Zoom | null>
   /** Null: the map has no tools, and shows `children` in their place. */
   readonly draw: Draw | null
+  /** Renames and deletes while the map has no tools; a text: the reason why that is impossible. Absent: no menu. */
+  readonly edit?: Draw | string
   readonly children?: ComponentChildren
 }
 
 export function MapView(props: MapProps): VNode {
   const { name, outline, show, rates, isPast, highlight, selection, select, zoom, draw, children } = props
   const arrangement = useArrangement(name, outline)
-  const tools = useTools(draw, arrangement)
+  const edit = draw ?? props.edit
+  const edits = useEdits(edit)
+  const tools = useTools(draw !== null, edits, arrangement)
+  const menu = useMenu({ edit, edits, arrangement, selection, select })
   const { graph, places } = arrangement
-  const { nodes, links, bounds, isDense } = useMemo(() => drawMap(graph, places), [graph, places])
   const marks = useMemo(() => marksOf(graph, highlight), [graph, highlight])
+  const { nodes, links, bounds, growth } = useMemo(
+    () => drawMap(graph, places, marks.drop),
+    [graph, places, marks.drop]
+  )
+  useLayoutEffect(() => world.current?.style.setProperty('--growth', String(growth)), [growth])
   const { frame, world, viewport } = useViewport({ arrangement, bounds, tools }, zoom)
   useEffect(() => {
     const chosen = world.current?.querySelector('.selected')
@@ -57,12 +72,14 @@ export function MapView(props: MapProps): VNode {
         ref={frame}
         class={`frame${tools.tool === 'select' ? '' : ' drawing'}`}
         onClickCapture={clicked}
+        onContextMenu={menu.open}
+        onDblClick={(event) => tools.tool === 'select' && menu.rename(event)}
         onPointerMove={(event) =>
           tools.band && viewport.current && tools.pointed(viewport.current.pointOf(event))
         }
         onFocusIn={({ target }) => viewport.current?.reveal(target as Element)}
       >
-        <div ref={world} class={`world${isDense ? ' dense' : ''}`}>
+        <div ref={world} class={`world${isDense(graph) ? ' dense' : ''}`}>
           <Links links={links} rates={rates} {...parts} />
           <Band {...tools} />
           <Nodes nodes={nodes} {...parts} />
@@ -70,6 +87,8 @@ export function MapView(props: MapProps): VNode {
       </div>
       {draw === null ? <div class="bar tools">{children}</div> : <Toolbar {...tools} />}
       <ZoomButtons zoom={zoom} arrangement={arrangement} />
+      <Notice {...edits} />
+      {menu.view}
     </main>
   )
 }
@@ -128,10 +147,22 @@ function useViewport(shown: Shown, zoom: MapProps['zoom']): Mounted {
       }
     })
     viewport.current = zoom.current = created
+    const resize = (): void => {
+      if (!created.isMoved()) latest.current.arrangement.resize(canvasOf(frame.current as HTMLElement))
+    }
     created.fit()
-    const observer = new ResizeObserver(() => created.follow(false))
+    resize()
+    let timer = 0
+    const observer = new ResizeObserver(() => {
+      created.follow(false)
+      clearTimeout(timer)
+      timer = setTimeout(resize, arrangeAfterMs)
+    })
     observer.observe(frame.current as HTMLElement)
-    return () => observer.disconnect()
+    return () => {
+      clearTimeout(timer)
+      observer.disconnect()
+    }
   }, [])
   useLayoutEffect(() => viewport.current?.follow(arrangement.isManual), [arrangement.shape])
   return { frame, world, viewport }

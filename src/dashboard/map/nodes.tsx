@@ -5,6 +5,8 @@ import { describeLink, isCut } from '#picture/conditions.ts'
 import type { DrawnNode } from '#picture/map/drawing.ts'
 import { type Point, tile, tileBlock } from '#picture/map/graph.ts'
 import type { Marks } from '#picture/map/highlight.ts'
+import { dropText } from '#picture/map/label-sizes.ts'
+import type { Label } from '#picture/map/room.ts'
 import { healthOf } from '#picture/summary.ts'
 import { Icon, stateIcon } from '../base/icons.tsx'
 import { pure } from '../base/pure.ts'
@@ -20,6 +22,19 @@ export interface PartsProps {
 }
 
 export const placeAt = ({ x, y }: Point): { left: string; top: string } => ({ left: `${x}px`, top: `${y}px` })
+
+/** Draws a line from each label that had to move away to the point that it describes. */
+export function Leaders({ labels }: { readonly labels: readonly Label[] }): VNode | null {
+  const lines = labels
+    .filter(({ isCrowded }) => isCrowded)
+    .map(({ x, y, anchor }) => `M${x} ${y}L${anchor.x} ${anchor.y}`)
+  if (lines.length === 0) return null
+  return (
+    <svg class="leaders" aria-hidden="true">
+      <path d={lines.join('')} />
+    </svg>
+  )
+}
 
 type State = Pick<ShowEntity, 'state'>
 
@@ -58,6 +73,7 @@ export const Nodes: ComponentClass<NodesProps> = pure((props: NodesProps): VNode
   }
   return (
     <>
+      <Leaders labels={nodes.map(({ label }) => label)} />
       {nodes.map((node) => (
         <div key={node.id} class="spot" style={placeAt(node)}>
           <NodeButton {...props} node={node} state={states.get(node.name)} classes={classOf(node.name)} />
@@ -75,7 +91,7 @@ interface NodeProps extends PartsProps {
 }
 
 function NodeButton({ node, state, classes, show, marks, select }: NodeProps): VNode {
-  const { id, name, kind, detail, side } = node
+  const { id, name, kind, detail, label } = node
   const isMachine = kind === 'host' || kind === 'router'
   const lan = show?.jetways.find((jetway) => jetway.name === name)?.lan ?? name
   const step = marks.steps.get(name)
@@ -97,10 +113,10 @@ function NodeButton({ node, state, classes, show, marks, select }: NodeProps): V
         </span>
       )}
       {step !== undefined && <span class="badge step">{step}</span>}
-      <span class={`naming ${side}`}>
+      <span class="naming" style={placeAt({ x: label.x - node.x, y: label.y - node.y })}>
         <b>{name}</b>
         <small>{detail}</small>
-        {marks.drop === name && <em>dropped here</em>}
+        {marks.drop === name && <em>{dropText}</em>}
       </span>
     </button>
   )

@@ -2,6 +2,7 @@
 import { useMemo, useState } from 'preact/hooks'
 import type { Outline } from '#api/pages/dashboard.ts'
 import { arrangeMap, snap } from '#picture/map/arrange.ts'
+import { fillCanvas } from '#picture/map/fill.ts'
 import { type Graph, graphOf, type Places, type Point } from '#picture/map/graph.ts'
 
 export interface Arrangement {
@@ -14,12 +15,15 @@ export interface Arrangement {
   /** Fixes all nodes where they are, and one at a new place. */
   readonly place: (id: string, at: Point) => void
   readonly reset: () => void
+  /** Sets the size that the map fills unless the user has placed nodes, px. */
+  readonly resize: (canvas: Point) => void
 }
 
 export function useArrangement(name: string, outline: Outline): Arrangement {
   const key = keyOf(name)
   const [changes, setChanges] = useState(0)
   const [resets, setResets] = useState(0)
+  const [canvas, resize] = useState<Point>({ x: 0, y: 0 })
   const placed = useMemo(() => readPlaces(key), [key, changes])
   const graph = useMemo(() => graphOf(outline, placed), [outline, placed])
   const shape = useMemo(
@@ -31,11 +35,16 @@ export function useArrangement(name: string, outline: Outline): Arrangement {
       ].join(),
     [graph, resets]
   )
-  const places = useMemo(() => arrangeMap(graph, placed), [shape, placed])
+  const arranged = useMemo(() => arrangeMap(graph, placed), [shape, placed])
+  const places = useMemo(
+    () => (placed.size > 0 ? arranged : fillCanvas(graph, arranged, canvas)),
+    [arranged, canvas.x, canvas.y]
+  )
   return {
     graph,
     places,
-    shape,
+    resize,
+    shape: [shape, canvas.x, canvas.y].join(),
     isManual: placed.size > 0,
     place: (id, at) => {
       localStorage.setItem(key, JSON.stringify([...new Map([...places, ...readPlaces(key), [id, snap(at)]])]))

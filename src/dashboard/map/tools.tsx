@@ -1,22 +1,19 @@
 /** The tools that draw machines, switches and links on the map. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { Stroke } from '#api/pages/dashboard.ts'
 import { type Point, switchId } from '#picture/map/graph.ts'
+import type { Edits } from './edits.tsx'
 import type { Arrangement } from './places.ts'
 import { NodeSymbol } from './symbols.tsx'
 
 const hints = {
-  select: '',
+  select: 'Right-click to rename or delete.',
   host: 'Click where the host goes.',
   router: 'Click where the router goes.',
   switch: 'Click where the switch goes.',
   link: 'Drag from a machine to a machine, a switch or a link.'
 } as const
 type Tool = keyof typeof hints
-
-/** Adds a stroke to the text. Resolves to the name of the new part; null: it was refused. */
-export type Draw = (stroke: Stroke) => Promise<string | null>
 
 export interface Tools {
   readonly tool: Tool
@@ -29,10 +26,14 @@ export interface Tools {
   readonly beginLink: (id: string) => void
 }
 
-export function useTools(draw: Draw | null, { graph, places, place }: Arrangement): Tools {
+export function useTools(
+  isShown: boolean,
+  { draw, refuse }: Edits,
+  { graph, places, place }: Arrangement
+): Tools {
   const [chosen, setTool] = useState<Tool>('select')
   const [band, setBand] = useState<Tools['band']>(null)
-  const tool = draw === null ? 'select' : chosen
+  const tool = isShown ? chosen : 'select'
   const choose = (next: Tool): void => {
     setTool(next)
     setBand(null)
@@ -43,13 +44,15 @@ export function useTools(draw: Draw | null, { graph, places, place }: Arrangemen
     return () => removeEventListener('keydown', pressed)
   }, [])
   const link = (element: Element | null, at: Point): void => {
-    const { entity, lan } = element?.closest<HTMLElement>('[data-entity], [data-lan]')?.dataset ?? {}
-    const name = entity ?? lan
-    if (name !== undefined && band !== null && band.name !== name) void draw?.({ link: [band.name, name] })
+    const { entity, lan, node } =
+      element?.closest<HTMLElement>('[data-entity], [data-lan], [data-node]')?.dataset ?? {}
+    const name = entity ?? lan ?? node
+    if (name === undefined) refuse('a link needs a node at each end; drag from one node to another')
+    else if (band !== null) void draw({ link: [band.name, name] })
     setBand(name === undefined || band !== null ? null : { name, from: at, to: at })
   }
   const add = async (kind: Exclude<Tool, 'select' | 'link'>, at: Point): Promise<void> => {
-    const name = await draw?.({ add: kind })
+    const name = await draw({ add: kind })
     if (typeof name === 'string') place(kind === 'switch' ? switchId(name) : name, at)
   }
   return {
@@ -58,8 +61,10 @@ export function useTools(draw: Draw | null, { graph, places, place }: Arrangemen
     band: tool === 'link' ? band : null,
     pointed: (to) => setBand((before) => before && { ...before, to }),
     use: (element, at) => {
+      if (tool === 'select') return
       if (tool === 'link') link(element, at)
-      else if (tool !== 'select' && element?.closest('.spot') === null) void add(tool, at)
+      else if (element?.closest('.spot') === null) void add(tool, at)
+      else refuse(`a node is already there; click a free place for the ${tool}`)
     },
     beginLink: (id) => {
       const [name, from] = [graph.nodes.find((node) => node.id === id)?.name, places.get(id)]

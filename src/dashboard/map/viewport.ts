@@ -2,23 +2,24 @@
 import { type D3DragEvent, drag } from 'd3-drag'
 import { select } from 'd3-selection'
 import { type D3ZoomEvent, zoom, zoomIdentity, zoomTransform } from 'd3-zoom'
-import type { Box } from '#picture/map/drawing.ts'
+import { maxFitScale } from '#picture/map/fill.ts'
 import type { Point } from '#picture/map/graph.ts'
+import type { Box } from '#picture/map/room.ts'
 import type { Zoom } from '../state/view.ts'
 
 /** Free room around a whole map, px. */
-const margin = { x: 32, y: 52 }
-const maxFitScale = 1.15
+const margin = { x: 12, y: 48 }
 /** The least scale of each level of detail. map.css decides what each one shows. */
 const details = [
   ['all', 0.95],
-  ['links', 0.6],
   ['nodes', 0.5]
 ] as const
 
 export interface Viewport extends Zoom {
   /** Fits the map unless the user has panned or zoomed. `ifHidden`: only if a part of it is outside the window. */
   readonly follow: (ifHidden: boolean) => void
+  /** Returns whether the user has panned or zoomed. */
+  readonly isMoved: () => boolean
   /** Pans to an element that is outside the window. */
   readonly reveal: (element: Element) => void
   /** Returns the place on the map of a pointer. */
@@ -32,6 +33,11 @@ interface Listener {
   readonly dragged: (id: string, to: Point) => void
   /** Called at the end of a drag, with the element below the pointer. */
   readonly dropped: (element: Element | null) => void
+}
+
+/** Returns the size that a whole map can have, px. */
+export function canvasOf({ clientWidth, clientHeight }: HTMLElement): Point {
+  return { x: clientWidth - 2 * margin.x, y: clientHeight - 2 * margin.y }
 }
 
 const nodeAt = ({ target }: Event): string =>
@@ -55,7 +61,8 @@ export function createViewport(frame: HTMLElement, world: HTMLElement, listener:
   const fit = (): void => {
     const { left, top, right, bottom } = listener.bounds()
     const { clientWidth: width, clientHeight: height } = frame
-    const scales = [(width - 2 * margin.x) / (right - left), (height - 2 * margin.y) / (bottom - top)]
+    const canvas = canvasOf(frame)
+    const scales = [canvas.x / (right - left), canvas.y / (bottom - top)]
     const scale = Math.max(0.03, Math.min(maxFitScale, ...scales))
     const centred = zoomIdentity.translate(width / 2, height / 2).scale(scale)
     zooming.transform(area, centred.translate(-(left + right) / 2, -(top + bottom) / 2))
@@ -69,6 +76,7 @@ export function createViewport(frame: HTMLElement, world: HTMLElement, listener:
   }
   return {
     fit,
+    isMoved: () => isMoved,
     by: (factor) => {
       zooming.scaleBy(area, factor)
       isMoved = true

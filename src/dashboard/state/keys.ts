@@ -13,13 +13,18 @@ export const keyHelp: readonly (readonly [key: string, text: string])[] = [
   ['L', 'Back to the present'],
   ['M', 'Map, or by host'],
   ['E', 'Edit the topology, and draw on the map'],
+  ['F2 Del', 'Rename or delete the selected node or link'],
+  ['Ctrl-Z Ctrl-Y', 'Undo or redo an edit'],
   ['+ - 0', 'Zoom in, zoom out, fit'],
   ['T', 'Light or dark'],
   ['Esc', 'Close, or select nothing']
 ]
 
-/** Calls the handler of a pressed key, unless the user is typing text. Keys have the names of `KeyboardEvent.key`. */
-export function useKeys(handlers: Readonly<Record<string, () => void>>): void {
+/**
+ * Calls the handler of a pressed key, unless the user is typing text. Keys have the names of `KeyboardEvent.key`, or such
+ * as `Ctrl-z` and `Ctrl-Shift-z`, which also work in the text of the topology.
+ */
+export function useKeys(handlers: Readonly<Record<string, (event: KeyboardEvent) => void>>): void {
   const current = useRef(handlers)
   current.current = handlers
   const isShown = useContext(ChosenPage).page === 'violins'
@@ -27,20 +32,20 @@ export function useKeys(handlers: Readonly<Record<string, () => void>>): void {
     if (!isShown) return
     const pressed = (event: KeyboardEvent): void => {
       const target = event.target as HTMLElement
-      const isTyping =
-        target instanceof HTMLInputElement ||
-        target instanceof HTMLSelectElement ||
-        target.shadowRoot !== null
-      if (event.ctrlKey || event.metaKey || event.altKey || (isTyping && event.key !== 'Escape')) return
-      if (event.key.startsWith('Arrow')) {
+      const isCommand = event.ctrlKey || event.metaKey
+      const isTyping = target.matches('input, select, textarea') || (target.shadowRoot !== null && !isCommand)
+      if (event.altKey || ((isTyping || event.defaultPrevented) && event.key !== 'Escape')) return
+      const prefix = isCommand ? `Ctrl-${event.shiftKey ? 'Shift-' : ''}` : ''
+      const key = prefix + (event.key.length === 1 ? event.key.toLowerCase() : event.key)
+      if (key.startsWith('Arrow')) {
         if (focusNeighbour(event.key)) event.preventDefault()
         return
       }
-      const handler = current.current[event.key.length === 1 ? event.key.toLowerCase() : event.key]
+      const handler = current.current[key]
       if (handler === undefined) return
       event.preventDefault()
       if (event.key === 'Escape') target.blur()
-      handler()
+      handler(event)
     }
     addEventListener('keydown', pressed)
     return () => removeEventListener('keydown', pressed)

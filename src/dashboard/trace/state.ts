@@ -65,7 +65,9 @@ export function useTracing(
     void send({ ...form, to: selected })
   }, [selected, isOpen])
   const toggle = (): void => {
-    if (!isOpen && selected !== null) change({ from: '', to: '' })
+    // The next two clicks are the ends, whatever was chosen before.
+    if (!isOpen) select(null)
+    if (form.to === '') change({ from: '' })
     setOpen(!isOpen)
   }
   const highlight = useMemo(() => {

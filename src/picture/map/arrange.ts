@@ -74,7 +74,7 @@ function costOf(points: readonly Point[], neighbours: readonly (readonly number[
   return Math.log(Math.max(width, height) + height / 4 + hop.x) + 0.5 * slant
 }
 
-function span(points: readonly Point[], axis: keyof Point): number {
+export function span(points: readonly Point[], axis: keyof Point): number {
   const values = points.map((point) => point[axis])
   return Math.max(...values) - Math.min(...values)
 }

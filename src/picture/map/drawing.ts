@@ -1,5 +1,4 @@
 /** Computes the lines of a map, and places its labels so that they do not cover each other. Pure. */
-import { describeLink, isCut } from '../conditions.ts'
 import {
   type Graph,
   type MapLink,
@@ -10,30 +9,31 @@ import {
   tile,
   tileBlock
 } from './graph.ts'
+import { middleSize, nameSize, portSize, statesOf } from './label-sizes.ts'
+import { around, type Box, type Label, type LabelRequest, Room } from './room.ts'
 
-/** Half the size of the symbol of a node. */
-const radius = 22
-/** Width of a character, and height of a line, of the labels of links. */
-const letter = { x: 6.4, y: 14 }
-/** Characters of a rate, which changes too often to be measured. */
-const rateLength = 10
+/** Half the size of the symbol of a node, with the ring of a selection. */
+const radius = 26
 /** Distance between the middles of parallel links. */
 const parallelGap = 64
-const cellSize = 6
-const maxLabelled = 24
+/** Most nodes of a map that shows all labels at every zoom. */
+const maxLabelled = 30
 const maxSided = 70
 
 /** Directions in which the name of a node can stand, in order of preference. */
-const sides = { below: [0, 1], above: [0, -1], right: [1, 0], left: [-1, 0] } as const
-type Side = keyof typeof sides
+const sides = [
+  [0, 1],
+  [0, -1],
+  [1, 0],
+  [-1, 0],
+  [1, 1],
+  [-1, 1],
+  [1, -1],
+  [-1, -1]
+] as const
 
 export interface DrawnNode extends MapNode, Point {
-  readonly side: Side
-}
-
-export interface Label extends Point {
-  /** It would cover another label. */
-  readonly isCrowded: boolean
+  readonly label: Label
 }
 
 export interface DrawnLink extends MapLink {
@@ -43,19 +43,12 @@ export interface DrawnLink extends MapLink {
   readonly ends: readonly (Label & { readonly port: Port })[]
 }
 
-export interface Box {
-  readonly left: number
-  readonly top: number
-  readonly right: number
-  readonly bottom: number
-}
-
 export interface Drawing {
   readonly nodes: readonly DrawnNode[]
   readonly links: readonly DrawnLink[]
   readonly bounds: Box
-  /** The labels of so many links would hide the shape of the whole network. */
-  readonly isDense: boolean
+  /** The factor by which names and warnings may grow, to stay readable at a small zoom. */
+  readonly growth: number
 }
 
 interface Curve {
@@ -66,44 +59,51 @@ interface Curve {
   readonly at: (share: number) => Point
 }
 
-export function drawMap(graph: Graph, places: Places): Drawing {
+/** Returns whether all labels together would hide the shape of the network. Such a map hides its crowded ones. */
+export function isDense({ nodes }: Graph): boolean {
+  return nodes.length > maxLabelled
+}
+
+/** `drop`: the machine or vLAN that has dropped a probe. */
+export function drawMap(graph: Graph, places: Places, drop: string | null = null): Drawing {
+  return drawIn(new Room(!isDense(graph)), graph, places, drop)
+}
+
+/** Returns the share of the labels that have no room beside their node or link. */
+export function crowdedShare(graph: Graph, places: Places): number {
+  const labels = labelsOf(drawIn(new Room(false), graph, places, null))
+  return labels.filter(({ isCrowded }) => isCrowded).length / labels.length
+}
+
+function labelsOf({ nodes, links }: Drawing): Label[] {
+  return [...nodes.map(({ label }) => label), ...links.flatMap(({ middle, ends }) => [middle, ...ends])]
+}
+
+function drawIn(room: Room, graph: Graph, places: Places, drop: string | null): Drawing {
+  const count = graph.nodes.length
+  const growth = count > maxLabelled / 2 ? 1.3 : 1
   const curves = curvesOf(graph.links, places)
-  const leaving = Map.groupBy(
-    curves.flatMap(({ link, at }) => [
-      { id: link.from, towards: at(0.1) },
-      { id: link.to, towards: at(0.9) }
-    ]),
-    ({ id }) => id
-  )
-  const nodes = graph.nodes.map((node): DrawnNode => {
-    const place = places.get(node.id) as Point
-    const towards = (leaving.get(node.id) ?? []).map((one) => one.towards)
-    // Among many nodes, names on different sides would meet.
-    const side = graph.nodes.length > maxSided ? 'below' : freeSide(place, towards)
-    return { ...node, ...place, side: node.tiles.length > 0 ? 'above' : side }
-  })
-  const boxes = nodes.flatMap(boxesOf)
-  const taken = new Set(boxes.flatMap(cellsOf))
-  const label = (size: Point, spots: readonly Point[]): Label => {
-    const free = spots.find((spot) => !cellsOf(around(spot, size)).some((cell) => taken.has(cell)))
-    if (free !== undefined) for (const cell of cellsOf(around(free, size))) taken.add(cell)
-    return { ...(free ?? (spots[0] as Point)), isCrowded: free === undefined }
+  const placed = graph.nodes.map((node) => ({ ...node, ...(places.get(node.id) as Point) }))
+  for (const box of placed.flatMap(boxesOf)) room.take(box)
+  // Among many nodes, names that avoid the lines would meet when they grow.
+  for (const { link, at, length } of count > maxSided ? [] : curves)
+    for (let way = radius; way < length - radius; way += Math.max(10, length / 60))
+      room.markLine(at(way / length), link.id)
+  const nodes = placed.map((node) => ({
+    ...node,
+    label: room.place(besideNode(node, nameSize(node, growth, node.name === drop)))
+  }))
+  const middleOf = (curve: Curve): Label => {
+    const size = middleSize(curve.link, growth, curve.link.lan === drop)
+    return room.place(alongLink(curve, size, [0.5, 0.44, 0.56, 0.38, 0.62, 0.3, 0.7]))
   }
-  const middleOf = ({ link, at }: Curve): Label =>
-    label(middleSize(link), [0.5, 0.42, 0.58, 0.34, 0.66].map(at))
   // Cuts and conditions get their room first, then the interfaces, then subnets and rates.
   const urgent = curves.map((curve) => (statesOf(curve.link).length > 0 ? middleOf(curve) : null))
-  const ends = curves.map(({ link, at, length }) =>
-    link.ports.map((port, end) => {
-      const shares = [42, 50, 58, 68, 80, 96].map((distance) => Math.min(0.45, distance / length))
-      const size = { x: `${port.nic} ${port.address}`.trim().length * letter.x + 2, y: letter.y }
-      return {
-        port,
-        ...label(
-          size,
-          shares.map((share) => at(end === 0 ? share : 1 - share))
-        )
-      }
+  const ends = curves.map((curve) =>
+    curve.link.ports.map((port, end) => {
+      const near = [38, 46, 54, 62, 74, 90, 110].map((way) => Math.min(0.42, way / curve.length))
+      const shares = near.map((share) => (end === 0 ? share : 1 - share))
+      return { port, ...room.place(alongLink(curve, portSize(port), shares)) }
     })
   )
   const links = curves.map((curve, index): DrawnLink => ({
@@ -112,21 +112,32 @@ export function drawMap(graph: Graph, places: Places): Drawing {
     middle: urgent[index] ?? middleOf(curve),
     ends: ends[index] ?? []
   }))
-  return { nodes, links, bounds: boundsOf(boxes), isDense: links.length > maxLabelled }
+  return { nodes, links, bounds: boundsOf(room.boxes), growth: isDense(graph) ? 2.2 : growth }
 }
 
-/** Returns the cut of a link, or else the conditions of each of its vNICs. */
-export function statesOf({ ports }: MapLink): string[] {
-  const cut = ports.find(({ link }) => isCut(link))
-  return (cut === undefined ? ports : [cut])
-    .map(({ link }) => describeLink(link))
-    .filter((text) => text !== '')
+function besideNode({ x, y }: Point, size: Point): LabelRequest {
+  const spots = sides.map(([dx, dy]) => ({
+    x: x + dx * Math.ceil((dy === 0 ? radius : radius / 2) + size.x / 2),
+    y: y + dy * Math.ceil(radius + size.y / 2)
+  }))
+  return { size, anchor: { x, y }, spots }
 }
 
-function middleSize(link: MapLink): Point {
-  const lines = [link.subnet, ...statesOf(link).flatMap((text) => text.split(', '))].filter(Boolean)
-  const length = Math.max(rateLength, ...lines.map((line) => line.length))
-  return { x: length * letter.x, y: (lines.length + 1) * letter.y }
+/** Returns spots at shares of the way: first on the line, then on either side of it. */
+function alongLink({ link, at, length }: Curve, size: Point, shares: readonly number[]): LabelRequest {
+  const normal = { x: (at(0).y - at(1).y) / length, y: (at(1).x - at(0).x) / length }
+  const aside = (Math.abs(normal.x) * size.x + Math.abs(normal.y) * size.y) / 2 + 1
+  const points = shares.map(at)
+  // The second distance clears the labels that stand on the line.
+  const beside = [aside, aside + 9].flatMap((distance) =>
+    points.flatMap(({ x, y }) =>
+      [-distance, distance].map((by) => ({
+        x: Math.round(x + normal.x * by),
+        y: Math.round(y + normal.y * by)
+      }))
+    )
+  )
+  return { size, anchor: points[0] as Point, spots: [...points, ...beside], link: link.id }
 }
 
 /** Returns a straight line for each link, and arcs for links between the same nodes. */
@@ -149,45 +160,13 @@ function curvesOf(links: readonly MapLink[], places: Places): Curve[] {
   )
 }
 
-/** Returns the first side of a node that no link passes, or else the one farthest from its links. */
-function freeSide(place: Point, towards: readonly Point[]): Side {
-  const closeness = (side: Side): number =>
-    Math.max(
-      0.3,
-      ...towards.map(({ x, y }) => {
-        const [dx, dy] = [x - place.x, y - place.y]
-        return (dx * sides[side][0] + dy * sides[side][1]) / (Math.hypot(dx, dy) || 1)
-      })
-    )
-  return (Object.keys(sides) as Side[]).reduce((best, side) =>
-    closeness(side) < closeness(best) ? side : best
-  )
-}
-
-/** Returns the boxes of the symbol, the name and the tiles of a node. */
-function boxesOf(node: DrawnNode): Box[] {
-  const { x, y, name, detail, side } = node
-  const text = { x: Math.max(name.length * 8.5, detail.length * letter.x), y: detail === '' ? 16 : 30 }
-  const [dx, dy] = sides[side]
+/** Returns the boxes of the symbol and the tiles of a node. */
+function boxesOf(node: MapNode & Point): Box[] {
   const { width, height } = tileBlock(node)
   return [
-    around(node, { x: 2 * radius + 8, y: 2 * radius }),
-    around({ x: x + dx * (radius + text.x / 2), y: y + dy * (radius + text.y / 2) }, text),
-    around({ x, y: y + (height === 0 ? 0 : tile.top + height / 2) }, { x: width, y: height })
+    around(node, { x: 2 * radius, y: 2 * radius }),
+    around({ x: node.x, y: node.y + tile.top + height / 2 }, { x: width, y: height })
   ]
-}
-
-function around({ x, y }: Point, size: Point): Box {
-  return { left: x - size.x / 2, right: x + size.x / 2, top: y - size.y / 2, bottom: y + size.y / 2 }
-}
-
-/** Returns the cells of a grid that a box covers. A grid keeps the search for free room linear. */
-function cellsOf({ left, top, right, bottom }: Box): number[] {
-  const cells: number[] = []
-  for (let x = Math.round(left / cellSize); x < Math.round(right / cellSize); x++)
-    for (let y = Math.round(top / cellSize); y < Math.round(bottom / cellSize); y++)
-      cells.push(x * 65_536 + y)
-  return cells
 }
 
 function boundsOf([first = { left: 0, top: 0, right: 0, bottom: 0 }, ...others]: readonly Box[]): Box {

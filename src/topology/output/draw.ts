@@ -41,12 +41,18 @@ export function withLink(text: string, topology: Topology, ends: readonly [strin
     topology.entities.filter(({ name, kind }) => name === end && kind !== 'jetway')
   )
   const lan = topology.lans.find(({ name }) => ends.includes(name))?.name
-  if (ends[0] === ends[1] || machines.length !== (lan === undefined ? 2 : 1))
-    throw new ViolinError(
-      'usage',
-      `${ends.join(' and ')} cannot be linked`,
-      'draw a link from a machine to another machine or to a switch'
+  const refusal = (reason: string, remedy: string): ViolinError =>
+    new ViolinError('usage', `${ends.join(' and ')} cannot be linked: ${reason}`, remedy)
+  if (ends[0] === ends[1]) throw refusal('a link needs two nodes', 'end it on another node')
+  if (ends.every((end) => topology.lans.some(({ name }) => name === end)))
+    throw refusal(
+      'each switch is a vLAN of its own',
+      'link both to a router, or link their machines to one switch'
     )
+  if (topology.entities.some(({ name, kind }) => kind === 'jetway' && ends.includes(name)))
+    throw refusal('a jetway has exactly one vLAN', 'link the machine to the switch of the jetway')
+  if (machines.length !== (lan === undefined ? 2 : 1))
+    throw refusal('the text does not have both', 'link machines and switches of the text')
   const added = lan === undefined ? withNode(text, topology, 'switch') : { text, name: lan }
   return { ...added, text: machines.reduce((before, one) => withNic(before, one, added.name), added.text) }
 }

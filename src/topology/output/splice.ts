@@ -4,11 +4,14 @@ import {
   isMap,
   isNode,
   isScalar,
+  isSeq,
+  isPair,
   type Node,
   type Pair,
   parseDocument,
   type YAMLMap
 } from 'yaml'
+import type { Path } from '../yaml/source.ts'
 
 /** The lines of an entry of a block map. */
 interface Lines {
@@ -68,6 +71,66 @@ export function rewrite(
   change(document, inner)
   const changed = document.toString({ lineWidth: 0, verifyAliasOrder: false })
   return text.slice(0, start) + changed.replaceAll(/^(?=.)/gm, indent) + text.slice(end)
+}
+
+/** Returns where an entry of a map or an item of a list begins and ends, without comments after it. */
+export function rangeOf(text: string, item: unknown): readonly [start: number, end: number] {
+  if (isPair(item)) {
+    const [start, keyEnd] = rangeOf(text, item.key)
+    const [valueStart, end] = rangeOf(text, item.value)
+    return [start, end > valueStart ? end : keyEnd + (text[keyEnd] === ':' ? 1 : 0)]
+  }
+  const [start = 0, end = 0] = (isNode(item) && item.range) || []
+  const isBlock = (isMap(item) || isSeq(item)) && item.flow !== true
+  return [
+    start,
+    isBlock ? rangeOf(text, item.items.at(-1))[1] : start + text.slice(start, end).trimEnd().length
+  ]
+}
+
+/** Returns the entry or the item at a path; undefined: the text does not spell it out. */
+export function itemAt(document: Document, path: Path): unknown {
+  const parent = document.getIn(path.slice(0, -1), true)
+  if (isSeq(parent)) return parent.items[Number(path.at(-1))]
+  return isMap(parent)
+    ? parent.items.find(({ key }) => isScalar(key) && key.value === path.at(-1))
+    : undefined
+}
+
+export function replaced(text: string, [start, end]: readonly [number, number], by: string): string {
+  return text.slice(0, start) + by + text.slice(end)
+}
+
+/** Puts several entries or items in the place of one. `copy` makes their texts from its text. */
+export function withCopies(text: string, path: Path, copy: (written: string) => readonly string[]): string {
+  const document = documentOf(text)
+  const range = rangeOf(text, itemAt(document, path))
+  const { flow } = document.getIn(path.slice(0, -1), true) as YAMLMap
+  const separator = flow === true ? ', ' : text.slice(text.lastIndexOf('\n', range[0]), range[0])
+  return replaced(text, range, copy(text.slice(...range)).join(separator))
+}
+
+/** Removes an entry or an item, if the text has it. Only the comments in its own lines go with it. */
+export function without(text: string, path: Path): string {
+  const document = documentOf(text)
+  const item = itemAt(document, path)
+  if (item === undefined) return text
+  const above = path.slice(0, -1)
+  const parent = document.getIn(above, true) as YAMLMap
+  const [start, end] = rangeOf(text, item)
+  const isOnly = parent.items.length === 1
+  if (parent.flow === true) {
+    if (isOnly) return isPair(item) ? replaced(text, rangeOf(text, parent), '{}') : without(text, above)
+    const [comma] = /^\s*,\s*/.exec(text.slice(end)) ?? []
+    if (comma !== undefined) return replaced(text, [start, end + comma.length], '')
+    return text.slice(0, start).replace(/, *$/, '') + text.slice(end)
+  }
+  const first = text.lastIndexOf('\n', isPair(item) ? start : text.lastIndexOf('-', start - 1)) + 1
+  const rest = replaced(text, [first, text.indexOf('\n', end) + 1 || text.length], '')
+  if (!isOnly) return rest
+  // A block cannot be empty.
+  const colon = text.indexOf(':', rangeOf(text, (itemAt(document, above) as Pair).key)[1])
+  return replaced(rest, [colon, colon + 1], isPair(item) ? ': {}' : ': []')
 }
 
 function linesOf(text: string, { key, value }: Pair): Lines {

@@ -19,10 +19,12 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { isAddress } from '#core/ip/address.ts'
-import type { Topology } from '#core/spec/spec.ts'
+import { maxNicsPerEntity, type Topology } from '#core/spec/spec.ts'
 import { type FileAccess, readerOf } from '#topology/files.ts'
 import type { ListFolder } from '#topology/local-files.ts'
 import { withLink, withNode } from '#topology/output/draw.ts'
+import { withoutParts } from '#topology/output/remove.ts'
+import { withName } from '#topology/output/rename.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseWithImages } from '#client/input/topology-file.ts'
@@ -46,7 +48,14 @@ const editRequest: z.ZodType<EditRequest> = z.strictObject({
   stroke: z
     .union([
       z.strictObject({ add: z.enum(['host', 'router', 'switch']) }),
-      z.strictObject({ link: z.tuple([name, name]) })
+      z.strictObject({ link: z.tuple([name, name]) }),
+      z.strictObject({ rename: name, to: name }),
+      z.strictObject({
+        remove: z
+          .array(name)
+          .min(1)
+          .max(maxNicsPerEntity + 1)
+      })
     ])
     .exactOptional()
 })
@@ -162,6 +171,8 @@ async function draw(editor: Editor, edit: EditRequest): Promise<EditAnswers['dra
     }
   }
   const topology = parse(text, 'the text has a mistake')
+  if ('rename' in stroke) return withName(text, access, stroke.rename, stroke.to)
+  if ('remove' in stroke) return { name: '', ...withoutParts(text, access, stroke.remove) }
   const drawn = 'add' in stroke ? withNode(text, topology, stroke.add) : withLink(text, topology, stroke.link)
   parse(drawn.text, 'not drawn')
   return drawn

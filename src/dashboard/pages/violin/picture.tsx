@@ -40,8 +40,21 @@ export function Picture(props: PictureProps): VNode {
   const edited = draft?.outline ?? null
   const outline = useMemo(() => (edited === null ? show : withAddresses(edited, show)), [edited, show])
   if (!view.isMap) return <ByHost {...props} />
+  const edit: Draft['draw'] = async (stroke) => {
+    const drawn = await props.draft.draw(stroke)
+    view.setEditing(true)
+    return drawn
+  }
+  const { isEdited, source } = props.draft
   return (
     <MapView
+      edit={
+        !isMine
+          ? `only an owner can edit ${show.name}; ask ${show.owner}`
+          : isPast
+            ? 'the past cannot be edited; choose Back to live'
+            : edit
+      }
       name={show.name}
       draw={draft?.source == null ? null : draft.draw}
       rates={isPast ? null : live.rates}
@@ -51,6 +64,7 @@ export function Picture(props: PictureProps): VNode {
     >
       {isMine && <button onClick={() => view.setEditing(true)}>Draw</button>}
       <button onClick={() => pick('')}>New VIOLIN</button>
+      {isEdited && source?.file !== undefined && <p class="broken">{`${source.file.path} is not saved`}</p>}
     </MapView>
   )
 }
