@@ -54,8 +54,10 @@ export function checkNetworking(
         `${entity.name} is not on ${entity.nat}`,
         `choose one of ${lanNamesOf(entity)}`
       )
-    const hasIpv4 = lansOf(topology.lans, entity).some(({ subnet }) => subnet !== undefined)
-    if (entity.multicast !== undefined && !hasIpv4 && !driverTraits[entity.driver].forwardsIpv6Multicast)
+    // A router without vNICs forwards nothing, as when its links are yet to be drawn.
+    const lacksIpv4 =
+      entity.nics.length > 0 && lansOf(topology.lans, entity).every(({ subnet }) => subnet === undefined)
+    if (entity.multicast !== undefined && lacksIpv4 && !driverTraits[entity.driver].forwardsIpv6Multicast)
       throw source.errorAt(
         [...path, 'multicast'],
         `${entity.name} has only IPv6, and the kernel of virtual machines forwards no IPv6 multicast`,

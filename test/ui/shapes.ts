@@ -1,5 +1,9 @@
 /** Networks with well-known shapes, for tests and pictures of the map. */
+import fc from 'fast-check'
 import type { Show } from '#api/results.ts'
+import { parseTopology } from '#topology/parse.ts'
+import { seed } from '../seed.ts'
+import { examples } from '../topology/examples.ts'
 import { showOf } from './network.ts'
 
 const hosts = ['princeton', 'purdue', 'washington']
@@ -71,3 +75,49 @@ export const fatTree: Show = networkOf(
       .map((ends, index) => [ends.join('-'), [`10.0.${index}.0/30`, ...ends]])
   )
 )
+
+/** Returns the topologies of examples/ as they run. */
+export function exampleNetworks(): Show[] {
+  return examples.map(({ text, access }, index) => {
+    const { name, lans, entities } = parseTopology(text, { file: 'example', ...access })
+    const membersOf = (lan: string): string[] =>
+      entities.filter(({ nics }) => nics.some((nic) => nic.lan === lan)).map((one) => one.name)
+    return networkOf(
+      `${name}-${index}`,
+      Object.fromEntries(lans.map((lan) => [lan.name, [lan.subnet ?? '', ...membersOf(lan.name)]]))
+    )
+  })
+}
+
+/** Returns a network whose map has this number of nodes, with loops, parallel links, long names and conditions. */
+export function randomNetwork(nodes: number, variant = 0): Show {
+  const numbers = fc.sample(fc.noBias(fc.nat()), {
+    seed: seed * 10_000 + variant * 100 + nodes,
+    numRuns: 20 * nodes
+  })
+  const below = (limit: number): number => (numbers.pop() ?? 0) % limit
+  const routers = Array.from(
+    { length: 2 + below(Math.floor(nodes / 2)) },
+    (_, at) => `${below(4) === 0 ? 'amsterdam-gw' : 'r'}${at}`
+  )
+  const router = (limit = routers.length): string => routers[below(limit)] as string
+  const lans = routers
+    .slice(1)
+    .flatMap((name, at) => Array.from({ length: below(3) === 0 ? 2 : 1 }, () => [name, router(at + 1)]))
+  for (let left = nodes - routers.length; left > 0;) {
+    const length = Math.max(1, Math.min(left - 1, below(6)))
+    lans.push([
+      router(),
+      ...Array.from({ length }, (_, at) => `${below(4) === 0 ? 'www-mirror' : 'h'}${left - at}`)
+    ])
+    left -= length === 1 ? 1 : length + 1
+  }
+  const show = networkOf(
+    `random-${nodes}`,
+    Object.fromEntries(lans.map((members, at) => [`lan${at}`, [`192.168.${at}.0/24`, ...members]]))
+  )
+  return withLinks(show, {
+    [`${router()}:eth0`]: { delay: '20ms', jitter: '5ms', loss: '1%' },
+    [`${router()}:eth1`]: { down: 'true' }
+  })
+}

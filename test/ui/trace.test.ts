@@ -25,6 +25,8 @@ test('two clicks send a probe; the panel shows both layers, a drop and a refusal
     { width: 1280, height: 800 },
     stack
   )
+  // A selected machine is no end of the trace.
+  await page.click('[data-entity="r-dc"]')
   await page.click('header >> text=Trace')
   await page.click('[data-entity="alice"]')
   await page.waitForFunction('document.querySelector(".trace [name=from]").value === "alice"')

@@ -113,13 +113,23 @@ function NodeButton({ node, state, classes, show, marks, select }: NodeProps): V
         </span>
       )}
       {step !== undefined && <span class="badge step">{step}</span>}
-      <span class="naming" style={placeAt({ x: label.x - node.x, y: label.y - node.y })}>
+      <span class="naming" style={facingNode(label)}>
         <b>{name}</b>
         <small>{detail}</small>
         {marks.drop === name && <em>{dropText}</em>}
       </span>
     </button>
   )
+}
+
+/** Aligns a name with the edge of its room that faces the node, so that it grows away from the symbol. */
+function facingNode({ x, y, size, anchor }: Label): Record<string, string> {
+  const [dx, dy] = [Math.sign(x - anchor.x), Math.sign(y - anchor.y)]
+  return {
+    ...placeAt({ x: x - anchor.x - (dx * size.x) / 2, y: y - anchor.y - (dy * size.y) / 2 }),
+    translate: `${(dx - 1) * 50}% ${(dy - 1) * 50}%`,
+    justifyItems: dx === 0 ? 'center' : dx > 0 ? 'start' : 'end'
+  }
 }
 
 interface TilesProps {

@@ -81,7 +81,7 @@ function labelsOf({ nodes, links }: Drawing): Label[] {
 
 function drawIn(room: Room, graph: Graph, places: Places, drop: string | null): Drawing {
   const count = graph.nodes.length
-  const growth = count > maxLabelled / 2 ? 1.3 : 1
+  const growth = count > maxLabelled / 2 && !isDense(graph) ? 1.3 : 1
   const curves = curvesOf(graph.links, places)
   const placed = graph.nodes.map((node) => ({ ...node, ...(places.get(node.id) as Point) }))
   for (const box of placed.flatMap(boxesOf)) room.take(box)
@@ -97,11 +97,13 @@ function drawIn(room: Room, graph: Graph, places: Places, drop: string | null): 
     const size = middleSize(curve.link, growth, curve.link.lan === drop)
     return room.place(alongLink(curve, size, [0.5, 0.44, 0.56, 0.38, 0.62, 0.3, 0.7]))
   }
-  // Cuts and conditions get their room first, then the interfaces, then subnets and rates.
-  const urgent = curves.map((curve) => (statesOf(curve.link).length > 0 ? middleOf(curve) : null))
+  // Interfaces must be near their nodes, so they get room first. But a dense map always shows cuts and conditions.
+  const urgent = curves.map((curve) =>
+    isDense(graph) && statesOf(curve.link).length > 0 ? middleOf(curve) : null
+  )
   const ends = curves.map((curve) =>
     curve.link.ports.map((port, end) => {
-      const near = [38, 46, 54, 62, 74, 90, 110].map((way) => Math.min(0.42, way / curve.length))
+      const near = [38, 46, 54, 62, 74, 90, 110].map((way) => Math.min(0.4, way / curve.length))
       const shares = near.map((share) => (end === 0 ? share : 1 - share))
       return { port, ...room.place(alongLink(curve, portSize(port), shares)) }
     })
@@ -129,7 +131,7 @@ function alongLink({ link, at, length }: Curve, size: Point, shares: readonly nu
   const aside = (Math.abs(normal.x) * size.x + Math.abs(normal.y) * size.y) / 2 + 1
   const points = shares.map(at)
   // The second distance clears the labels that stand on the line.
-  const beside = [aside, aside + 9].flatMap((distance) =>
+  const beside = [aside, aside + 9 + 16 * Math.abs(normal.x)].flatMap((distance) =>
     points.flatMap(({ x, y }) =>
       [-distance, distance].map((by) => ({
         x: Math.round(x + normal.x * by),

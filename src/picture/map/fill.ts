@@ -14,7 +14,7 @@ const maxDistortion = 2.4
 const minNodeDistance = 84
 const maxCrowdedShare = 0.025
 /** A map is turned on its side only on a canvas below this aspect ratio, and only for this gain of zoom. */
-const turning = { aspect: 1.5, gain: 1.25 }
+const turning = { aspect: 1.5, gain: 1.1 }
 
 /** Returns the places with which the map has the largest zoom on a canvas of this size, px. */
 export function fillCanvas(graph: Graph, places: Places, canvas: Point): Places {

@@ -13,6 +13,7 @@ export interface Label extends Point {
   readonly isCrowded: boolean
   /** The point that it describes. */
   readonly anchor: Point
+  readonly size: Point
 }
 
 export interface LabelRequest {
@@ -71,7 +72,7 @@ export class Room {
       spots.find((spot) => isFree(spot) && this.#lines.isFree(around(spot, size), link)) ?? spots.find(isFree)
     const found = usual ?? (this.#movesCrowded ? nearest(anchor, isFree) : undefined)
     if (found !== undefined) this.take(around(found, size))
-    return { ...(found ?? spots[0] ?? anchor), anchor, isCrowded: usual === undefined }
+    return { ...(found ?? spots[0] ?? anchor), anchor, size, isCrowded: usual === undefined }
   }
 }
 

@@ -110,7 +110,7 @@ export function withCopies(text: string, path: Path, copy: (written: string) => 
   return replaced(text, range, copy(text.slice(...range)).join(separator))
 }
 
-/** Removes an entry or an item, if the text has it. Only the comments in its own lines go with it. */
+/** Removes an entry or an item, if the text has it, with the comments in its own lines. A list goes with its last item. */
 export function without(text: string, path: Path): string {
   const document = documentOf(text)
   const item = itemAt(document, path)
@@ -119,8 +119,9 @@ export function without(text: string, path: Path): string {
   const parent = document.getIn(above, true) as YAMLMap
   const [start, end] = rangeOf(text, item)
   const isOnly = parent.items.length === 1
+  if (isOnly && !isPair(item)) return without(text, above)
   if (parent.flow === true) {
-    if (isOnly) return isPair(item) ? replaced(text, rangeOf(text, parent), '{}') : without(text, above)
+    if (isOnly) return replaced(text, rangeOf(text, parent), '{}')
     const [comma] = /^\s*,\s*/.exec(text.slice(end)) ?? []
     if (comma !== undefined) return replaced(text, [start, end + comma.length], '')
     return text.slice(0, start).replace(/, *$/, '') + text.slice(end)
@@ -130,7 +131,7 @@ export function without(text: string, path: Path): string {
   if (!isOnly) return rest
   // A block cannot be empty.
   const colon = text.indexOf(':', rangeOf(text, (itemAt(document, above) as Pair).key)[1])
-  return replaced(rest, [colon, colon + 1], isPair(item) ? ': {}' : ': []')
+  return replaced(rest, [colon, colon + 1], ': {}')
 }
 
 function linesOf(text: string, { key, value }: Pair): Lines {
