@@ -18,7 +18,8 @@ const turning = { aspect: 1.5, gain: 1.1 }
 
 /** Returns the places with which the map has the largest zoom on a canvas of this size, px. */
 export function fillCanvas(graph: Graph, places: Places, canvas: Point): Places {
-  if (places.size < 2 || isDense(graph)) return places
+  // Tiles need the distances that they were arranged with.
+  if (places.size < 2 || isDense(graph) || graph.nodes.some(({ tiles }) => tiles.length > 0)) return places
   const turned = new Map([...places].map(([id, { x, y }]) => [id, { x: y, y: x }]))
   const mayTurn = canvas.x < canvas.y * turning.aspect
   for (let scale = maxFitScale; scale > minScale; scale *= 0.92) {
