@@ -11,6 +11,8 @@ const border = { x: 110, y: 100 }
 /** Limits of the stretch: along one axis, and of one axis against the other. */
 const maxStretch = 1.7
 const maxDistortion = 2.4
+/** With more links, the search would block the page for seconds. */
+const maxLinks = 120
 const minNodeDistance = 84
 const maxCrowdedShare = 0.025
 /** A map is turned on its side only on a canvas below this aspect ratio, and only for this gain of zoom. */
@@ -18,8 +20,9 @@ const turning = { aspect: 1.5, gain: 1.1 }
 
 /** Returns the places with which the map has the largest zoom on a canvas of this size, px. */
 export function fillCanvas(graph: Graph, places: Places, canvas: Point): Places {
+  if (places.size < 2 || isDense(graph) || graph.links.length > maxLinks) return places
   // Tiles need the distances that they were arranged with.
-  if (places.size < 2 || isDense(graph) || graph.nodes.some(({ tiles }) => tiles.length > 0)) return places
+  if (graph.nodes.some(({ tiles }) => tiles.length > 0)) return places
   const turned = new Map([...places].map(([id, { x, y }]) => [id, { x: y, y: x }]))
   const mayTurn = canvas.x < canvas.y * turning.aspect
   for (let scale = maxFitScale; scale > minScale; scale *= 0.92) {
