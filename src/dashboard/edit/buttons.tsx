@@ -1,11 +1,12 @@
 /** The buttons of the topology editor, and their keys. One that cannot act reports the reason. */
 import type { VNode } from 'preact'
+import { Action } from '../base/action.tsx'
 import { useKeys } from '../state/keys.ts'
 import { saveFile } from '../state/save-file.ts'
 import type { Draft } from './draft.ts'
 
 /** A text is the reason why the action is impossible now. */
-type Action = (() => void) | string
+type Command = (() => void) | string
 
 interface ButtonsProps {
   readonly draft: Draft
@@ -18,20 +19,15 @@ interface ButtonsProps {
 export function Buttons({ draft, changes, isNew, report }: ButtonsProps): VNode {
   const { source, isEdited, isApplying } = draft
   const hasFile = source?.file !== undefined
-  const whenIdle = (action: Action): Action => (isApplying ? 'Wait until the changes are applied' : action)
+  const whenIdle = (action: Command): Command => (isApplying ? 'Wait until the changes are applied' : action)
   const undo = whenIdle(draft.undo ?? 'There is no earlier edit')
   const redo = whenIdle(draft.redo ?? 'There is no later edit')
-  const run = (action: Action) => (): void => (typeof action === 'string' ? report(action) : action())
+  const run = (action: Command) => (): void => (typeof action === 'string' ? report(action) : action())
   useKeys({ 'Ctrl-z': run(undo), 'Ctrl-y': run(redo), 'Ctrl-Shift-z': run(redo) })
-  const button = (label: string, action: Action, style = ''): VNode => (
-    <button
-      class={style}
-      aria-disabled={typeof action === 'string'}
-      title={typeof action === 'string' ? action : ''}
-      onClick={run(action)}
-    >
+  const button = (label: string, action: Command, style = ''): VNode => (
+    <Action class={style} obstacle={typeof action === 'string' && action} onClick={run(action)}>
       {label}
-    </button>
+    </Action>
   )
   const apply = `${hasFile && isEdited ? 'Save and apply' : 'Apply'}${changes === 0 ? '' : ` ${changes}`}`
   return (
@@ -46,7 +42,7 @@ export function Buttons({ draft, changes, isNew, report }: ButtonsProps): VNode 
   )
 }
 
-function applyAction({ planned, isEdited, apply }: Draft, changes: number): Action {
+function applyAction({ planned, isEdited, apply }: Draft, changes: number): Command {
   if (planned === null) return isEdited ? 'The text is still being checked' : 'The text has no edits'
   if ('problem' in planned) return `The text has a mistake: ${planned.problem.message}`
   const { refused } = planned.plan
