@@ -1,7 +1,7 @@
 /** Locks on open files (flock(2)). The kernel releases a lock when its file is closed, also after a crash. */
 import { constants } from 'node:os'
 import { getSystemErrorName } from 'node:util'
-import { loadKoffi, loadLibc } from './libc.ts'
+import { lastErrno, loadLibc } from './libc.ts'
 
 const [LOCK_EX, LOCK_NB] = [2, 4]
 let flock: ((fd: number, operation: number) => unknown) | undefined
@@ -10,7 +10,7 @@ let flock: ((fd: number, operation: number) => unknown) | undefined
 export function tryLock(fd: number): boolean {
   flock ??= loadLibc().func('int flock(int fd, int operation)')
   if (flock(fd, LOCK_EX | LOCK_NB) === 0) return true
-  const number = loadKoffi().errno()
+  const number = lastErrno()
   if (number === constants.errno.EAGAIN) return false
   throw new Error(`flock: ${getSystemErrorName(-number)}`)
 }
