@@ -1650,6 +1650,10 @@ paths:
                             type: integer
                             minimum: 1
                             maximum: 9007199254740991
+                          unfinished:
+                            type: integer
+                            minimum: -9007199254740991
+                            maximum: 9007199254740991
                           cells:
                             type: object
                             propertyNames:

@@ -7,7 +7,7 @@ import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { Student } from '#core/class/class.ts'
 import type { Result } from '#core/class/results.ts'
-import { madeBy } from '#core/class/settings.ts'
+import { sourcesIn } from '#core/class/carry.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { getCopy, stateOf, StudentError } from './copies.ts'
@@ -98,8 +98,8 @@ async function lossesOf(service: Service, copy: Show, name: string): Promise<str
   )
   const state = await readMachine(service, copy.id, name, paths)
   const files = entity.files.map((file) => ({ ...file, data: state.get(`files${file.path}`) ?? file.data }))
-  const isMade = madeBy(await startOf(service, copy.id, { ...entity, files }))
-  const typed = settingsIn(state).flatMap((setting) => (isMade(setting) ? [] : setting.name))
+  const sourcesOf = sourcesIn(await startOf(service, copy.id, { ...entity, files }))
+  const typed = settingsIn(state).flatMap((setting) => (sourcesOf(setting).length > 0 ? [] : setting.name))
   return machine.keep ? typed : ['all changed files', ...typed]
 }
 

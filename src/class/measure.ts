@@ -13,6 +13,8 @@ import { readWork } from './work.ts'
 export interface Measuring extends Pick<NewResult, 'kind' | 'atMs'> {
   readonly checks: readonly Check[]
   readonly withWork: boolean
+  /** A faulty exercise can restart a machine again and again, which must not prevent its correction. */
+  readonly mayBoot?: boolean
   readonly maxDeadlineMs?: number | undefined
   readonly signal?: AbortSignal
 }
@@ -29,14 +31,14 @@ export async function measureCopy(
   student: Student,
   measuring: Measuring
 ): Promise<Measured> {
-  const { kind, atMs, checks, withWork, maxDeadlineMs, signal } = measuring
-  const copy = gradable(await getCopy(service, student))
+  const { kind, atMs, checks, withWork, mayBoot, maxDeadlineMs, signal } = measuring
+  const copy = gradable(await getCopy(service, student), mayBoot)
   const { work, notes } = withWork ? await readWork(service, copy) : { work: [], notes: [] }
   const request = { violin: copy.id, checks, ...(maxDeadlineMs === undefined ? {} : { maxDeadlineMs }) }
   const report = checks.length === 0 ? reportOf(copy.name, []) : await service.check(request, signal)
   signal?.throwIfAborted()
   // The checks also fail if a host is lost meanwhile.
-  const after = report.passed ? copy : gradable(await getCopy(service, student))
+  const after = report.passed ? copy : gradable(await getCopy(service, student), mayBoot)
   const faults = ownMachines(after).flatMap(({ name, state }) =>
     state === 'running' ? [] : `${name} is ${state}`
   )
@@ -45,10 +47,11 @@ export async function measureCopy(
 }
 
 /** Throws ViolinError `refused` if checks would fail for a reason that is not the student's work. */
-export function gradable(copy: Show): Show {
+export function gradable(copy: Show, mayBoot: boolean = false): Show {
   if (stateOf(copy).state === 'paused')
     throw new ViolinError('refused', 'the copy is paused', 'start it with `violin class resume`')
-  const absent = ownMachines(copy).find(({ state }) => !['running', 'stopped', 'failed'].includes(state))
+  const states = ['running', 'stopped', 'failed', ...(mayBoot ? ['pending', 'booting'] : [])]
+  const absent = ownMachines(copy).find(({ state }) => !states.includes(state))
   if (absent === undefined) return copy
   throw new ViolinError('refused', `${absent.name} is ${absent.state}`, `see \`violin show ${copy.name}\``)
 }

@@ -31,7 +31,11 @@ const packScript = String.raw`d=$(mktemp -d /run/violin-collect.XXXXXX) && cd "$
 trap 'rm -rf "$d"' EXIT
 save() { f=$1; shift; "$@" >"$f" 2>/dev/null; [ -s "$f" ] || rm "$f"; }
 save ${stateFiles.addresses} ip addr
-save ${stateFiles.routes} sh -c 'ip route; ip -6 route'
+save ${stateFiles.routes} sh -c 'ip route; ip -6 route; ip route show table all | grep " table " | grep -v " table local"'
+save ${stateFiles.rules} sh -c 'for f in -4 -6; do ip $f rule | sed "s/^/$f /"; done'
+save ${stateFiles.iptables} sh -c 'iptables -V | grep -qv nf_tables && for s in iptables-save ip6tables-save; do
+  $s || for t in filter nat mangle raw; do $s -t $t; done # A namespace may not list its tables.
+done'
 save ${stateFiles.forwarding} grep 1 /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv6/conf/all/forwarding
 save ${stateFiles.frr} vtysh -c 'show running-config'
 save ${stateFiles.firewall} nft list ruleset

@@ -3,6 +3,7 @@ import { existsSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { readFileAt } from '#client/base/user-file.ts'
+import { reportFileNote } from '#client/input/file-notes.ts'
 import type { ReadOptions } from '#client/input/topology-file.ts'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -30,7 +31,8 @@ export interface CurrentVersion {
   copyOf(student: Student): Topology
   /** Stores the class with this version. */
   store(): Promise<void>
-  /** Stores that a student's copy has this version. */
+  put(student: Student): Promise<void>
+  /** Stores that a student's copy has all of this version. */
   assign(student: Student, violin: string): Promise<void>
 }
 
@@ -45,6 +47,10 @@ export async function readCurrentVersion(
   const former = await readVersion(folder, last)
   // A restored host has the class, but perhaps not the teacher's files.
   const isLost = former !== null && !existsSync(stored.exercise.file)
+  if (isLost)
+    reportFileNote(
+      `${stored.exercise.file} is gone, so version ${last} applies; if it has moved: violin class update ${stored.name} FILE`
+    )
   const readCopy = isLost
     ? await storedReader(service, stored, former)
     : await copyReader(service, stored, images)
@@ -54,16 +60,18 @@ export async function readCurrentVersion(
   const number = former !== null && isSame(former, version, stored.students) ? last : last + 1
   let { students } = stored
   const writes = new SerialQueue()
+  const put = (student: Student): Promise<void> => {
+    students = students.map((one) => (one.id === student.id ? student : one))
+    return writes.coalesce(async () => void (await service.putClass({ content: { ...stored, students } })))
+  }
   return {
     number,
     copyOf: ({ id }) => copies.get(id) as Topology,
     async store() {
       await service.putClass({ content: stored, version: { number, data: await pack(version) } })
     },
-    async assign({ id }, violin) {
-      students = students.map((one) => (one.id === id ? { ...one, violin, version: number } : one))
-      await writes.coalesce(async () => void (await service.putClass({ content: { ...stored, students } })))
-    }
+    put,
+    assign: ({ unfinished: _, ...student }, violin) => put({ ...student, violin, version: number })
   }
 }
 

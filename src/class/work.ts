@@ -18,7 +18,8 @@ const maxHandInBytes: number = 2 ** 20
 /** Longest time for which one machine is asked. */
 export const machineTimeoutMs = 60_000
 
-const usualPaths = ['/etc/frr', '/etc/network/interfaces', firewallPath, dnsmasqPath]
+export const interfacesPath = '/etc/network/interfaces'
+const usualPaths = ['/etc/frr', interfacesPath, firewallPath, dnsmasqPath]
 
 export function configurationPaths({ entities }: Topology, entity: string): string[] {
   const own = findByName(entities, entity)?.files.map(({ path }) => path) ?? []

@@ -7,7 +7,7 @@ import { connectApi } from '#api/client.ts'
 import { courseworkOf } from '#class/coursework.ts'
 import { readClass } from '#store/classes/class-file.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { inside, meshOf, refused, succeeded } from './world.ts'
+import { inside, meshOf, refused, succeeded, until } from './world.ts'
 
 const lab = await meshOf('teacher')
 after(() => lab[Symbol.asyncDispose]())
@@ -20,7 +20,7 @@ const run = (...args: string[]) => teacher.runViolin(['class', ...args], { cwd }
 const sh = (machine: string, script: string) => inside(teacher, `ex-${machine}`, 'sh', '-ec', script)
 
 /** Each number changes an address of the topology and of a script, a file, and a line of FRR. */
-function writeExercise(number: number, points = 1): void {
+function writeExercise(number: number, points = 1, last = 'true'): void {
   write('r.conf', `! daemons: ospfd\nrouter ospf\n network 10.${number}.0.0/24 area 0\n`)
   write(
     'ex.violin.yaml',
@@ -28,8 +28,9 @@ function writeExercise(number: number, points = 1): void {
 driver: ${process.env['VIOLIN_TEST_DRIVER'] ?? 'netns'}
 lans: { l: { subnet: 10.0.0.0/24 } }
 hosts:
-  pc: { lan: l, ip: 10.0.0.1${number}, files: { /etc/answer: "version ${number}\\n" },
-    run: "ip addr add 10.5.0.${number}/24 dev eth0; ip route add 10.66.0.0/16 via 10.0.0.66" }
+  pc: { lan: l, ip: 10.0.0.1${number}, files: { /etc/answer: "version ${number}\\n",
+    /root/README: "ip addr add 10.7.0.2/24 dev eth0 is step ${number}\\n" },
+    run: "ip addr add 10.5.0.${number}/24 dev eth0; ip route add 10.66.0.0/16 via 10.0.0.66; ${last}" }
 routers:
   r: { nics: [{ lan: l, ip: 10.0.0.1 }], frr: r.conf }
 checks:
@@ -57,6 +58,7 @@ test('a restart would lose what was typed, and nothing that the exercise or a sa
   await sh(
     'ada/r',
     `vtysh -c conf -c 'router ospf' -c 'network 10.7.0.0/24 area 0' -c 'do write' -c 'redistribute connected'
+    iptables -A FORWARD -s 10.3.0.0/16 -j DROP; ip rule add from 10.3.0.0/16 table 7; ip route add default via 10.0.0.11 table 7
     nft 'add table ip own; add chain ip own in { type filter hook input priority 0; }; add rule ip own in tcp dport 23 counter drop'`
   )
   assert.deepEqual(
@@ -65,6 +67,9 @@ test('a restart would lose what was typed, and nothing that the exercise or a sa
       'the address 10.7.0.2/24 of eth0',
       'the route 10.8.0.0/16 via 10.7.0.1 dev eth0',
       'the forwarding of IPv4',
+      'the route default via 10.0.0.11 dev eth0 table 7',
+      'the rule "from 10.3.0.0/16 lookup 7" of IPv4',
+      'the rule "iptables -t filter -A FORWARD -s 10.3.0.0/16 -j DROP"',
       'the rules of table ip own',
       'the line "router ospf > redistribute connected" of FRR'
     ]
@@ -76,11 +81,13 @@ for (const number of [2, 3])
     writeExercise(number)
     const planned = await run('update', 'ex')
     refused(planned, /add --yes/)
+    assert.doesNotMatch(planned.stderr, /trash/)
     assert.match(
       planned.stderr,
       /for ada:.*restart +entity +pc.*pc keeps the student's \/etc\/answer.*for bob:/s
     )
-    succeeded(await run('update', 'ex', '--yes'))
+    const { stderr } = succeeded(await run('update', 'ex', '--yes'))
+    assert.equal(/via 10.0.0.11 .* an address that the correction removes/.test(stderr), number === 2)
     assert.equal(
       await sh('ada/pc', 'cat /etc/answer /etc/answer.new /proc/sys/net/ipv4/ip_forward'),
       `mine\nversion ${number}\n1`
@@ -97,7 +104,10 @@ for (const number of [2, 3])
       assert.deepEqual(await ospf('ada/r', command), ['redistribute', own, 'network 10.7.0.0/24'])
       assert.deepEqual(await ospf('bob/r', command), [own])
     }
-    assert.match(await sh('ada/r', 'nft list ruleset'), /dport 23/)
+    assert.match(
+      await sh('ada/r', 'nft list ruleset; iptables -S; ip rule; ip route show table 7'),
+      /dport 23.*-j DROP.*lookup 7.*default via/s
+    )
   })
 
 test('a corrected check restarts no machine, and counts only in updated copies', async () => {
@@ -111,6 +121,25 @@ test('a corrected check restarts no machine, and counts only in updated copies',
   const { stdout, stderr } = succeeded(await run('grade', 'ex'))
   assert.match(stdout, /ada +5\/5.*bob +0\/1/s)
   assert.match(stderr, /earlier checks/)
+})
+
+test('the work returns after an update that failed, and after one that was killed', async () => {
+  const args = ['update', 'ex', '--student', 'ada', '--yes']
+  writeExercise(3, 5, 'false')
+  refused(await run(...args), /not updated: ada/)
+  writeExercise(3, 4, 'touch /run/late; sleep 4')
+  const child = teacher.spawn(teacher.violinArgv('class', ...args))
+  await until(
+    'the restart',
+    () => teacher.runViolin(['exec', 'ex-ada/pc', '--', 'ls', '/run/late']),
+    ({ status }) => status === 0
+  )
+  child.kill('SIGKILL')
+  await teacher.violin('wait', 'ex-ada')
+  succeeded(await run(...args))
+  assert.deepEqual((await sh('ada/pc', 'ip route')).match(/^10\S+ via/gm), ['10.8.0.0/16 via'])
+  writeExercise(3, 2)
+  assert.match(succeeded(await run(...args)).stderr, /2\/2 right after the update; the 4\/4/)
 })
 
 test('a setting that cannot be made again fails the update of its copy', async () => {

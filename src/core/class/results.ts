@@ -36,6 +36,9 @@ export interface WorkFile {
   readonly data: Uint8Array
 }
 
+/** The file in the work before an update from which that update sets the typed settings again. */
+export const typedSettingsPath = 'typed-settings.json'
+
 export interface ResultChoice {
   readonly use: 'best' | 'last'
   /** Later results do not count. */
@@ -54,7 +57,10 @@ export function chooseResult(
   const results = all.filter((one) => one.atMs < beforeMs && one.checks === checks)
   const isHandIn = ({ kind }: Result): boolean => kind === 'hand-in'
   const ranked = results.toSorted(
-    (a, b) => shareOf(a.report) - shareOf(b.report) || Number(isHandIn(a)) - Number(isHandIn(b))
+    (a, b) =>
+      shareOf(a.report) - shareOf(b.report) ||
+      a.report.points - b.report.points ||
+      Number(isHandIn(a)) - Number(isHandIn(b))
   )
   return (use === 'last' ? results.findLast(isHandIn) : undefined) ?? ranked.at(-1) ?? null
 }

@@ -1,9 +1,11 @@
-/** Tells the settings that a student typed in a machine from those of the exercise. Pure. */
+/** Reads the network settings of a machine from the output of its commands. Pure. */
 
 /** The files of a student's work that have the output of commands. */
 export const stateFiles = {
   addresses: 'addresses.txt',
   routes: 'routes.txt',
+  rules: 'rules.txt',
+  iptables: 'running-iptables.conf',
   forwarding: 'forwarding.txt',
   frr: 'running-frr.conf',
   firewall: 'running-nftables.conf'
@@ -19,79 +21,17 @@ export interface Setting {
   readonly remove: readonly string[]
 }
 
-/** What a machine gets at each start. */
-export interface Start {
-  /** Its scripts and other files, and commands for what the topology sets. */
-  readonly lines: readonly string[]
-  readonly frr: string
-}
-
 /** Returns the settings of a machine in the order in which they can be made. `read` returns one of {@link stateFiles}. */
 export function settingsOf(read: (file: string) => string): Setting[] {
   return [
     ...addressesIn(read(stateFiles.addresses)),
     ...routesIn(read(stateFiles.routes)),
+    ...rulesIn(read(stateFiles.rules)),
+    ...iptablesIn(read(stateFiles.iptables)),
     ...forwardingIn(read(stateFiles.forwarding)),
     ...tablesIn(read(stateFiles.firewall)),
     ...frrLinesIn(read(stateFiles.frr))
   ]
-}
-
-const commandOf: Readonly<Record<'addresses' | 'routes' | 'forwarding', RegExp>> = {
-  addresses: /\bip( -\d)? a|ifconfig|address/,
-  routes: /\bip( -\d)? r|route|gateway/,
-  forwarding: /forward/
-}
-
-/** Returns a test for the settings that a start makes. It does not run scripts, so computed values count as typed. */
-export function madeBy(start: Start): (setting: Setting) => boolean {
-  const frr = new Set(frrLinesIn(start.frr).map(({ name }) => name))
-  const lines = start.lines.filter((line) => !/^\s*[#!]/.test(line))
-  const has = (line: string, word: string): boolean =>
-    line
-      .split(/[\s;'"]+/)
-      .some((one) => one === word || word.startsWith(`${one}/`) || one.startsWith(`${word}/`))
-  const text = compact(lines.join(''))
-  return ({ kind, name, words }) => {
-    // A file need not indent its blocks.
-    if (kind === 'frr') return frr.has(name) || frr.has(frrName(words))
-    if (kind === 'firewall') return words.every((rule) => text.includes(compact(rule)))
-    return lines.some((line) => commandOf[kind].test(line) && words.every((word) => has(line, word)))
-  }
-}
-
-export interface Carried {
-  /** The student's settings, without those that the correction withdraws. */
-  readonly kept: readonly Setting[]
-  readonly remove: readonly Setting[]
-  readonly add: readonly Setting[]
-}
-
-/** Returns the changes after an update that give a machine both its former settings and the correction. */
-export function carrySettings(
-  [before, after]: readonly [readonly Setting[], readonly Setting[]],
-  [former, next]: readonly [Start, Start],
-  keepsFrr: boolean
-): Carried {
-  const [wasMade, isMade] = [madeBy(former), madeBy(next)]
-  const isWithdrawn = (one: Setting): boolean => wasMade(one) && !isMade(one)
-  const kept = before.filter((one) => !isWithdrawn(one))
-  const deleted = without(after, before).filter(
-    (one) => one.kind !== 'firewall' && wasMade(one) && isMade(one)
-  )
-  // A machine that keeps the student's frr.conf has not loaded the corrected one.
-  const outdated = after.filter((one) => keepsFrr && one.kind === 'frr' && isWithdrawn(one))
-  const corrected = keepsFrr ? without(frrLinesIn(next.frr), frrLinesIn(former.frr)) : []
-  return {
-    kept,
-    remove: [...deleted, ...outdated].toReversed(),
-    add: without([...kept, ...corrected], after)
-  }
-}
-
-export function without(settings: readonly Setting[], others: readonly Setting[]): Setting[] {
-  const known = new Set(others.map(({ add }) => add.join(' ')))
-  return settings.filter(({ add }) => !known.has(add.join(' ')))
 }
 
 function* addressesIn(text: string): Generator<Setting> {
@@ -133,6 +73,49 @@ function routesIn(text: string): Setting[] {
     })
 }
 
+/** Each line begins with its family. Priorities depend on the other rules, so they are no part of a name. */
+function rulesIn(text: string): Setting[] {
+  const lines = text.matchAll(/^(-[46]) (?!0:|3276[67]:)(\d+):\s(?!.* proto )(.*)$/gm)
+  return Array.from(lines, ([, family = '', priority = '', rule = '']) => {
+    const rest = rule.trim().split(/\s+/)
+    return {
+      kind: 'rules',
+      name: `the rule "${rest.join(' ')}" of IPv${family.slice(1)}`,
+      words: rest.filter((word) => /\d/.test(word)),
+      add: ['ip', family, 'rule', 'add', 'priority', priority, ...rest],
+      remove: ['ip', family, 'rule', 'del', ...rest]
+    }
+  })
+}
+
+/** Reads the output of iptables-save, which quotes as a shell does. */
+function* iptablesIn(text: string): Generator<Setting> {
+  let [program, table, chain, position] = ['', '', '', 0]
+  const setting = (rule: string, remove: string, attempt?: string): Setting => {
+    const command = `${program} -t ${table}`
+    const values = rule.replaceAll(/(?:-m|--reject-with|--icmp-type) \S+/g, '').split(/[\s,"]+/)
+    return {
+      kind: 'iptables',
+      name: `the rule "${command} ${rule}"`,
+      words: values.filter((word) => /^\w/.test(word)),
+      add: ['sh', '-c', `${attempt === undefined ? '' : `${command} ${attempt} || `}${command} ${rule}`],
+      remove: ['sh', '-c', `${command} ${remove}`]
+    }
+  }
+  for (const line of text.split('\n')) {
+    const [first = '', second = '', ...rest] = line.split(' ')
+    program = /^# Generated by (ip6?tables)/.exec(line)?.[1] ?? program
+    if (first.startsWith('*')) [table, chain] = [first.slice(1), '']
+    if (first.startsWith(':') && second === '-') yield setting(`-N ${first.slice(1)}`, `-X ${first.slice(1)}`)
+    if (first.startsWith(':') && second === 'DROP')
+      yield setting(`-P ${first.slice(1)} DROP`, `-P ${first.slice(1)} ACCEPT`)
+    if (first !== '-A') continue
+    position = second === chain ? position + 1 : 1
+    chain = second
+    yield setting(line, `-D ${chain} ${rest.join(' ')}`, `-I ${chain} ${position} ${rest.join(' ')}`)
+  }
+}
+
 function forwardingIn(text: string): Setting[] {
   return Array.from(text.matchAll(/^(\/proc\/sys\/net\/ipv([46])[\w/]+):1$/gm), ([, path, family]) => ({
     kind: 'forwarding',
@@ -167,7 +150,7 @@ const frrFrame =
 /** FRR nests no deeper. */
 const maxFrrDepth = 8
 
-function frrLinesIn(text: string): Setting[] {
+export function frrLinesIn(text: string): Setting[] {
   let blocks: { readonly indent: number; readonly line: string }[] = []
   return text.split('\n').flatMap((written) => {
     const [indent, line] = [written.search(/\S/), written.trim().replaceAll(/\s+/g, ' ')]
@@ -183,10 +166,6 @@ function frrLinesIn(text: string): Setting[] {
   })
 }
 
-function frrName(path: readonly string[]): string {
+export function frrName(path: readonly string[]): string {
   return `the line "${path.join(' > ')}" of FRR`
-}
-
-function compact(text: string): string {
-  return text.replaceAll(/[\s;"{}]/g, '')
 }

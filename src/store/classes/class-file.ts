@@ -37,6 +37,7 @@ export const storedClass: z.ZodType<Class> = z.object({
       copy: validName,
       violin: z.string().nullable(),
       version: z.int().min(1).exactOptional(),
+      unfinished: z.int().exactOptional(),
       cells: z.record(z.string(), z.string()).exactOptional()
     })
   )

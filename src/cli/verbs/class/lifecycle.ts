@@ -13,6 +13,7 @@ import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './
 import { findCopy, getCopy } from '#class/copies.ts'
 import { applyCopy } from '#class/exercise.ts'
 import { lockClasses } from '#class/lock.ts'
+import { gradable } from '#class/measure.ts'
 import { readCurrentVersion } from '#class/versions.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { forEachCopy, type Outcome, reportOutcomes } from './outcomes.ts'
@@ -67,6 +68,8 @@ export const reset: Command<Context> = classCommand(
       await applyCopy(service, current.copyOf(student), timeout, warn, () =>
         current.assign(student, student.violin as string)
       )
+      // `apply` does not wait for a lost host.
+      gradable(await getCopy(service, student))
     })
   }
 )

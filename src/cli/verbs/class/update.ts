@@ -1,10 +1,10 @@
 import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
-import type { Warn } from '#class/copies.ts'
 import { lockClasses } from '#class/lock.ts'
-import { measureCopy } from '#class/measure.ts'
-import { applyUpdate, changesNetwork, type CopyUpdate, describeConflict, planUpdate } from '#class/update.ts'
-import { CopyVersions, type CurrentVersion, readCurrentVersion } from '#class/versions.ts'
+import { changesNetwork, type CopyUpdate, describeConflict, planUpdate } from '#class/update-plan.ts'
+import { updateCopy } from '#class/update.ts'
+import { CopyVersions, readCurrentVersion } from '#class/versions.ts'
+import type { PullPolicy } from '#client/input/lab-images.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
 import { imageSources } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -13,9 +13,11 @@ import { listFirst } from '#core/base/list-first.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
+import { ResultFiles } from '#store/classes/result-files.ts'
 import { paragraph, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../../base/context.ts'
-import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, pullFlag, yesFlag } from '../../base/flags.ts'
+import { noticeOnInterrupt } from '../../base/interruption.ts'
 import {
   assertExists,
   checksFlag,
@@ -28,6 +30,7 @@ import { forEachCopy, reportOutcomes } from './outcomes.ts'
 
 interface Flags extends JsonFlag, StudentFlag {
   readonly checks?: string
+  readonly pull: PullPolicy
   readonly timeout: number
   readonly yes?: boolean
 }
@@ -39,12 +42,13 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
   docs: {
     brief: 'Give the copies a corrected exercise, and keep the work',
     fullDescription:
-      'Shows the plan, and asks. It stores the points and configurations of each copy before it changes that copy. Edited files stay, and typed addresses, routes and rules of FRR and nftables are set again.'
+      'Shows the plan, and asks. It stores the points and configurations of each copy before it changes that copy. Edited files stay, and typed addresses, routes and rules of FRR and firewalls are set again.'
   },
   parameters: {
     flags: {
       ...checksFlag,
       ...studentFlag,
+      ...pullFlag,
       ...yesFlag,
       timeout: durationFlag('Longest time to wait for one copy', '120s'),
       ...jsonFlag
@@ -57,17 +61,26 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
       ]
     }
   },
-  async func({ checks, student: ids, timeout, yes = false, json }, name, file) {
+  async func({ checks, student: ids, pull, timeout, yes = false, json }, name, file) {
     await this.service.about({})
     await using _lock = await lockClasses(this.dir)
     const stored = withFiles(await readClass(this.dir, name), file, checks)
-    const current = await readCurrentVersion(this, stored, imageSources(this, 'missing', json === true))
+    const current = await readCurrentVersion(this, stored, imageSources(this, pull, json === true))
     const versions = new CopyVersions(this.service, classFolder(this.dir, name))
-    const outdated = chooseStudents(stored, ids).filter(({ version }) => version !== current.number)
-    const parts = { ...this, stored, current, versions, timeoutMs: timeout }
+    const outdated = chooseStudents(stored, ids).filter(
+      ({ version, unfinished }) => version !== current.number || unfinished !== undefined
+    )
+    const parts = {
+      ...this,
+      stored,
+      current,
+      versions,
+      results: new ResultFiles(classFolder(this.dir, name)),
+      timeoutMs: timeout
+    }
     const updates = new Map<Student, CopyUpdate>()
     const planned = await forEachCopy(outdated, `planning ${name}`, async (student) => {
-      updates.set(student, await plan(parts, student))
+      updates.set(student, await planUpdate(parts, student))
     })
     const students = outdated.filter((student) => updates.has(student))
     if (outdated.length === 0)
@@ -79,6 +92,10 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
       await confirm('Continue?', yes)
     }
     await current.store()
+    using _notice = noticeOnInterrupt(
+      `stopped updating ${name}`,
+      'repeat the command, so that the copies get their settings back'
+    )
     const done = await forEachCopy(students, `updating ${name}`, (student, warn) =>
       updateCopy(parts, student, warn)
     )
@@ -87,39 +104,9 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
 })
 
 function withFiles(stored: Class, file: string | undefined, checks: string | undefined): Class {
-  if (file !== undefined) assertExists(file)
+  if ((file ?? checks) !== undefined) assertExists(file ?? stored.exercise.file)
   const named = { ...(file && { file: resolve(file) }), ...(checks && { checks: resolve(checks) }) }
   return { ...stored, exercise: { ...stored.exercise, ...named } }
-}
-
-interface Parts extends Pick<Context, 'service'> {
-  readonly stored: Class
-  readonly current: CurrentVersion
-  readonly versions: CopyVersions
-  readonly timeoutMs: number
-}
-
-async function plan({ service, current, versions }: Parts, student: Student): Promise<CopyUpdate> {
-  return planUpdate(service, student, [await versions.topologyOf(student), current.copyOf(student)])
-}
-
-async function updateCopy(parts: Parts, student: Student, warn: Warn): Promise<void> {
-  const { service, stored, current, versions, timeoutMs } = parts
-  const checks = await versions.checksOf(stored, student)
-  const measured = await measureCopy(service, student, {
-    kind: 'grade',
-    atMs: Date.now(),
-    checks,
-    withWork: true
-  })
-  await service.addClassResult({ name: stored.name, ...measured })
-  // The student may have worked since the plan was shown.
-  const planned = await plan(parts, student)
-  await applyUpdate(service, planned, {
-    timeoutMs,
-    warn,
-    onSigned: () => current.assign(student, planned.copy.id)
-  })
 }
 
 /** Prints one plan for all students whose copies take the same steps. */
@@ -149,11 +136,14 @@ function reportPlans(
       (name) => !isDeepEqual(findByName(former, name), findByName(next, name))
     )
     if (changed.length > 0) say(`changed checks: ${listFirst(changed, maxNamed)}`)
+    for (const { kind, name, keptFiles } of one.steps)
+      if (kind === 'restart' && keptFiles === undefined)
+        say(`${name} can lose files that students have written`)
     for (const conflict of conflicts) say(describeConflict(conflict))
     reportLine('')
   }
   if ([...updates.values()].some(({ plan: one }) => one.steps.some(({ kind }) => kind === 'restart')))
     say(
-      'A restart keeps typed addresses, routes, forwarding and rules of FRR and nftables. Programs and other typed settings end.'
+      'A restart keeps typed addresses, routes, forwarding and rules of FRR and firewalls. Programs and other typed settings end.'
     )
 }
