@@ -138,7 +138,7 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
       ({ actor }) => runHere(actor, 'class collect ex').then(() => rm('ex.work', { recursive: true }))
     ],
     atTerminal('class serve ex --address 127.0.0.1', /Ctrl-C ends/, ctrlC),
-    ...ofClass('pause --yes', 'resume --yes', 'reset --yes', 'end --yes')
+    ...ofClass('pause --yes', 'resume --yes', 'update --yes', 'reset --yes', 'end --yes')
   ],
   'own host': [
     ...plain('hosts', 'list', 'upgrade --check', 'rename actor', 'drain --off'),
