@@ -188,6 +188,12 @@ describe('the map', { timeout: 120_000 }, () => {
     await page.click('button.main:has-text("Apply")')
     await page.waitForSelector(`${node('web')}.good`)
     assert.equal(await readFile(file, 'utf8'), text.replaceAll('pc', 'web'))
+    await page.click(node('r'))
+    await page.keyboard.press('?')
+    await page.waitForSelector('.help')
+    for (const key of ['Delete', 'Escape']) await page.keyboard.press(key)
+    await page.click('.panel >> text=Conditions…')
+    await page.press('.panel form button', 'Backspace')
     // The editor is closed now, and the first edit opens it.
     await page.click(node('web'))
     await page.keyboard.press('Delete')

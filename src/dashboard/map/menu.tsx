@@ -74,8 +74,8 @@ export function useMenu({ edit, edits, arrangement, selection, select }: MenuOpt
     }
   const pressed = ({ key, target }: KeyboardEvent): void => {
     const focused = target as Element
-    // In the dock, Delete closes a tab.
-    if (!focused.isConnected || focused.closest('footer') !== null) return
+    // In the dock, Delete closes a tab. A key in a form or over the help is not meant for the map either.
+    if (!focused.isConnected || focused.closest('footer, form') || document.querySelector('.help')) return
     const element = focused.closest('.node, .tile') ?? elementOf(graph, selection)
     const part = opened?.part ?? partAt(graph, element)
     if (part === null) return void edits.refuse('nothing is selected; click a node or a link first')
