@@ -248,5 +248,8 @@ describe('the map', { timeout: 120_000 }, () => {
     await page.click('text=Undo', { clickCount: 3 })
     await page.waitForSelector(node('h1'), { state: 'detached' })
     assert.doesNotMatch(await page.locator('.cm-content').innerText(), /h1|h2/)
+    await writeFile(file, `${text}  added: { lan: a }\n`)
+    await page.evaluate('dispatchEvent(new Event("focus"))')
+    await page.waitForSelector(node('added'))
   })
 })

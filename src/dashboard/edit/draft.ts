@@ -1,5 +1,5 @@
 /** The text that the user edits or draws, and what applying it would change. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type {
   EditAnswers,
   EditRequest,
@@ -181,8 +181,11 @@ function useSource({ violin, name, version, isOpen, report }: DraftOptions): Sou
     setRead(onDisk)
     change(text === onDisk.text ? null : { ...onDisk, text })
   }
-  // Undo can lead back to the text of the file.
+  // Undo can lead back to the text of the file, and the editor then follows that file again.
   const isSaved = read?.file !== undefined && read.text === source?.text
+  useLayoutEffect(() => {
+    if (isSaved && edited !== null) change(null)
+  }, [isSaved, edited])
   return { source, isEdited: edited !== null && !isSaved, latest, load, change, saved }
 }
 
