@@ -25,7 +25,7 @@ function writeExercise(number: number, points = 1, last = 'true'): void {
   write(
     'ex.violin.yaml',
     `name: ex
-driver: ${process.env['VIOLIN_TEST_DRIVER'] ?? 'netns'}
+driver: netns
 lans: { l: { subnet: 10.0.0.0/24 } }
 hosts:
   pc: { lan: l, ip: 10.0.0.1${number}, files: { /etc/answer: "version ${number}\\n",
