@@ -71,7 +71,10 @@ export async function readCurrentVersion(
       await service.putClass({ content: stored, version: { number, data: await pack(version) } })
     },
     put,
-    assign: ({ unfinished: _, ...student }, violin) => put({ ...student, violin, version: number })
+    assign(student, violin) {
+      const { unfinished: _, ...finished } = student
+      return put({ ...finished, violin, version: number })
+    }
   }
 }
 
