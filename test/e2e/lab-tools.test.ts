@@ -155,6 +155,17 @@ test('the bound folder of FRR follows the lab under the image `router`', async (
   assert.deepEqual([read('frr/daemons'), read('frr/vtysh.conf')], ['# for vtysh\nripd=yes\n', '! own\n'])
 })
 
+test("`apply` names the features of the kernel that the lab's own scripts would miss", async () => {
+  const add = 'ip link add red type vrf table 9'
+  mkdirSync(join(work, 'scripts'))
+  writeFileSync(join(work, 'scripts/configure.sh'), `#!/bin/sh\ndocker exec clab-needs-a ${add}\n`)
+  const output = await apply('needs', 'a: {}')
+  rmSync(join(work, 'scripts'), { recursive: true })
+  const hasVrfs = (await home.run(['unshare', '--net', ...add.split(' ')])).status === 0
+  assert.equal(/\(scripts\/configure.sh:2\): the kernel of p1 lacks VRFs/.test(output), !hasVrfs, output)
+  await remove(home, 'needs')
+})
+
 test('a script runs `docker exec` and `docker cp`', async () => {
   await apply('a-lab-whose-name-is-rather-long', 'First_Node: {}')
   const script = String.raw`PATH=$1:$PATH node=a-lab-whose-name-is-rather-long-First_Node

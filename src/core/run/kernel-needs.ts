@@ -10,7 +10,7 @@ import type { EntityFile, SpecEntity } from '../spec/spec.ts'
 /** Characters of a line that are searched. */
 const maxLine = 1_000
 /** Larger files are programs or data, and are not searched. */
-const maxFileBytes = 256 * 1024
+export const maxSearchedBytes: number = 256 * 1024
 /** Number of machines that one warning names. */
 const maxNames = 3
 
@@ -59,7 +59,7 @@ function fileLines({ path, data }: EntityFile): Line[] {
   const isFrr = /^\/etc\/frr\/\w+\.conf$/.test(path)
   const isScript =
     path.endsWith('.sh') || path === '/etc/network/interfaces' || latin1Text(data.subarray(0, 2)) === '#!'
-  if (!(isFrr || isScript) || data.length > maxFileBytes) return []
+  if (!(isFrr || isScript) || data.length > maxSearchedBytes) return []
   return latin1Text(data)
     .split('\n')
     .map((text, index) => ({ text, place: `${path}:${index + 1}`, language: isFrr ? 'frr' : 'command' }))

@@ -8,6 +8,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Images } from '../images/images.ts'
+import { readLabScripts } from './lab-scripts.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Host } from '../peers/host.ts'
 import { probeKernel } from '../peers/kernel-probe.ts'
@@ -43,13 +44,28 @@ export class KernelChecks {
   /** Returns the warnings. A host that does not answer, such as one with an older release, causes none. */
   async warningsOf(
     entities: readonly SpecEntity[],
-    hostOf: (entity: SpecEntity) => HostId
+    hostOf: (entity: SpecEntity) => HostId,
+    labFolder?: string
   ): Promise<string[]> {
-    const needing = entities
-      .map((entity) => ({ entity, needs: kernelNeedsOf(entity) }))
-      .filter(({ needs }) => needs.size > 0)
+    const own = entities.map((entity) => ({ entity, id: hostOf(entity), needs: kernelNeedsOf(entity) }))
+    const files = labFolder === undefined ? [] : await readLabScripts(labFolder)
+    const ofScripts = new Map(
+      [...kernelNeedsOf({ run: '', files })].filter(([name]) => !own.some(({ needs }) => needs.has(name)))
+    )
+    // A script can enter any machine, so one `netns` machine stands for all of its host.
+    const entered = new Map(
+      own.flatMap(({ entity, id }) => (entity.driver === 'netns' ? [[id, entity] as const] : []))
+    )
+    const needing = [
+      ...own,
+      ...Array.from(entered, ([id, entity]) => ({
+        id,
+        entity: { ...entity, name: 'a script of the lab' },
+        needs: ofScripts
+      }))
+    ].filter(({ needs }) => needs.size > 0)
     const placed = Array.from(
-      Map.groupBy(needing, ({ entity }) => hostOf(entity)),
+      Map.groupBy(needing, ({ id }) => id),
       async ([id, machines]) => {
         const gaps = await this.#gapsOf(id).catch(() => null)
         const host = this.#parts.peers.nameOf(id)

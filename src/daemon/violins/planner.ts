@@ -238,7 +238,7 @@ export class Planner {
       ...dnsWarnings(spec),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
-      ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))
+      ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder))
     ]
     return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
   }
