@@ -11,9 +11,11 @@ import { type ArchiveEntry, newcArchive } from './newc.ts'
 const wantedModules: ReadonlySet<string> = new Set(['virtio_console.ko', 'virtio_net.ko'])
 /** Files of src/guest (`guest/` beside the bundle), with their paths and modes in the image. */
 const guestFiles = [
-  ...['agent', 'first', 'login', 'requests', 'root', 'session', 'system', 'terminal'].map((name) => {
-    return { name, path: `lib/violin/${name}`, mode: 0o755 }
-  }),
+  ...['agent', 'first', 'load-module', 'login', 'requests', 'root', 'session', 'system', 'terminal'].map(
+    (name) => {
+      return { name, path: `lib/violin/${name}`, mode: 0o755 }
+    }
+  ),
   ...['fstab', 'inittab'].map((name) => ({ name, path: `etc/${name}`, mode: 0o644 }))
 ]
 

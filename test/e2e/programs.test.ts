@@ -35,6 +35,13 @@ function apply(words: string, section = 'hosts') {
   return home.runViolin(['apply', '-'], { input, cwd: work })
 }
 
+for (const image of ['router', 'web:1'])
+  test(`the names dummy0 and bond0 are free in a virtual machine: ${image}`, async (t) => {
+    removeAfter(t)
+    succeeded(await apply(`driver: ${vmDriver}, image: "${image}"`))
+    await sh('ip link add dummy0 type dummy; ip link add bond0 type bond; ip link add br0 type bridge')
+  })
+
 test('a virtual machine runs once the program of its image has started its processes, even if it then stays busy', async (t) => {
   removeAfter(t)
   const script =

@@ -58,7 +58,7 @@ export const kernelFeatures: Readonly<Record<string, KernelFeature>> = {
     probe: 'ip link add filter9 type bridge vlan_filtering 1'
   },
   vrf: { ...link('VRFs', 'vrf', 'vrf', 'table 9'), frr: /^vrf\s+(?!default\b)\S/ },
-  // These two modules create a device, whose name the script could not use.
+  // If a script loads them itself, these two modules create a device, whose name the script could not use.
   bond: { ...link('bonds', 'bond', 'bonding'), prepare: 'modprobe bonding; ip link del bond0' },
   dummy: { ...link('dummy devices', 'dummy'), prepare: 'modprobe dummy; ip link del dummy0' },
   veth: link('veth pairs', 'veth'),
