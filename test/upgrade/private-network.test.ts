@@ -101,7 +101,13 @@ test('a member of release 0.2.0 makes a join and a new name depend on the owner'
   await reachesOwner(h3)
   await reachesOwner(h2, ((await h1.json('network', 'show', 'home')) as NetworkShow).members[0]?.ipv6 ?? '')
   await h1.killAll()
-  refused(await h4.runViolin(joining(h4, h3)), /until violin is upgraded on h2, .* h1 cannot be reached/)
+  // With the invite, `network join` would keep trying for minutes.
+  await h4.violin(...joining(h4, h3).slice(1))
+  await h4.startDaemon()
+  refused(
+    await h4.runViolin(['network', 'join', 'home']),
+    /until violin is upgraded on h2, .* h1 cannot be reached/
+  )
   refused(await h3.runViolin(['rename', 'h3']), /the older release on h2 would keep the name cafe/)
   const { stdout, stderr } = succeeded(await h3.runViolin(['network', 'leave', 'home']))
   assert.match(stdout + stderr, /the older release on h2 lists this host until an owner signs/)
