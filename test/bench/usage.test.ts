@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { globSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { needs, nice, valuesOf, numberOption, numbersOption, word, words, json } from './usage.ts'
 
@@ -58,16 +58,11 @@ function run(file: string, ...args: string[]): Promise<readonly [number, string,
 }
 
 test('every bench tells its options, and ends at those that it has not before it measures', async () => {
-  const libraries = [
-    ...['guests.ts', 'iperf.ts', 'nebula.ts', 'one-host.ts', 'report.ts', 'tunnels.ts'],
-    ...['packet-end.ts', 'packet-stream.ts', 'two-hosts.ts', 'usage.ts', 'wireguard.ts']
-  ]
-  const benches = globSync('*.ts', { cwd: import.meta.dirname }).filter(
-    (name) => !name.endsWith('.test.ts') && !libraries.includes(name)
-  )
+  const script = readFileSync(`${import.meta.dirname}/../../bin/bench`, 'utf8')
+  const benches = (script.match(/(?<=^(?:names|studies)=')[^']+/gm) ?? []).flatMap((list) => list.split(' '))
   assert.ok(benches.length >= 7)
   for (const name of benches) {
-    const file = `${import.meta.dirname}/${name}`
+    const file = `${import.meta.dirname}/${name}.ts`
     const [helped, wrong] = await Promise.all([run(file, '--help'), run(file, '--nope')])
     assert.match(helped[1], /--json +one JSON document/, name)
     assert.deepEqual([helped[0], helped[2]], [0, ''], name)
