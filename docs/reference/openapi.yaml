@@ -1570,8 +1570,10 @@ paths:
   /putClass:
     post:
       operationId: putClass
-      summary: Stores the roster of a class, and first a version of its exercise, if the request has one
-      description: Stores the roster of a class, and first a version of its exercise, if the request has one.
+      summary: Stores the roster of a class, and first a version of its exercise or the records of a copy's
+        machines, if the request has them
+      description: Stores the roster of a class, and first a version of its exercise or the records of a copy's
+        machines, if the request has them.
       requestBody:
         required: true
         content:
@@ -1687,6 +1689,20 @@ paths:
                       pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
                   required:
                     - number
+                    - data
+                  additionalProperties: false
+                machines:
+                  type: object
+                  properties:
+                    student:
+                      type: string
+                    data:
+                      type: string
+                      format: base64
+                      contentEncoding: base64
+                      pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                  required:
+                    - student
                     - data
                   additionalProperties: false
               required:

@@ -7,8 +7,9 @@ import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { Student } from '#core/class/class.ts'
 import type { Result } from '#core/class/results.ts'
-import { sourcesIn } from '#core/class/carry.ts'
+import { type Baseline, unsavedChanges } from '#core/class/carry.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
+import { readMachineRecords } from '#store/classes/machine-records.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { getCopy, stateOf, StudentError } from './copies.ts'
 import { measureCopy } from './measure.ts'
@@ -69,7 +70,15 @@ export function courseworkOf(service: Service, dir: string, name: string): Cours
       const work = await files.workOf(student.id, result)
       return work.map(({ path, data }) => ({ path, text: Buffer.from(data).toString() }))
     },
-    losses: async (student, entity) => lossesOf(service, await openCopy(service, student, entity), entity),
+    async losses(student, entity) {
+      const copy = await openCopy(service, student, entity)
+      return lossesOf(
+        service,
+        copy,
+        entity,
+        (await readMachineRecords(folder, student.id)).get(entity)?.baseline
+      )
+    },
     async restart(student, entity) {
       const { id } = await openCopy(service, student, entity)
       await new Lifecycle({ service, isCopy: true }).restart({
@@ -89,7 +98,7 @@ async function openCopy(service: Service, student: Student, entity?: string): Pr
   throw new StudentError('the copy has no such machine', 'load the page again')
 }
 
-async function lossesOf(service: Service, copy: Show, name: string): Promise<string[]> {
+async function lossesOf(service: Service, copy: Show, name: string, baseline?: Baseline): Promise<string[]> {
   const entity = findByName((await service.topology({ name: copy.id })).entities, name)
   const machine = findByName(copy.entities, name)
   if (entity === undefined || machine?.state !== 'running') return []
@@ -98,8 +107,8 @@ async function lossesOf(service: Service, copy: Show, name: string): Promise<str
   )
   const state = await readMachine(service, copy.id, name, paths)
   const files = entity.files.map((file) => ({ ...file, data: state.get(`files${file.path}`) ?? file.data }))
-  const sourcesOf = sourcesIn(await startOf(service, copy.id, { ...entity, files }))
-  const typed = settingsIn(state).flatMap((setting) => (sourcesOf(setting).length > 0 ? [] : setting.name))
+  const start = await startOf(service, copy.id, { ...entity, files })
+  const typed = unsavedChanges({ settings: settingsIn(state), start }, baseline)
   return machine.keep ? typed : ['all changed files', ...typed]
 }
 

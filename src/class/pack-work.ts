@@ -15,7 +15,7 @@ export interface PackRequest {
 }
 
 /** Most bytes that one machine may send. */
-const maxCollectedBytes: number = 16 * 2 ** 20
+export const maxCollectedBytes: number = 16 * 2 ** 20
 /** Characters of standard error in which skipped entries are counted. */
 const keptErrorsLength = 65_536
 /** Start of a line on standard error that names a skipped entry. */
@@ -30,6 +30,10 @@ const skippedPrefix = 'violin-skipped: '
 const packScript = String.raw`d=$(mktemp -d /run/violin-collect.XXXXXX) && cd "$d" || exit 1
 trap 'rm -rf "$d"' EXIT
 save() { f=$1; shift; "$@" >"$f" 2>/dev/null; [ -s "$f" ] || rm "$f"; }
+save ${stateFiles.interfaces} sh -c 'ip -d link || { cd /sys/class/net && for n in *; do
+  ip link show dev "$n"; sed -n "s/^DEVTYPE=/    /p" "$n/uevent" # busybox prints no types.
+done; }'
+save ${stateFiles.queues} tc qdisc
 save ${stateFiles.addresses} ip addr
 save ${stateFiles.routes} sh -c 'ip route; ip -6 route; ip route show table all | grep " table " | grep -v " table local"'
 save ${stateFiles.rules} sh -c 'for f in -4 -6; do ip $f rule | sed "s/^/$f /"; done'
@@ -37,6 +41,7 @@ save ${stateFiles.iptables} sh -c 'iptables -V | grep -qv nf_tables && for s in 
   $s || for t in filter nat mangle raw; do $s -t $t; done # A namespace may not list its tables.
 done'
 save ${stateFiles.forwarding} grep 1 /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv6/conf/all/forwarding
+save ${stateFiles.names} grep . /etc/hosts /etc/resolv.conf
 save ${stateFiles.frr} vtysh -c 'show running-config'
 save ${stateFiles.firewall} nft list ruleset
 mkdir files none

@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { type Setting, settingsOf } from '#core/class/settings.ts'
-import type { Start } from '#core/class/carry.ts'
+import type { Start } from '#core/class/sources.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import { interfacesPath } from './work.ts'
@@ -24,11 +24,14 @@ export async function startOf(service: Service, violin: string, entity: Topology
     scripts.some((script) => script.includes(posix.basename(path)))
   for (const { path, data } of entity.files)
     if (isUsed(path) && data.length <= maxConfigurationBytes) texts.set(path, Buffer.from(data).toString())
-  const addresses = findByName(entities, entity.name)?.nics.flatMap(({ ips }) => ips) ?? []
+  const nics = findByName(entities, entity.name)?.nics ?? []
   const lines = [
-    ...addresses.map((address) => `address ${address}`),
+    ...nics.flatMap(({ name, ips }) => ips.map((address) => `address ${address} ${name}`)),
+    ...entities.flatMap((one) =>
+      one.nics.flatMap(({ ips }) => ips.map((address) => `name ${address} ${one.name}`))
+    ),
     ...(config?.routes ?? []).map(({ to, via }) => `route ${to} ${via}`),
-    ...(entity.kind === 'router' ? ['forward'] : []),
+    ...(entity.kind === 'router' ? ['forward ipv4 ipv6'] : []),
     ...[...scripts, ...texts.values()].flatMap((text) => text.split('\n'))
   ]
   return { lines, frr: texts.get(frrPath) ?? '' }

@@ -12,6 +12,7 @@ import type { Class, Student } from '#core/class/class.ts'
 import type { Check } from '#core/spec/check.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { classFolder } from '#store/classes/class-file.ts'
+import type { MachineRecords } from '#store/classes/machine-records.ts'
 import { pack } from '#store/classes/packed.ts'
 import {
   checksIn,
@@ -31,9 +32,9 @@ export interface CurrentVersion {
   copyOf(student: Student): Topology
   /** Stores the class with this version. */
   store(): Promise<void>
-  put(student: Student): Promise<void>
+  put(student: Student, records?: MachineRecords): Promise<void>
   /** Stores that a student's copy has all of this version. */
-  assign(student: Student, violin: string): Promise<void>
+  assign(student: Student, violin: string, records: MachineRecords): Promise<void>
 }
 
 /** Reads the exercise for all students, so a mistake shows before anything changes. Throws ViolinError. */
@@ -60,9 +61,10 @@ export async function readCurrentVersion(
   const number = former !== null && isSame(former, version, stored.students) ? last : last + 1
   let { students } = stored
   const writes = new SerialQueue()
-  const put = (student: Student): Promise<void> => {
+  const put = async (student: Student, records?: MachineRecords): Promise<void> => {
     students = students.map((one) => (one.id === student.id ? student : one))
-    return writes.coalesce(async () => void (await service.putClass({ content: { ...stored, students } })))
+    const machines = records && { machines: { student: student.id, data: await pack([...records]) } }
+    await writes.run(() => service.putClass({ content: { ...stored, students }, ...machines }))
   }
   return {
     number,
@@ -71,9 +73,9 @@ export async function readCurrentVersion(
       await service.putClass({ content: stored, version: { number, data: await pack(version) } })
     },
     put,
-    assign(student, violin) {
+    assign(student, violin, records) {
       const { unfinished: _, ...finished } = student
-      return put({ ...finished, violin, version: number })
+      return put({ ...finished, violin, version: number }, records)
     }
   }
 }

@@ -67,6 +67,7 @@ test('a restart would lose what was typed, and nothing that the exercise or a sa
       'the address 10.7.0.2/24 of eth0',
       'the route 10.8.0.0/16 via 10.7.0.1 dev eth0',
       'the forwarding of IPv4',
+      'the removal of the route 10.66.0.0/16 via 10.0.0.66 dev eth0',
       'the route default via 10.0.0.11 dev eth0 table 7',
       'the rule "from 10.3.0.0/16 lookup 7" of IPv4',
       'the rule "iptables -t filter -A FORWARD -s 10.3.0.0/16 -j DROP"',
@@ -143,11 +144,11 @@ test('the work returns after an update that failed, and after one that was kille
 })
 
 test('a setting that cannot be made again fails the update of its copy', async () => {
-  await sh('bob/r', 'ip link add br9 type bridge; ip addr add 10.9.0.1/24 dev br9')
+  await sh('bob/r', 'ip tuntap add tap9 mode tap; ip addr add 10.9.0.1/24 dev tap9')
   writeExercise(4)
   const outcome = await run('update', 'ex', '--student', 'bob', '--yes')
   refused(outcome, /not updated: bob/)
-  assert.match(outcome.stderr, /lacks the address 10.9.0.1\/24 of br9 in r/)
+  assert.match(outcome.stderr, /lacks the shutdown of tap9 in r, the address 10.9.0.1\/24 of tap9 in r/)
   succeeded(await run('collect', 'ex', '--student', 'bob', '--use', 'last'))
   succeeded(await teacher.run(['grep', '-q', '10.9.0.1', 'ex.work/bob/r/addresses.txt'], { cwd }))
 })

@@ -41,7 +41,8 @@ export const classRequests: {
 } = {
   putClass: z.strictObject({
     content: storedClass,
-    version: z.strictObject({ number: z.int().min(1), data }).exactOptional()
+    version: z.strictObject({ number: z.int().min(1), data }).exactOptional(),
+    machines: z.strictObject({ student: validName, data }).exactOptional()
   }),
   addClassResult: z.strictObject({
     name: validName,

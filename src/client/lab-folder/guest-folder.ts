@@ -31,7 +31,8 @@ const maxListBytes: number = 16 * 2 ** 20
 const maxArgumentBytes = 16_000
 
 /** Every machine has busybox there or in PATH. GNU tar would fail for a file that grows, such as a capture. */
-const enter = 'PATH=/usr/lib/violin/bin:/.tools:$PATH; cd "$1" || exit; shift'
+export const busyboxFirst = 'PATH=/usr/lib/violin/bin:/.tools:$PATH'
+const enter = `${busyboxFirst}; cd "$1" || exit; shift`
 const stampFormat = '%f %s %Y %z'
 /** A virtual machine cannot list a folder without these permissions, even as root. */
 const listable = 0o500

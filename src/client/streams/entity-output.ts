@@ -1,5 +1,5 @@
 /** Runs a command inside an entity and returns its output. */
-import { Writable } from 'node:stream'
+import { Readable, Writable } from 'node:stream'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { runSession } from './session.ts'
@@ -8,6 +8,7 @@ export interface OutputRequest {
   readonly violin: string
   readonly entity: string
   readonly argv: readonly string[]
+  readonly input?: string
   /** Longer output is rejected. */
   readonly maxBytes: number
   /** Standard error; absent: ignored. */
@@ -27,7 +28,8 @@ export async function readOutput(service: Service, request: OutputRequest): Prom
       next()
     }
   })
-  const status = await runSession(service, { violin, entity, argv }, { input: null, output, errors, signal })
+  const input = request.input ? Readable.from([Buffer.from(request.input)]) : null
+  const status = await runSession(service, { violin, entity, argv }, { input, output, errors, signal })
   if (status !== 0) return null
   if (bytes <= maxBytes) return Buffer.concat(chunks)
   throw new ViolinError(

@@ -1,84 +1,110 @@
-/** Tells the settings that a student typed from those of the exercise, and carries them through an update. Pure. */
-import { frrLinesIn, frrName, type Setting } from './settings.ts'
+/**
+ * Carries the settings of a student through an update. They are the difference between a machine and its *baseline*: the
+ * settings that it had when the exercise had started. Pure.
+ */
+import { type RuleOrder, ruleOrder } from './rule-order.ts'
+import type { Setting } from './settings.ts'
+import { sourcesIn, type Start } from './sources.ts'
 
-/** What a machine gets at each start. */
-export interface Start {
-  /** Of its scripts and services, with commands for what the topology sets. */
-  readonly lines: readonly string[]
-  readonly frr: string
-}
+export type Baseline = readonly Setting[]
 
 export interface MachineState {
   readonly settings: readonly Setting[]
   readonly start: Start
 }
 
-const commandOf: Readonly<Record<Exclude<Setting['kind'], 'frr' | 'firewall'>, RegExp>> = {
-  addresses: /\bip( -\d)? a|ifconfig|^address/,
-  routes: /\bip( -\d)? r|\broute |^gateway/,
-  rules: /\bip( -\d)? ru/,
-  forwarding: /forward/,
-  iptables: /ip6?tables/
+export interface Changes {
+  /** `sources`: the commands that may have made it after the baseline, such as those in the background of a script. */
+  readonly typed: readonly (Setting & { readonly sources: readonly string[] })[]
+  readonly deleted: readonly Setting[]
+  readonly rules: { readonly former: RuleOrder; readonly own: RuleOrder }
 }
 
-/**
- * Returns a function that finds the commands of a start which make a setting. It does not run scripts, so computed values
- * count as typed.
- */
-export function sourcesIn(start: Start): (setting: Setting) => string[] {
-  const frr = new Set(frrLinesIn(start.frr).map(({ name }) => name))
-  const commands = start.lines
-    .flatMap((line) => line.replace(/(?:^|\s)#.*|^\s*!.*/, '').split(/;|&&/))
-    .map((command) => command.trim())
-  const text = compact(commands.join(''))
-  const has = (command: string, word: string): boolean =>
-    command
-      .split(/[\s,'"]+/)
-      .some((one) => one === word || word.startsWith(`${one}/`) || one.startsWith(`${word}/`))
-  return ({ kind, name, words }) => {
-    // A file need not indent its blocks.
-    if (kind === 'frr') return frr.has(name) || frr.has(frrName(words)) ? [name] : []
-    if (kind === 'firewall') return words.every((rule) => text.includes(compact(rule))) ? [name] : []
-    return commands.filter((one) => commandOf[kind].test(one) && words.every((word) => has(one, word)))
-  }
+/** The work of a machine that an update has yet to return. */
+export interface PendingWork extends Changes {
+  /** The student had saved the configuration of FRR, which the correction replaces. */
+  readonly savesFrr: boolean
+  /** It has stored entries of shared folders. */
+  readonly hasLeftovers: boolean
+  /** Its kept files pass the trash under another name. `olderItems` were there before; null: it keeps no files. */
+  readonly renamed?: { readonly from: string; readonly olderItems: readonly string[] | null }
+}
+
+export interface MachineRecord {
+  /** Absent: it has not run yet, or release 0.3.0 started it. */
+  readonly baseline?: Baseline | undefined
+  readonly pending?: PendingWork
+}
+
+/** Without a baseline, the text of the start decides. That text cannot show a deletion, also not of a rule in a table. */
+export function changesOf({ settings, start }: MachineState, baseline: Baseline | undefined): Changes {
+  const sourcesOf = sourcesIn(start)
+  const given = baseline ?? settings.filter((one) => one.kind !== 'firewall' && sourcesOf(one).length > 0)
+  const spent = new Set(given.flatMap(sourcesOf))
+  const typed = without(settings, given).map((one) => ({
+    ...one,
+    sources: sourcesOf(one).filter((command) => !spent.has(command))
+  }))
+  // FRR prints nothing while it is stopped, and the host removes the names that are out of date.
+  const hasFrr = settings.some(({ kind }) => kind === 'frr')
+  const deleted = without(given, settings).filter((one) =>
+    one.kind === 'names' ? sourcesOf(one).length > 0 : hasFrr || one.kind !== 'frr'
+  )
+  return { typed, deleted, rules: { former: ruleOrder(given), own: ruleOrder(settings) } }
+}
+
+/** Names the changes that the next start would not make. */
+export function unsavedChanges(state: MachineState, baseline: Baseline | undefined): string[] {
+  const { typed, deleted } = changesOf(state, baseline)
+  const sourcesOf = sourcesIn(state.start)
+  // A saved table is the source of both its versions.
+  const added = typed.filter((one) => (one.kind === 'firewall' ? sourcesOf(one) : one.sources).length === 0)
+  const removed = deleted.filter((one) => one.kind !== 'firewall' && sourcesOf(one).length > 0)
+  return [...added.map(({ name }) => name), ...removed.map(({ name }) => `the removal of ${name}`)]
 }
 
 export interface Carried {
-  /** The student's settings, without those that the correction withdraws. */
+  /** The student's settings, without those whose command the correction withdraws. */
   readonly kept: readonly Setting[]
   readonly remove: readonly Setting[]
-  readonly add: readonly Setting[]
+  /** The settings of the corrected exercise. */
+  readonly given: readonly Setting[]
 }
 
-/**
- * Returns the changes after an update that give a machine both its former settings and the correction. `keepsFrr`: it has
- * loaded the student's frr.conf instead of the corrected one.
- */
-export function carrySettings(before: MachineState, after: MachineState, keepsFrr: boolean): Carried {
-  const [former, next] = [sourcesIn(before.start), sourcesIn(after.start)]
-  const isStillMade = (one: Setting): boolean => former(one).some((command) => next(one).includes(command))
-  const isWithdrawn = (one: Setting): boolean => former(one).length > 0 && !isStillMade(one)
-  const added = without(after.settings, before.settings)
-  // A table of the exercise to which the correction adds rules.
-  const isExtended = (one: Setting): boolean =>
-    isStillMade(one) && added.some((table) => table.name === one.name && former(table).length === 0)
-  const kept = before.settings.filter((one) => !isWithdrawn(one) && !isExtended(one))
-  const deleted = added.filter((one) => one.kind !== 'firewall' && isStillMade(one))
-  const outdated = after.settings.filter((one) => keepsFrr && one.kind === 'frr' && isWithdrawn(one))
-  const corrected = keepsFrr ? without(frrLinesIn(after.start.frr), frrLinesIn(before.start.frr)) : []
-  return {
-    kept,
-    remove: [...deleted, ...outdated].toReversed(),
-    add: without([...kept, ...corrected], after.settings)
-  }
+/** `after`: the machine with the correction, before it gets the student's settings. */
+export function carrySettings({ typed, deleted }: Changes, after: MachineState): Carried {
+  const sourcesOf = sourcesIn(after.start)
+  const head = [...typed, ...after.settings].flatMap(({ words }) => words).find(isBgpHead)
+  const kept = typed
+    .filter(
+      (one) => one.sources.length === 0 || sourcesOf(one).some((command) => one.sources.includes(command))
+    )
+    .map((one) => withAsNumber(head, one))
+  const remove = common(after.settings, deleted).toReversed()
+  return { kept, remove, given: without(after.settings, kept) }
+}
+
+/** A router has one AS number, so the student's lines follow a corrected one. */
+function withAsNumber(next: string | undefined, setting: Setting): Setting {
+  const former = setting.add.find(isBgpHead)
+  if (former === undefined || next === undefined) return setting
+  const add = setting.add.map((line) => (line === former ? next : line))
+  return { ...setting, name: setting.name.replace(former, next), add }
+}
+
+function isBgpHead(line: string): boolean {
+  return /^router bgp \d+$/.test(line)
+}
+
+export function common(settings: readonly Setting[], others: readonly Setting[]): Setting[] {
+  return without(settings, without(settings, others))
+}
+
+function keyOf({ kind, name, words }: Setting): string {
+  return [kind, name, ...(kind === 'firewall' ? words : [])].join(' ').trim()
 }
 
 export function without(settings: readonly Setting[], others: readonly Setting[]): Setting[] {
-  const keyOf = ({ name, words }: Setting): string => [name, ...words].join(' ')
   const known = new Set(others.map(keyOf))
   return settings.filter((one) => !known.has(keyOf(one)))
-}
-
-function compact(text: string): string {
-  return text.replaceAll(/[\s;"{}]/g, '')
 }

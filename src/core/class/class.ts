@@ -25,7 +25,7 @@ export interface Student {
   readonly violin: string | null
   /** The version of the exercise in the copy; absent: it has no copy, or one of release 0.3.0, which counts as version 0. */
   readonly version?: number
-  /** During an update: the number of the result with the settings that the copy must get back. */
+  /** The version of an update that has yet to return work to the copy. */
   readonly unfinished?: number
   /** The row of the roster, for the variables of the exercise and of its checks. Keys are as `asWord` returns them. */
   readonly cells?: Readonly<Record<string, string>>

@@ -36,9 +36,6 @@ export interface WorkFile {
   readonly data: Uint8Array
 }
 
-/** The file in the work before an update from which that update sets the typed settings again. */
-export const typedSettingsPath = 'typed-settings.json'
-
 export interface ResultChoice {
   readonly use: 'best' | 'last'
   /** Later results do not count. */

@@ -160,6 +160,11 @@ export function keptName(entity: string, since: number): string {
   return `${entity}.${since}`
 }
 
+/** In a machine: a file for each one that the host has installed, with its path. */
+export const stampsFolder = '/var/lib/violin/stamps'
+/** In a machine: a file that is newer than all those of its first image. Release 0.3.0 did not write it. */
+export const firstStartPath = '/var/lib/violin/first-start'
+
 /** Time for a machine to stop, and for the new host to take over after the last byte. Then the machine runs again. */
 export const holdTimeoutMs = 120_000
 /** Free space that machines with `keep:` leave on the disk of their host. */

@@ -52,6 +52,9 @@ export function hasFailedChange(warnings: readonly string[], version: number): b
   return warnings.some((text) => text.startsWith(failedChangeNotice(version)))
 }
 
+/** Ends the warning of a machine whose shared folder has other files from the topology. */
+export const sharedFolderNotice = 'before that folder began again'
+
 /** Returns whether the message of a `no-placement` error names a host with too little room. */
 export function namesFullHost(message: string): boolean {
   return /MiB free|is full/.test(message)

@@ -1,6 +1,7 @@
 /** Writes the classes of this host, one change at a time, and within their limits. */
+import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import type { ClassService } from '#api/classes/service.ts'
 import type { Request } from '#api/methods.ts'
 import { SerialQueue } from '#core/async/serial-queue.ts'
@@ -15,6 +16,7 @@ import {
   removeClass,
   writeClass
 } from '#store/classes/class-file.ts'
+import { machineRecordsFile } from '#store/classes/machine-records.ts'
 import { numberedFiles, numberOf } from '#store/classes/packed.ts'
 import { filesOfResult, resultsFolder } from '#store/classes/result-files.ts'
 import { versionFile } from '#store/classes/version-files.ts'
@@ -54,13 +56,15 @@ export class Classes {
       .finally(this.#changed)
   }
 
-  async #put({ content, version }: Request<'putClass'>): Promise<void> {
+  async #put({ content, version, machines }: Request<'putClass'>): Promise<void> {
     const folder = classFolder(this.#dir, content.name)
     // A new class must not inherit what an interrupted removal has left.
     if (!(await listClasses(this.#dir)).includes(content.name))
       await rm(folder, { recursive: true, force: true })
     if (version !== undefined)
       await this.#write([[versionFile(folder, version.number), version.data]], handInReserveBytes)
+    if (machines !== undefined)
+      await this.#write([[machineRecordsFile(folder, machines.student), machines.data]], handInReserveBytes)
     await writeClass(this.#dir, content)
   }
 
@@ -92,14 +96,18 @@ export class Classes {
     if (left.length === 0) return removeClass(this.#dir, name)
     // First, because a later student can get the same id.
     for (const id of students)
-      await rm(resultsFolder(classFolder(this.#dir, name), id), { recursive: true, force: true })
+      for (const pathOf of [resultsFolder, machineRecordsFile])
+        await rm(pathOf(classFolder(this.#dir, name), id), { recursive: true, force: true })
     await writeClass(this.#dir, { ...content, students: left })
   }
 
   async #write(files: readonly (readonly [string, Uint8Array])[], reservedBytes: number): Promise<void> {
     const root = classesFolder(this.#dir)
     this.#usedBytes ??= await storedBytes(root, await filesBelow(root))
-    const bytes = files.reduce((sum, [, data]) => sum + countedBytes(data.length), 0)
+    const replaced = files.flatMap(([path]) => (existsSync(path) ? relative(root, path) : []))
+    const bytes =
+      files.reduce((sum, [, data]) => sum + countedBytes(data.length), 0) -
+      (await storedBytes(root, replaced))
     if (this.#usedBytes + bytes > maxClassesBytes - reservedBytes)
       throw new ViolinError(
         'too-large',

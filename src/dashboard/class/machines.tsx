@@ -134,7 +134,7 @@ function RestartDialog({ student, entity, closed }: RestartProps): VNode {
           <li key={loss}>{loss}</li>
         ))}
         {problem !== '' && <li>all that is not saved in a file, which cannot be listed ({problem})</li>}
-        <li>other settings that you typed, such as bridges and queues</li>
+        <li>other settings that you typed, such as MTUs and those of sysctl</li>
         <li>the programs that you started, and its open consoles</li>
       </ul>
       <p class="dim">Hand-ins do not change.</p>

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { quote } from '#core/base/shell.ts'
+import { firstStartPath, stampsFolder } from '#core/files/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
@@ -21,11 +22,12 @@ const staging = '/run/violin/files'
  * deleted by the user, unless its place is in memory, as /run is. A checksum shows whether the user has edited the file.
  * At the first start, all other files are those of the image.
  */
-const functions = String.raw`stamps=/var/lib/violin/stamps
+const functions = String.raw`stamps=${stampsFolder}
 sums=/var/lib/violin/sums
 edits=
 [ -d $stamps ] && has_run=1 || has_run=
 mkdir -p $stamps $sums
+[ -n "$has_run" ] || : >${firstStartPath}
 put_aside() {
   [ -e "$1" ] || return 0
   if [ -z "$has_run" ] && is_kept "$1"; then rm -rf "$1"; return; fi

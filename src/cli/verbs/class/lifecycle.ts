@@ -11,7 +11,7 @@ import { ownMachines } from '#client/input/names.ts'
 import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { findCopy, getCopy } from '#class/copies.ts'
-import { applyCopy } from '#class/exercise.ts'
+import { startCopy } from '#class/start-copy.ts'
 import { lockClasses } from '#class/lock.ts'
 import { gradable } from '#class/measure.ts'
 import { readCurrentVersion } from '#class/versions.ts'
@@ -65,9 +65,7 @@ export const reset: Command<Context> = classCommand(
     await current.store()
     return await forEachCopy(students, `resetting ${name}`, async (student, warn) => {
       await power(service, student, 'stop', { reset: true, timeoutMs: timeout })
-      await applyCopy(service, current.copyOf(student), timeout, warn, () =>
-        current.assign(student, student.violin as string)
-      )
+      await startCopy(service, current, student, timeout, warn)
       // `apply` does not wait for a lost host.
       gradable(await getCopy(service, student))
     })

@@ -35,7 +35,7 @@ import {
 } from '../../base/flags.ts'
 import { assertExists, checksFlag } from './arguments.ts'
 import { findCopy, stateOf, type Warn } from '#class/copies.ts'
-import { applyCopy } from '#class/exercise.ts'
+import { startCopy } from '#class/start-copy.ts'
 import { lockClasses } from '#class/lock.ts'
 import { readCurrentVersion, taskFileOf } from '#class/versions.ts'
 import { forEachCopy, reportOutcomes } from './outcomes.ts'
@@ -115,13 +115,8 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const outcomes = await forEachCopy(stored.students, `starting ${name}`, async (student, warn) => {
       const copy = await findCopy(service, student)
       if (copy !== null && student.version !== current.number) outdated.push(student.id)
-      let violin = copy?.id ?? ''
-      if (copy === null)
-        await applyCopy(service, current.copyOf(student), flags.timeout, warn, async () => {
-          violin = (await service.show({ name: student.copy, here: true })).id
-          await current.assign(student, violin)
-        })
-      else if (copy.state === 'starting')
+      const violin = copy?.id ?? (await startCopy(service, current, student, flags.timeout, warn))
+      if (copy?.state === 'starting')
         await service.wait({ name: violin, for: 'running', timeoutMs: flags.timeout })
       const host = members.find(({ id }) => id === student.hostId)
       if (host !== undefined) await giveRole(service, violin, host.id, warn)

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import { lockClasses } from '#class/lock.ts'
-import { changesNetwork, type CopyUpdate, describeConflict, planUpdate } from '#class/update-plan.ts'
-import { updateCopy } from '#class/update.ts'
+import { changesNetwork, type CopyPlan, planUpdate } from '#class/update/plan.ts'
+import { updateCopy } from '#class/update/update.ts'
 import { CopyVersions, readCurrentVersion } from '#class/versions.ts'
 import type { PullPolicy } from '#client/input/lab-images.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
@@ -13,7 +13,6 @@ import { listFirst } from '#core/base/list-first.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { ResultFiles } from '#store/classes/result-files.ts'
 import { paragraph, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../../base/context.ts'
 import { durationFlag, type JsonFlag, jsonFlag, pullFlag, yesFlag } from '../../base/flags.ts'
@@ -75,12 +74,14 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
       stored,
       current,
       versions,
-      results: new ResultFiles(classFolder(this.dir, name)),
+      folder: classFolder(this.dir, name),
       timeoutMs: timeout
     }
-    const updates = new Map<Student, CopyUpdate>()
+    const updates = new Map<Student, CopyPlan>()
     const planned = await forEachCopy(outdated, `planning ${name}`, async (student) => {
-      updates.set(student, await planUpdate(parts, student))
+      // The files of all students need not fit the memory.
+      const { topology: _, machines: __, ...plan } = await planUpdate(parts, student)
+      updates.set(student, plan)
     })
     const students = outdated.filter((student) => updates.has(student))
     if (outdated.length === 0)
@@ -112,17 +113,17 @@ function withFiles(stored: Class, file: string | undefined, checks: string | und
 /** Prints one plan for all students whose copies take the same steps. */
 function reportPlans(
   students: readonly Student[],
-  updates: ReadonlyMap<Student, CopyUpdate>,
+  updates: ReadonlyMap<Student, CopyPlan>,
   number: number
 ): void {
   const say = (text: string): void => report(paragraph(text, process.stderr))
   const groups = Map.groupBy(students, (student) => {
-    const { plan: one, conflicts } = updates.get(student) as CopyUpdate
-    return JSON.stringify([student.version, one.steps.map(({ kind, name }) => [kind, name]), conflicts])
+    const { plan: one, notes } = updates.get(student) as CopyPlan
+    return JSON.stringify([student.version, one.steps.map(({ kind, name }) => [kind, name]), notes])
   })
   for (const group of groups.values()) {
     const [first] = group as [Student]
-    const { plan: one, conflicts, versions } = updates.get(first) as CopyUpdate
+    const { plan: one, notes, versions } = updates.get(first) as CopyPlan
     say(
       `version ${first.version ?? 0} → ${number} for ${listFirst(
         group.map(({ id }) => id),
@@ -136,14 +137,11 @@ function reportPlans(
       (name) => !isDeepEqual(findByName(former, name), findByName(next, name))
     )
     if (changed.length > 0) say(`changed checks: ${listFirst(changed, maxNamed)}`)
-    for (const { kind, name, keptFiles } of one.steps)
-      if (kind === 'restart' && keptFiles === undefined)
-        say(`${name} can lose files that students have written`)
-    for (const conflict of conflicts) say(describeConflict(conflict))
+    for (const note of notes) say(note)
     reportLine('')
   }
   if ([...updates.values()].some(({ plan: one }) => one.steps.some(({ kind }) => kind === 'restart')))
     say(
-      'A restart keeps typed addresses, routes, forwarding and rules of FRR and firewalls. Programs and other typed settings end.'
+      'A restart keeps typed interfaces, addresses, routes, queues, forwarding and rules of FRR and firewalls. Programs and other typed settings end.'
     )
 }

@@ -1,0 +1,79 @@
+/** Gives an updated machine the work that its topology does not contain: typed settings, and some files. */
+import type { Service } from '#api/contract.ts'
+import type { Show } from '#api/results.ts'
+import { readOutput } from '#client/streams/entity-output.ts'
+import { type Carried, carrySettings, common, type PendingWork, without } from '#core/class/carry.ts'
+import { ruleOrder, rulesToAppend } from '#core/class/rule-order.ts'
+import type { Setting } from '#core/class/settings.ts'
+import type { Start } from '#core/class/sources.ts'
+import { frrPath } from '#core/routing/config-paths.ts'
+import { maxConfigurationBytes, settingsIn } from '../starts.ts'
+import { machineTimeoutMs, readMachine } from '../work.ts'
+import type { Machine } from './machine.ts'
+import { unpackLeftovers } from './shared.ts'
+
+export interface Returned extends Carried {
+  /** The names of the changes that could not be made. */
+  readonly lacking: readonly string[]
+  /** The settings of the exercise that those of the student have replaced. */
+  readonly replaced: readonly Setting[]
+}
+
+export async function readSettings({ service, violin, entity }: Machine): Promise<Setting[]> {
+  return settingsIn(await readMachine(service, violin, entity, []))
+}
+
+/** Returns the ids of the kept files of a machine in the trash, oldest first. */
+export async function keptItems(service: Service, copy: Show, machine: string): Promise<string[]> {
+  const { items } = await service.trash({ which: copy.name })
+  return items.flatMap(({ id, kind, name }) => (kind === 'kept' && name === machine ? id : []))
+}
+
+/** Returns the names of the files that it did not find. A second call changes nothing. Throws ViolinError. */
+export async function returnFiles(
+  machine: Machine,
+  copy: Show,
+  { renamed, hasLeftovers }: PendingWork,
+  timeoutMs: number
+): Promise<string[]> {
+  const { service, violin, entity } = machine
+  const lacking: string[] = []
+  if (renamed?.olderItems) {
+    const id = (await keptItems(service, copy, renamed.from)).find(
+      (one) => !renamed.olderItems?.includes(one)
+    )
+    if (id === undefined) lacking.push(`the files of ${renamed.from}`)
+    else for await (const _ of service.restoreTrash({ id, violin, name: entity, timeoutMs })) continue
+  }
+  if (hasLeftovers) await unpackLeftovers(machine)
+  return lacking
+}
+
+/** Throws Error. */
+export async function returnSettings(
+  machine: Machine,
+  pending: PendingWork,
+  start: Start
+): Promise<Returned> {
+  const { service, violin, entity } = machine
+  const request = { violin, entity, maxBytes: maxConfigurationBytes }
+  const run = async (argv: readonly string[]): Promise<boolean> =>
+    (await readOutput(service, { ...request, argv, signal: AbortSignal.timeout(machineTimeoutMs) })) !== null
+  let settings = await readSettings(machine)
+  const change = async (commands: readonly (readonly string[])[]): Promise<void> => {
+    for (const argv of commands) await run(argv)
+    if (commands.length > 0) settings = await readSettings(machine)
+  }
+  const { kept, remove, given } = carrySettings(pending, { settings, start })
+  const staying = without(given, remove)
+  const next = ruleOrder(given)
+  await change(remove.map((one) => one.remove))
+  // An address takes its routes with it, and the AS number of a neighbour all its lines. These must not replace the student's.
+  const dragged = without(staying, settings)
+  for (const wanted of [kept, dragged, kept]) await change(without(wanted, settings).map(({ add }) => add))
+  await change(rulesToAppend(settings, { ...pending.rules, next }).flatMap((one) => [one.remove, one.add]))
+  const unsaved = pending.savesFrr && !(await run(['vtysh', '-c', 'write'])) ? [`a saved ${frrPath}`] : []
+  const stayed = common(remove, settings).map(({ name }) => `the removal of ${name}`)
+  const lacking = [...without(kept, settings).map(({ name }) => name), ...stayed, ...unsaved]
+  return { kept, remove, given, lacking, replaced: without(staying, settings) }
+}

@@ -1,0 +1,170 @@
+/**
+ * Gives a copy another version of the exercise, and returns the student's work to it. That work is stored first, so the next
+ * update finishes one that failed or was interrupted.
+ */
+import type { Service } from '#api/contract.ts'
+import type { Show } from '#api/results.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { changesOf, common, without } from '#core/class/carry.ts'
+import type { Class, Student } from '#core/class/class.ts'
+import { isWorse, pointsText } from '#core/class/results.ts'
+import type { Setting } from '#core/class/settings.ts'
+import { sourcesIn } from '#core/class/sources.ts'
+import { isMachine } from '#core/spec/drivers.ts'
+import { sharedFolderNotice } from '#core/status/reasons.ts'
+import { type MachineRecords, readMachineRecords } from '#store/classes/machine-records.ts'
+import { getCopy, type Warn } from '../copies.ts'
+import { applyCopy } from '../exercise.ts'
+import { type Measured, measureCopy } from '../measure.ts'
+import { startOf } from '../starts.ts'
+import { isRunning } from './machine.ts'
+import { type CopyUpdate, planUpdate, type UpdateParts } from './plan.ts'
+import { keptItems, readSettings, returnFiles, returnSettings } from './return-work.ts'
+import { packLeftovers } from './shared.ts'
+
+const maxNamed = 5
+
+export interface Updating extends UpdateParts {
+  readonly stored: Class
+  readonly folder: string
+  readonly timeoutMs: number
+}
+
+/** Throws ViolinError, also if work of the student is missing afterwards. */
+export async function updateCopy(parts: Updating, student: Student, warn: Warn): Promise<void> {
+  const { service, current, timeoutMs } = parts
+  const records = await readMachineRecords(parts.folder, student.id)
+  const missing = await returnWork(parts, student, records, null, warn)
+  const before = await measure(parts, student, true)
+  // The student may have worked since the plan was shown.
+  const update = await planUpdate(parts, student)
+  await saveWork(service, update, records)
+  let latest: Student = { ...student, unfinished: current.number }
+  await current.put(latest, records)
+  const onSigned = (): Promise<void> => current.put((latest = { ...latest, version: current.number }))
+  // The plan has named the shared folders that really lose files.
+  const onWarning: Warn = (text) => void (text.includes(sharedFolderNotice) || warn(text))
+  const failure = await applyCopy(service, update.topology, timeoutMs, onWarning, onSigned).then(
+    () => null,
+    errorData
+  )
+  // If one machine fails, the others still need their work.
+  missing.push(...(await returnWork(parts, latest, records, update, warn)))
+  const lack = `the copy lacks ${listFirst(missing, maxNamed)}`
+  const waiting = [...records].flatMap(([name, { pending }]) => (pending === undefined ? [] : name))
+  if (failure !== null || waiting.length > 0) {
+    if (missing.length > 0) warn(lack)
+    const message = failure?.message ?? `not running: ${listFirst(waiting, maxNamed)}`
+    throw new ViolinError(
+      failure?.code ?? 'refused',
+      message,
+      'correct that and update again; the typed settings are stored'
+    )
+  }
+  await current.assign(student, update.copy.id, records)
+  const [was, now] = [before.result.report, (await measure(parts, latest, false)).result.report]
+  if (isWorse(now, was))
+    warn(`${pointsText(now)} right after the update; the ${pointsText(was)} from before are stored`)
+  if (missing.length > 0)
+    throw new ViolinError(
+      'refused',
+      lack,
+      'type the settings again, and see `violin trash` for files; the earlier points are stored'
+    )
+}
+
+/** Runs the checks, and stores their result. */
+async function measure(
+  { service, stored, versions }: Updating,
+  student: Student,
+  withWork: boolean
+): Promise<Measured> {
+  const checks = await versions.checksOf(stored, student)
+  const measured = await measureCopy(service, student, {
+    kind: 'grade',
+    atMs: Date.now(),
+    checks,
+    withWork,
+    mayBoot: true
+  })
+  await service.addClassResult({ name: stored.name, ...measured })
+  return measured
+}
+
+/** Adds the pending work of each machine that the update changes, under its new name. */
+async function saveWork(service: Service, update: CopyUpdate, records: MachineRecords): Promise<void> {
+  const { copy, versions, plan, machines, leftovers } = update
+  const changed = new Set(
+    plan.steps.flatMap(({ kind, what, name }) => (what === 'entity' && kind !== 'keep' ? name : []))
+  )
+  for (const { entity, formerName, savesFrr } of machines) {
+    if (!isMachine(entity) || !changed.has(entity.name)) continue
+    const machine = { service, violin: copy.id, entity: formerName }
+    const former = findByName(versions[0].entities, formerName)
+    const { baseline, pending } = records.get(formerName) ?? {}
+    const paths = leftovers.get(formerName)
+    if (paths !== undefined) await packLeftovers(machine, paths)
+    const changes =
+      former !== undefined && isRunning(copy, formerName)
+        ? changesOf(
+            { settings: await readSettings(machine), start: await startOf(service, copy.id, former) },
+            baseline
+          )
+        : { typed: [], deleted: [], rules: { former: [], own: [] } }
+    const renamed = entity.name !== formerName && {
+      from: formerName,
+      olderItems: former?.keep && entity.keep ? await keptItems(service, copy, formerName) : null
+    }
+    const fresh = { ...changes, savesFrr, hasLeftovers: paths !== undefined, ...(renamed && { renamed }) }
+    // A machine that has not run since an earlier update still waits for the work of that one.
+    records.set(entity.name, { baseline, pending: { ...fresh, ...pending } })
+  }
+}
+
+/**
+ * Returns the pending work to the machines that run, stores their new baselines, and names what is missing. `update` is null
+ * for the work of an earlier update.
+ */
+async function returnWork(
+  { service, versions, current, timeoutMs }: Updating,
+  student: Student,
+  records: MachineRecords,
+  update: CopyUpdate | null,
+  warn: Warn
+): Promise<string[]> {
+  const [copy, { entities }] = [await getCopy(service, student), await versions.topologyOf(student)]
+  const missing: string[] = []
+  for (const name of records.keys()) if (findByName(copy.entities, name) === undefined) records.delete(name)
+  for (const [name, { baseline = [], pending }] of records) {
+    const entity = findByName(entities, name)
+    if (pending === undefined || entity === undefined || !isRunning(copy, name)) continue
+    const machine = { service, violin: copy.id, entity: name }
+    const files = await returnFiles(machine, copy, pending, timeoutMs)
+    const start = await startOf(service, copy.id, entity)
+    const { kept, given, lacking, replaced } = await returnSettings(machine, pending, start)
+    missing.push(...[...files, ...lacking].map((text) => `${text} in ${name}`))
+    for (const one of replaced)
+      warn(`${name} has the student's settings instead of ${one.name} of the exercise`)
+    for (const one of withGoneAddresses(kept, update?.copy ?? copy, copy))
+      warn(`${one.name} in ${name} has an address that the correction removes`)
+    // After an interruption, the student may have typed some of these settings.
+    const sourcesOf = sourcesIn(start)
+    const isGiven = (one: Setting): boolean =>
+      update !== null || common([one], baseline).length > 0 || sourcesOf(one).length > 0
+    records.set(name, { baseline: [...given.filter(isGiven), ...without(pending.deleted, given)] })
+    await current.put(student, records)
+  }
+  return missing
+}
+
+/** The checks cannot reveal a former gateway, because the cache of ARP still leads to it. */
+function withGoneAddresses(settings: readonly Setting[], before: Show, after: Show): Setting[] {
+  const addressesOf = ({ entities }: Show): unknown[] =>
+    entities.flatMap(({ nics }) => nics.flatMap(({ ips }) => ips.map((ip) => ip.split('/')[0])))
+  const [former, present] = [new Set(addressesOf(before)), new Set(addressesOf(after))]
+  return settings.filter(({ name }) =>
+    name.split(/[ "]/).some((word) => former.has(word) && !present.has(word))
+  )
+}
