@@ -10,7 +10,7 @@ import { frrPath } from '#core/routing/config-paths.ts'
 import { maxConfigurationBytes, settingsIn } from '../starts.ts'
 import { machineTimeoutMs, readMachine } from '../work.ts'
 import type { Machine } from './machine.ts'
-import { unpackLeftovers } from './shared.ts'
+import { returnLeftovers } from './shared.ts'
 
 export interface Returned extends Carried {
   /** The names of the changes that could not be made. */
@@ -45,7 +45,7 @@ export async function returnFiles(
     if (id === undefined) lacking.push(`the files of ${renamed.from}`)
     else for await (const _ of service.restoreTrash({ id, violin, name: entity, timeoutMs })) continue
   }
-  if (hasLeftovers) await unpackLeftovers(machine)
+  if (hasLeftovers) await returnLeftovers(machine)
   return lacking
 }
 

@@ -115,7 +115,7 @@ function mountsOf({ entities }: Topology, { source, path }: SharedFolder): Mount
 }
 
 /** Stores entries of shared folders among the kept files of a machine. Throws ViolinError. */
-export async function packLeftovers(machine: Machine, paths: readonly string[]): Promise<void> {
+export async function storeLeftovers(machine: Machine, paths: readonly string[]): Promise<void> {
   const script = `while IFS= read -r path; do set -- "$@" "$path"; done
     tar -cf ${archive}.new -C / "$@"; sync ${archive}.new; mv ${archive}.new ${archive}`
   await runScript(
@@ -127,7 +127,7 @@ export async function packLeftovers(machine: Machine, paths: readonly string[]):
 }
 
 /** Returns them to their folders, unless that is done. Throws ViolinError. */
-export async function unpackLeftovers(machine: Machine): Promise<void> {
+export async function returnLeftovers(machine: Machine): Promise<void> {
   await runScript(
     machine,
     `unpack ${archive}`,

@@ -22,7 +22,7 @@ import { startOf } from '../starts.ts'
 import { isRunning } from './machine.ts'
 import { type CopyUpdate, planUpdate, type UpdateParts } from './plan.ts'
 import { keptItems, readSettings, returnFiles, returnSettings } from './return-work.ts'
-import { packLeftovers } from './shared.ts'
+import { storeLeftovers } from './shared.ts'
 
 const maxNamed = 5
 
@@ -105,7 +105,7 @@ async function saveWork(service: Service, update: CopyUpdate, records: MachineRe
     const former = findByName(versions[0].entities, formerName)
     const { baseline, pending } = records.get(formerName) ?? {}
     const paths = leftovers.get(formerName)
-    if (paths !== undefined) await packLeftovers(machine, paths)
+    if (paths !== undefined) await storeLeftovers(machine, paths)
     const changes =
       former !== undefined && isRunning(copy, formerName)
         ? changesOf(
