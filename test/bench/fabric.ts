@@ -155,9 +155,15 @@ async function killCore(lab: Lab, entities: Shown['entities'], target: string): 
   if (core === undefined) return null
   const pinging = new RunningPing(home, 'fabric/h00-1', target)
   await pinging.waitForReplies(100)
-  const death = routerDriver === 'uml' ? ['poweroff', '-f'] : ['kill', '-9', '2']
-  await home.runViolin(['exec', `fabric/${core.name}`, '--', ...death])
-  const { gapMs } = await pinging.finish()
+  await home.runViolin([
+    'exec',
+    `fabric/${core.name}`,
+    '--',
+    'poweroff',
+    ...(routerDriver === 'uml' ? ['-f'] : [])
+  ])
+  const { gapMs, lost } = await pinging.finish()
+  if (lost === 0) throw new Error(`the end of ${core.name} has cost no ping, so nothing was measured`)
   return gapMs
 }
 

@@ -25,6 +25,9 @@ const options = readOptions({
   check: () => needs('iperf3')
 })
 
+/** For each thread, because V8 optimises the code of each separately. */
+const warmUpSeconds = 4
+
 /** Returns the processor time of each forwarding thread of both hosts, ms. */
 async function threadTimes(world: ThreadedHosts): Promise<number[]> {
   const statuses = await Promise.all(world.hosts.map(({ client }) => client.status()))
@@ -34,6 +37,16 @@ async function threadTimes(world: ThreadedHosts): Promise<number[]> {
   })
 }
 
+/** Returns the number of bytes that arrived. */
+async function transfer(world: ThreadedHosts, lans: number, seconds: number): Promise<number> {
+  const [left, right] = world.hosts
+  const streams = Array.from({ length: lans }, (_, lan) => {
+    const ends = { from: left.machine, to: right.machine, ip: world.ip(right, lan), port: String(5201 + lan) }
+    return iperf(ends, '-t', String(seconds), '-P', String(Math.ceil(options.streams / lans)))
+  })
+  return (await Promise.all(streams)).reduce((sum, { end }) => sum + (end.sum_received?.bytes ?? 0), 0)
+}
+
 /** Returns the processor time of the busiest thread for 1 GB, s. */
 async function measure(threads: number, lans: number): Promise<number> {
   await using world = new ThreadedHosts('vt-', threads, lans)
@@ -41,12 +54,9 @@ async function measure(threads: number, lans: number): Promise<number> {
   await world.connected()
   for (let lan = 0; lan < lans; lan++)
     await later(left.machine, 'ping', '-c', '3', '-i', '0.2', '-w', '5', world.ip(right, lan))
+  await transfer(world, lans, threads * warmUpSeconds)
   const before = await threadTimes(world)
-  const streams = Array.from({ length: lans }, (_, lan) => {
-    const ends = { from: left.machine, to: right.machine, ip: world.ip(right, lan), port: String(5201 + lan) }
-    return iperf(ends, '-t', String(options.seconds), '-P', String(Math.ceil(options.streams / lans)))
-  })
-  const bytes = (await Promise.all(streams)).reduce((sum, { end }) => sum + (end.sum_received?.bytes ?? 0), 0)
+  const bytes = await transfer(world, lans, options.seconds)
   const after = await threadTimes(world)
   const busiestMs = Math.max(...after.map((ms, thread) => ms - (before[thread] as number)))
   return busiestMs / 1_000 / (bytes / 1e9)
