@@ -78,6 +78,8 @@ test(
     assert.equal(readdirSync(trash.folder).length, 1)
     await trash.delete(trash.all()[0] as TrashItem, 'test')
     execFileSync('mount', ['-o', 'remount,size=10m', dir])
+    const renamed = { kind: 'kept', name: 'live', since: 1, mayBeRenamed: true } as const
+    await assert.rejects(trash.put({ folder: dir, name: 'live' }, violin, renamed), /space/)
     await put('live')
     assert.deepEqual(readdirSync(dir, { recursive: true }), ['trash'])
     assert.match(eventLog.last?.text ?? '', /the disk is full/)

@@ -1,13 +1,15 @@
 /** A corrected exercise keeps what students have typed and edited. */
 import assert from 'node:assert/strict'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connectApi } from '#api/client.ts'
 import { courseworkOf } from '#class/coursework.ts'
+import { Lab } from '#lab/lab.ts'
 import { readClass } from '#store/classes/class-file.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { inside, meshOf, refused, succeeded, until } from './world.ts'
+import { inside, meshOf, nearMs, refused, succeeded, until } from './world.ts'
 
 const lab = await meshOf('teacher')
 after(() => lab[Symbol.asyncDispose]())
@@ -158,4 +160,30 @@ test('a reset takes the stored version if the file is gone, and keeps the result
   succeeded(await run('reset', 'ex', '--student', 'ada', '--yes'))
   assert.equal(await sh('ada/pc', 'cat /etc/answer*'), 'version 4')
   assert.match(succeeded(await run('grade', 'ex', '--use', 'best')).stdout, /ada +5\/5/)
+})
+
+test('a renamed machine keeps its files on a disk that is too full for a trash', async () => {
+  await using small = await Lab.create([{ name: 'home', delayMs: nearMs }])
+  const home = small.host('home')
+  mkdirSync(home.folder, { recursive: true })
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=500m,mode=700', 'tmpfs', home.folder])
+  await using cleanup = new AsyncDisposableStack()
+  cleanup.defer(() => void execFileSync('umount', ['--lazy', home.folder]))
+  cleanup.defer(() => home.killAll())
+  await small.foundMesh()
+  const writeFull = (name: string): void =>
+    write(
+      'full.violin.yaml',
+      `name: full\ndriver: netns\nlans: { l: {} }\nhosts: { ${name}: { lan: l, run: sleep 2 } }`
+    )
+  writeFull('a')
+  write('one.csv', 'name\nAda\n')
+  await home.violin('class', 'start', join(cwd, 'full.violin.yaml'), join(cwd, 'one.csv'))
+  await inside(home, 'full-ada/a', 'touch', '/root/report')
+  // Machines still start with this free space.
+  const { bavail, bsize } = statfsSync(home.folder)
+  writeFileSync(join(home.folder, 'filler'), Buffer.alloc(bavail * bsize - 270 * 2 ** 20))
+  writeFull('b')
+  await home.violin('class', 'update', 'full', '--yes')
+  await inside(home, 'full-ada/b', 'ls', '/root/report')
 })

@@ -1,9 +1,10 @@
 /** Decides what stays in the trash of a host, which hosts may use an item, and where it can be restored. */
 import { ViolinError } from '../base/errors.ts'
+import { findByName } from '../base/find-by-name.ts'
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
 import { announcedOwners } from '../records/format/bodies.ts'
 import { isCreatorKey, may } from '../records/sharing/rights.ts'
-import type { MeshView } from '../records/view.ts'
+import type { MeshView, ViolinView } from '../records/view.ts'
 import { hasAccepted } from '../records/sharing/consent.ts'
 import type { Checkpoint, Spec, SpecEntity } from '../spec/spec.ts'
 import { reservedDiskMiB } from './kept-files.ts'
@@ -25,7 +26,12 @@ export interface FilesFormat {
 export type TrashContent = { readonly name: string } & (
   | { readonly kind: 'shared' | 'edits' }
   /** Without `format`, the daemon restarted between the change of the record and the removal. */
-  | { readonly kind: 'kept'; readonly since: number; readonly format?: FilesFormat }
+  | {
+      readonly kind: 'kept'
+      readonly since: number
+      readonly format?: FilesFormat
+      readonly mayBeRenamed?: true
+    }
   | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint }
 )
 
@@ -60,12 +66,26 @@ export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
 }
 
+/** Returns whether the present version lacks a machine, and begins the kept files of another one. */
+export function mayBeRenamed({ spec, version }: ViolinView, machine: string): boolean {
+  const entities = spec?.entities ?? []
+  return (
+    findByName(entities, machine) === undefined && entities.some(({ keptSince }) => keptSince === version)
+  )
+}
+
+/** The files of a renamed machine only pass the trash, so they never give way to others. */
+export function isEvictable(item: TrashContent): boolean {
+  return item.kind !== 'kept' || item.mayBeRenamed !== true
+}
+
 /** Returns the next item to delete for space, the oldest; undefined: none. `neededBytes`: a write that is about to begin. */
 export function nextEviction(
-  items: readonly TrashItem[],
+  all: readonly TrashItem[],
   disk: { readonly freeBytes: number; readonly totalBytes: number },
   neededBytes: number
 ): TrashItem | undefined {
+  const items = all.filter(isEvictable)
   const spare = disk.freeBytes - reservedDiskMiB * 2 ** 20
   // A write that fails anyway must not empty the trash.
   const canFit = items.reduce((sum, { bytes }) => sum + bytes, spare) >= neededBytes

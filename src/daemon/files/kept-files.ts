@@ -11,7 +11,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/files/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/files/trash.ts'
+import { type FilesFormat, filesToReclaim, mayBeRenamed, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { HostParts } from '../peers/host-parts.ts'
@@ -256,6 +256,7 @@ export class KeptFiles {
     if (store.has(id) || store.has(id, 'received'))
       await trash.put(store.entryOf(id), originOf(id.violin, violin), {
         ...{ kind: 'kept', name: id.entity, since },
+        ...(violin && mayBeRenamed(violin, id.entity) && { mayBeRenamed: true }),
         ...(machine && { format: await this.formatOf(machine) })
       })
     await store.remove(id)
