@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
 import { giveRouterImage } from '../images/router-image.ts'
-import { inside, meshOf, refused, succeeded } from './world.ts'
+import { inside, meshOf, refused, succeeded, until } from './world.ts'
 
 const lab = await meshOf('teacher')
 after(() => lab[Symbol.asyncDispose]())
@@ -87,6 +87,36 @@ test('a renamed machine keeps its files and settings, also if its first start fa
   writeExercise('pc')
   await update()
   await assertKept('pc')
+})
+
+test('the next update finishes a renaming during which the daemon died', async () => {
+  const writeSlow = (name: string) =>
+    write({
+      'signals/README': 'b waits for the file go',
+      'slow.violin.yaml': `name: slow
+lans: { l: { subnet: 10.0.0.0/24 } }
+defaults: { driver: netns, shared: { /shared: signals } }
+hosts:
+  observer: { lan: l }
+  ${name}: { lan: l, run: "[ ! -e /root/report ] || until [ -e /shared/go ]; do touch /shared/waits; sleep 1; done" }`
+    })
+  writeSlow('a')
+  succeeded(await run('start', 'slow.violin.yaml', 'roster.csv'))
+  await sh('a', 'echo mine >/root/report; ip route add 10.8.0.0/16 via 10.0.0.8', 'slow')
+  writeSlow('b')
+  const interrupted = run('update', 'slow', '--yes')
+  await until(
+    'the files of a in b',
+    () => teacher.runViolin(['exec', 'slow-ada/observer', '--', 'ls', '/shared/waits']),
+    ({ status }) => status === 0
+  )
+  await teacher.killDaemon()
+  assert.equal((await interrupted).status, 1)
+  await teacher.startDaemon()
+  await sh('observer', 'touch /shared/go', 'slow')
+  await teacher.violin('wait', 'slow-ada')
+  await update('slow')
+  assert.match(await sh('b', 'cat /root/report; ip route', 'slow'), /^mine.*10.8.0.0/s)
 })
 
 test('packets pass the typed bridges, VLANs and queues after a restart', async () => {
@@ -237,5 +267,32 @@ routers:
       await sh('r', 'ip route; iptables -S FORWARD; vtysh -c "show run"', 'fix'),
       /via 10.0.0.7.*-i lo.*-p tcp.*-p icmp.*FORWARD -j DROP.*10.98.0.0.*remote-as 8.*multihop 5/s
     )
+  }
+})
+
+test('an address that is corrected without a restart stays the source of packets, and keeps its name', async () => {
+  const writeLive = (number: number) =>
+    write({
+      'live.violin.yaml': `name: live
+driver: netns
+lans: { l: { subnet: 10.0.0.0/24 } }
+hosts: { a: { lan: l, ip: 10.0.0.${number} }, b: { lan: l, ip: 10.0.0.9, env: { ROUND: "${number}" } } }`
+    })
+  writeLive(1)
+  succeeded(await run('start', 'live.violin.yaml', 'roster.csv'))
+  await sh(
+    'a',
+    `echo 1 >/proc/sys/net/ipv4/conf/eth0/promote_secondaries; touch /run/mark
+    ip addr add 10.0.0.50/24 dev eth0; ip route add 10.8.0.0/16 via 10.0.0.9`,
+    'live'
+  )
+  await sh('b', 'echo 10.0.0.50 mine >>/etc/hosts', 'live')
+  for (const number of [2, 3]) {
+    writeLive(number)
+    await update('live')
+    const route = await sh('a', 'test -e /run/mark; ip route get 10.8.0.1', 'live')
+    assert.equal(/src (\S+)/.exec(route)?.[1], `10.0.0.${number}`)
+    const names = await sh('b', 'ping -c 1 -w 10 mine >/dev/null; grep -w a /etc/hosts', 'live')
+    assert.deepEqual(names.match(/^10\S+/gm), [`10.0.0.${number}`])
   }
 })

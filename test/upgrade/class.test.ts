@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { inside, nearMs } from '../e2e/world.ts'
+import { inside, nearMs, refused } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 
 test('a copy keeps its link, its work and the checks with which it started', async () => {
@@ -41,4 +41,24 @@ checks: { ping: { from: a, reachable: ${address}, deadline: 3s } }`
   assert.deepEqual(await links(), before)
   home.program = release.program
   await assertSolved()
+})
+
+test('a machine is not renamed on a host of that release, which would delete its files', async () => {
+  using release = unpackRelease('0.3.0')
+  await using lab = await Lab.create(['home', 'old'].map((name) => ({ name, delayMs: nearMs })))
+  const home = lab.host('home')
+  lab.host('old').program = release.program
+  await lab.foundMesh()
+  const [file, roster] = [join(home.folder, '../ex.violin.yaml'), join(home.folder, '../roster.csv')]
+  const writeExercise = (name: string): void =>
+    writeFileSync(file, `name: ex\ndriver: netns\nlans: { l: {} }\nhosts: { ${name}: { lan: l } }`)
+  writeExercise('a')
+  writeFileSync(roster, 'name\nAda\n')
+  await home.violin('class', 'start', file, roster, '--on', 'old')
+  await inside(home, 'ex-ada/a', 'touch', '/root/report')
+  writeExercise('b')
+  const outcome = await home.runViolin(['class', 'update', 'ex', '--yes'])
+  refused(outcome, /ada/)
+  assert.match(outcome.stderr, /the host of a cannot keep its files/)
+  await inside(home, 'ex-ada/a', 'ls', '/root/report')
 })

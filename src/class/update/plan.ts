@@ -8,6 +8,7 @@ import { listFirst } from '#core/base/list-first.ts'
 import type { Student } from '#core/class/class.ts'
 import { correctedPaths, mergeFiles } from '#core/class/merge-files.ts'
 import { findRenames } from '#core/class/renames.ts'
+import { deletionNotice } from '#core/plan/plan.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import type { EntityFile, SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { getCopy } from '../copies.ts'
@@ -83,17 +84,30 @@ export async function planUpdate(
   const topology = { ...next, entities: machines.map(({ entity }) => entity) }
   const plan = await service.plan({ topology })
   if (plan.refused !== undefined) throw new ViolinError('refused', plan.refused.message, plan.refused.remedy)
-  const losses = plan.steps.flatMap(({ kind, what, name }) => {
-    if (what !== 'entity' || (kind !== 'restart' && kind !== 'remove') || staying.has(name)) return []
-    return findByName(copy.entities, name)?.keep
-      ? `the files of ${name} go to the trash`
-      : `${name} has no \`keep:\`, and loses the files that students have written`
-  })
+  const losses = lossesOf(plan, copy, staying)
   // The daemon adds the fate of files to its reasons, but does not know that the new files are the student's own.
   const steps = plan.steps.map((step) => ({ ...step, why: step.why.replace(/; .*/, '') }))
   const notes = [...new Set([...machines.flatMap((one) => one.notes), ...losses])]
   const { leftovers } = sharedWork
   return { copy, versions: [former, next], topology, plan: { ...plan, steps }, notes, machines, leftovers }
+}
+
+/** Throws ViolinError if the files of a renamed machine cannot pass the trash. */
+function lossesOf({ steps }: Plan, copy: Show, staying: ReadonlySet<string>): string[] {
+  return steps.flatMap(({ kind, what, name, why }) => {
+    if (what !== 'entity' || (kind !== 'restart' && kind !== 'remove')) return []
+    const isDeleted = why.includes(deletionNotice)
+    if (staying.has(name) && isDeleted)
+      throw new ViolinError(
+        'refused',
+        `the host of ${name} cannot keep its files under another name`,
+        'upgrade that host, or leave the name as it is'
+      )
+    if (staying.has(name)) return []
+    return findByName(copy.entities, name)?.keep
+      ? `the files of ${name} ${isDeleted ? 'are deleted' : 'go to the trash'}`
+      : `${name} has no \`keep:\`, and loses the files that students have written`
+  })
 }
 
 async function mergeMachine(

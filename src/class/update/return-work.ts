@@ -2,15 +2,24 @@
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
-import { type Carried, carrySettings, common, type PendingWork, without } from '#core/class/carry.ts'
+import {
+  type Carried,
+  carrySettings,
+  common,
+  leadingAddresses,
+  type PendingWork,
+  without
+} from '#core/class/carry.ts'
 import { ruleOrder, rulesToAppend } from '#core/class/rule-order.ts'
 import type { Setting } from '#core/class/settings.ts'
 import type { Start } from '#core/class/sources.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import { maxConfigurationBytes, settingsIn } from '../starts.ts'
 import { machineTimeoutMs, readMachine } from '../work.ts'
-import type { Machine } from './machine.ts'
+import { type Machine, runScript } from './machine.ts'
 import { returnLeftovers } from './shared.ts'
+
+const renamedMark = '/var/lib/violin/renamed'
 
 export interface Returned extends Carried {
   /** The names of the changes that could not be made. */
@@ -29,6 +38,15 @@ export async function keptItems(service: Service, copy: Show, machine: string): 
   return items.flatMap(({ id, kind, name }) => (kind === 'kept' && name === machine ? id : []))
 }
 
+/** Marks the kept files of a machine, so that an update finds out whether an interrupted one has returned them. */
+export async function markFiles(machine: Machine): Promise<void> {
+  await runScript(machine, 'mark its files', `: >${renamedMark}`)
+}
+
+async function hasMarkedFiles(machine: Machine): Promise<boolean> {
+  return (await runScript(machine, 'list its files', `[ ! -e ${renamedMark} ] || echo yes`)).length > 0
+}
+
 /** Returns the names of the files that it did not find. A second call changes nothing. Throws ViolinError. */
 export async function returnFiles(
   machine: Machine,
@@ -38,7 +56,7 @@ export async function returnFiles(
 ): Promise<string[]> {
   const { service, violin, entity } = machine
   const lacking: string[] = []
-  if (renamed?.olderItems) {
+  if (renamed?.olderItems && !(await hasMarkedFiles(machine))) {
     const id = (await keptItems(service, copy, renamed.from)).find(
       (one) => !renamed.olderItems?.includes(one)
     )
@@ -68,9 +86,12 @@ export async function returnSettings(
   const staying = without(given, remove)
   const next = ruleOrder(given)
   await change(remove.map((one) => one.remove))
+  await change(leadingAddresses(settings, kept).map((one) => one.remove))
   // An address takes its routes with it, and the AS number of a neighbour all its lines. These must not replace the student's.
   const dragged = without(staying, settings)
-  for (const wanted of [kept, dragged, kept]) await change(without(wanted, settings).map(({ add }) => add))
+  const addresses = dragged.filter(({ kind }) => kind === 'addresses')
+  for (const wanted of [addresses, kept, dragged, kept])
+    await change(without(wanted, settings).map(({ add }) => add))
   await change(rulesToAppend(settings, { ...pending.rules, next }).flatMap((one) => [one.remove, one.add]))
   const unsaved = pending.savesFrr && !(await run(['vtysh', '-c', 'write'])) ? [`a saved ${frrPath}`] : []
   const stayed = common(remove, settings).map(({ name }) => `the removal of ${name}`)

@@ -21,7 +21,7 @@ import { type Measured, measureCopy } from '../measure.ts'
 import { startOf } from '../starts.ts'
 import { isRunning } from './machine.ts'
 import { type CopyUpdate, planUpdate, type UpdateParts } from './plan.ts'
-import { keptItems, readSettings, returnFiles, returnSettings } from './return-work.ts'
+import { keptItems, markFiles, readSettings, returnFiles, returnSettings } from './return-work.ts'
 import { storeLeftovers } from './shared.ts'
 
 const maxNamed = 5
@@ -117,6 +117,7 @@ async function saveWork(service: Service, update: CopyUpdate, records: MachineRe
       from: formerName,
       olderItems: former?.keep && entity.keep ? await keptItems(service, copy, formerName) : null
     }
+    if (renamed && renamed.olderItems && isRunning(copy, formerName)) await markFiles(machine)
     const fresh = { ...changes, savesFrr, hasLeftovers: paths !== undefined, ...(renamed && { renamed }) }
     // A machine that has not run since an earlier update still waits for the work of that one.
     records.set(entity.name, { baseline, pending: { ...fresh, ...pending } })

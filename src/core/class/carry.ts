@@ -84,6 +84,15 @@ export function carrySettings({ typed, deleted }: Changes, after: MachineState):
   return { kept, remove, given: without(after.settings, kept) }
 }
 
+/** Returns the typed addresses that precede one of the exercise, as after a live change. Linux sends from the first address. */
+export function leadingAddresses(settings: readonly Setting[], typed: readonly Setting[]): Setting[] {
+  const addresses = settings.filter(({ kind, words }) => kind === 'addresses' && !words[0]?.includes(':'))
+  return [...Map.groupBy(addresses, ({ add }) => add.at(-1)).values()].flatMap((ofDevice) => {
+    const last = without(ofDevice, typed).at(-1)
+    return last === undefined ? [] : common(ofDevice.slice(0, ofDevice.indexOf(last)), typed)
+  })
+}
+
 /** A router has one AS number, so the student's lines follow a corrected one. */
 function withAsNumber(next: string | undefined, setting: Setting): Setting {
   const former = setting.add.find(isBgpHead)

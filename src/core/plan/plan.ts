@@ -34,6 +34,9 @@ export interface Change {
 /** `gone`: it is no longer a member. `older`: its release has no trash. */
 export type Keeper = 'member' | 'older' | 'gone'
 
+/** Part of the reason of a change whose host has no trash. */
+export const deletionNotice = 'its kept files are deleted'
+
 /** Paths that a change names. */
 const maxNamed = 3
 
@@ -113,9 +116,9 @@ function withKeptFiles(
   keeperOf: (entity: SpecEntity) => Keeper
 ): Change {
   if (before.keptSince === undefined || (change.kind !== 'restart' && change.kind !== 'remove')) return change
-  const fate = keeperOf(before) === 'member' ? 'go to the trash' : 'are deleted'
+  const fate = keeperOf(before) === 'member' ? 'its kept files go to the trash' : deletionNotice
   if (after?.keptSince !== before.keptSince)
-    return { ...change, why: `${change.why}; its kept files ${fate}`, keptFiles: 'deleted' }
+    return { ...change, why: `${change.why}; ${fate}`, keptFiles: 'deleted' }
   if (keeperOf(before) === 'gone')
     return { ...change, why: `${change.why}; its kept files are lost with their host` }
   return { ...change, why: `${change.why}; keeps its files`, keptFiles: 'kept' }

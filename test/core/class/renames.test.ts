@@ -13,3 +13,11 @@ test('vNICs decide among renamed machines, and another image makes a new one', (
   const next = [machine('z', 'far', 'router'), machine('y', 'right'), machine('x', 'left')]
   assert.deepEqual(Object.fromEntries(findRenames(former, next)), { x: 'a', y: 'b' })
 })
+
+test('renumbered machines are refused, and keep their work by way of unused names', () => {
+  const row = (...names: string[]) => names.map((name, at) => machine(name, `lan${at}`))
+  const [former, between, next] = [row('pc0', 'pc1', 'pc2'), row('a', 'b', 'c'), row('pc1', 'pc2', 'pc3')]
+  assert.throws(() => findRenames(former, next), /renames pc0 to pc1/)
+  assert.deepEqual(Object.fromEntries(findRenames(former, between)), { a: 'pc0', b: 'pc1', c: 'pc2' })
+  assert.deepEqual(Object.fromEntries(findRenames(between, next)), { pc1: 'a', pc2: 'b', pc3: 'c' })
+})
