@@ -166,10 +166,17 @@ test('a renamed machine keeps its files on a disk that is too full for a trash',
   await using small = await Lab.create([{ name: 'home', delayMs: nearMs }])
   const home = small.host('home')
   mkdirSync(home.folder, { recursive: true })
-  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=500m,mode=700', 'tmpfs', home.folder])
   await using cleanup = new AsyncDisposableStack()
-  cleanup.defer(() => void execFileSync('umount', ['--lazy', home.folder]))
-  cleanup.defer(() => home.killAll())
+  const mount = (...args: string[]): void => {
+    execFileSync('mount', [...args, home.folder])
+    cleanup.defer(() => void execFileSync('umount', ['--lazy', home.folder]))
+  }
+  mount('-t', 'tmpfs', '-o', 'size=500m', 'tmpfs')
+  // The lab finds the jails of a host by the path of its folder inside the file system.
+  const inner = join(home.folder, home.folder)
+  mkdirSync(inner, { recursive: true, mode: 0o700 })
+  mount('--bind', inner)
+  cleanup.defer(() => home.wipe())
   await small.foundMesh()
   const writeFull = (name: string): void =>
     write(
