@@ -66,11 +66,12 @@ export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
 }
 
-/** Returns whether the present version lacks a machine, and begins the kept files of another one. */
-export function mayBeRenamed({ spec, version }: ViolinView, machine: string): boolean {
+/** Returns whether a machine is gone, and the kept files of another one began after the last version known to have it. */
+export function mayBeRenamed({ spec }: ViolinView, machine: string, lastVersion: number): boolean {
   const entities = spec?.entities ?? []
   return (
-    findByName(entities, machine) === undefined && entities.some(({ keptSince }) => keptSince === version)
+    findByName(entities, machine) === undefined &&
+    entities.some(({ keptSince = 0 }) => keptSince > lastVersion)
   )
 }
 

@@ -69,8 +69,8 @@ export class KeptFiles {
   readonly #attempts = new Map<string, Attempts>()
   readonly #duplicates: KeptDuplicates
   readonly #removals = new Map<string, Promise<void>>()
-  /** The last machine that a record named for each set of files. */
-  readonly #machines = new Map<string, SpecEntity>()
+  /** The last machine that a record named for each set of files, with the version of that record. */
+  readonly #machines = new Map<string, { readonly machine: SpecEntity; readonly version: number }>()
 
   constructor(parts: KeptFilesParts) {
     this.#parts = parts
@@ -178,7 +178,7 @@ export class KeptFiles {
       // The note comes first: files without one would be deleted after a power cut.
       await store.removeFiles(id)
       await store.setNote(id, { kind: 'here' })
-      this.#machines.set(keyOf(id), entity)
+      this.#noteMachine(id, entity)
       await trash.restore(item, store.entryOf(id))
     })
   }
@@ -215,9 +215,9 @@ export class KeptFiles {
     return machine?.keptSince === since ? machine : undefined
   }
 
-  #noteMachine(id: KeptId): void {
-    const machine = this.#machineOf(id)
-    if (machine !== undefined) this.#machines.set(keyOf(id), machine)
+  #noteMachine(id: KeptId, machine: SpecEntity | undefined = this.#machineOf(id)): void {
+    const version = this.#parts.records.view.violins.get(id.violin)?.version ?? id.since
+    if (machine !== undefined) this.#machines.set(keyOf(id), { machine, version })
   }
 
   #isNeeded(id: KeptId): boolean {
@@ -252,11 +252,11 @@ export class KeptFiles {
   /** Must be called in turn. Received files can be the only ones, if their sender has released them. */
   async #discard(id: KeptId, violin: ViolinView | undefined, since: number = id.since): Promise<void> {
     const { store, trash } = this.#parts
-    const machine = this.#machines.get(keyOf(id))
+    const { machine, version = id.since } = this.#machines.get(keyOf(id)) ?? {}
     if (store.has(id) || store.has(id, 'received'))
       await trash.put(store.entryOf(id), originOf(id.violin, violin), {
         ...{ kind: 'kept', name: id.entity, since },
-        ...(violin && mayBeRenamed(violin, id.entity) && { mayBeRenamed: true }),
+        ...(violin && mayBeRenamed(violin, id.entity, version) && { mayBeRenamed: true }),
         ...(machine && { format: await this.formatOf(machine) })
       })
     await store.remove(id)
