@@ -25,8 +25,8 @@ export function qemuCommand({ folder, system, kernelWords, link }: Hardware): re
         ]
   return [
     ['qemu-system-x86_64', '-accel', 'tcg', '-machine', 'q35', '-cpu', 'Nehalem', '-m', '3072'],
-    // Emulated processors spin while one of them waits for a real one, so two guests get one each.
-    ['-smp', link === undefined ? '2' : '1'],
+    // With two emulated processors, Linux can panic while it patches its own code.
+    ['-smp', '1'],
     ['-nodefaults', '-display', 'none', '-no-reboot', '-serial', 'stdio', '-device', 'virtio-rng-pci'],
     ['-kernel', join(system, 'vmlinuz'), '-initrd', join(system, 'initrd.img'), '-append', words.join(' ')],
     // The cache of this machine survives a power cut of the guest, so a flush has nothing to do.

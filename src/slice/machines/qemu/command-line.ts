@@ -25,10 +25,12 @@ export const savedStateFd: number = imageFd + 1
 /** Size of the cache of translated code. QEMU's default would let it grow to 1 GiB. */
 const translationCacheMiB = 96
 
-const processors: Readonly<Record<Acceleration, readonly string[]>> = {
-  kvm: ['-accel', 'kvm', '-cpu', 'host'],
+function processorArguments(acceleration: Acceleration, cpus: number): string[] {
+  if (acceleration === 'kvm') return ['-accel', 'kvm', '-cpu', 'host']
+  // With a thread each, one processor can keep running code that another has replaced. Linux then panics.
+  const threads = cpus > 1 ? ',thread=single' : ''
   // The oldest model that present distributions accept. Later vector instructions are slow to emulate.
-  tcg: ['-accel', `tcg,tb-size=${translationCacheMiB}`, '-cpu', 'Nehalem,+rdrand']
+  return ['-accel', `tcg,tb-size=${translationCacheMiB}${threads}`, '-cpu', 'Nehalem,+rdrand']
 }
 
 const usualQueueSize = 128
@@ -60,7 +62,7 @@ export function commonArguments(
     ['-nodefaults', '-no-user-config', '-display', 'none'],
     ['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
     // The PCI bus of this chipset accepts devices while the machine runs. The forwarder maps the memory.
-    ['-machine', 'pc,memory-backend=ram', ...processors[acceleration], '-smp', String(cpus)],
+    ['-machine', 'pc,memory-backend=ram', ...processorArguments(acceleration, cpus), '-smp', String(cpus)],
     ['-m', String(ramMiB), '-object', `memory-backend-memfd,id=ram,size=${ramMiB}M,share=on`],
     channels.flatMap((name, index) => ['-chardev', `socket,id=${name},fd=${firstChannelFd + index}`]),
     // A new id tells a saved guest that it continues, so that it does not repeat its random numbers.
