@@ -256,7 +256,11 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     const killedAt = Date.now()
     const shown = Promise.all(
       ['.column.silent', '.trail'].map(async (sign) => {
-        await page.waitForSelector(sign, { state: 'attached' })
+        // This looks in every frame; `waitForSelector` soon pauses for 500 ms.
+        await page.waitForFunction(
+          (selector) => Reflect.get(globalThis, 'document').querySelector(selector) !== null,
+          sign
+        )
         return Date.now() - killedAt
       })
     )
