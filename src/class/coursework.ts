@@ -9,7 +9,7 @@ import type { Student } from '#core/class/class.ts'
 import type { Result } from '#core/class/results.ts'
 import { type Baseline, unsavedChanges } from '#core/class/carry.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { readMachineRecords } from '#store/classes/machine-records.ts'
+import { readMachineRecords, readPendingWork } from '#store/classes/machine-records.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { getCopy, stateOf, StudentError } from './copies.ts'
 import { measureCopy } from './measure.ts'
@@ -33,6 +33,8 @@ export interface Coursework {
   /** Returns the settings that a restart of a machine would lose. */
   losses(student: Student, entity: string): Promise<readonly string[]>
   restart(student: Student, entity: string): Promise<void>
+  /** Throws while an update has yet to return the work to this machine; without `entity`, to any. */
+  assertHasWork(student: Student, entity?: string): Promise<void>
 }
 
 export function courseworkOf(service: Service, dir: string, name: string): Coursework {
@@ -44,17 +46,30 @@ export function courseworkOf(service: Service, dir: string, name: string): Cours
     (await readClass(dir, name)).students.find(
       ({ violin }) => violin !== null && violin === student.violin
     ) ?? student
+  const assertHasWork: Coursework['assertHasWork'] = async (student, entity) => {
+    const pending = await readPendingWork(folder, await reread(student))
+    if (entity === undefined ? pending.size > 0 : pending.has(entity))
+      throw new StudentError(
+        'an update has yet to return your work',
+        'try again in a minute, then tell your teacher'
+      )
+  }
   return {
     results,
+    assertHasWork,
     async run(waiting, kind, signal, atMs) {
       const student = await reread(waiting)
       await openCopy(service, student)
+      await assertHasWork(student)
       const checks = await new CopyVersions(service, folder).checksOf(await readClass(dir, name), student)
       const extent =
         kind === 'check' ? { withWork: false, maxDeadlineMs: pageDeadlineMs } : { withWork: true }
       const measured = await measureCopy(service, student, { kind, atMs, checks, signal, ...extent })
-      if (!measured.result.report.passed && (await reread(student)).version !== student.version)
-        throw new StudentError('the exercise changed during the checks', 'try again')
+      if (!measured.result.report.passed) {
+        await assertHasWork(student)
+        if ((await reread(student)).version !== student.version)
+          throw new StudentError('the exercise changed during the checks', 'try again')
+      }
       return {
         ...measured.result,
         ...(await service.addClassResult({ name, ...measured }).catch(discloseLimit))

@@ -1,4 +1,5 @@
 /** The coursework of a class in memory. */
+import { StudentError } from '#class/copies.ts'
 import type { Coursework } from '#class/coursework.ts'
 import { reportOf } from '#core/checks/report.ts'
 import type { Student } from '#core/class/class.ts'
@@ -8,6 +9,8 @@ import type { CheckResult } from '#core/spec/check.ts'
 export interface Exercise {
   check: (student: Student) => Promise<readonly CheckResult[]>
   task: string
+  /** A machine that waits for its work. */
+  updating?: string
 }
 
 /** Adds each action in a copy to `calls`. */
@@ -22,6 +25,10 @@ export function memoryCoursework(exercise: () => Exercise, calls: string[]): Cou
       const result = { number: earlier.length + 1, kind, atMs, version: 1, report, note: '' }
       stored.set(student.id, [...earlier, result])
       return result
+    },
+    async assertHasWork(_, entity) {
+      if (entity === exercise().updating)
+        throw new StudentError('an update has yet to return your work', 'wait')
     },
     results: async ({ id }) => stored.get(id) ?? [],
     task: async () => ({ version: 1, text: exercise().task }),

@@ -150,6 +150,14 @@ describe('the link of a student', () => {
     }
   })
 
+  it('opens a machine that waits for its work only for the teacher', async (t) => {
+    room.updating = 'r1'
+    t.after(() => delete room.updating)
+    assert.match(await (await room.open(consoleOf(alice, 'alice', 'r1'))).closed, /yet to return your work/)
+    const { until } = await room.open(consoleOf(await room.tokenOf(null), 'alice', 'r1'))
+    await until(/r1:~# /)
+  })
+
   it('opens a console of the own copy', async () => {
     const { until, type } = await room.open(consoleOf(alice, 'alice'))
     type('hello')

@@ -162,6 +162,44 @@ test('a reset takes the stored version if the file is gone, and keeps the result
   assert.match(succeeded(await run('grade', 'ex', '--use', 'best')).stdout, /ada +5\/5/)
 })
 
+test('a copy is neither handed in nor graded until an update has returned its work', async () => {
+  const writeSlow = (name: string, seconds: number): void =>
+    write(
+      'slow.violin.yaml',
+      `name: slow
+driver: netns
+lans: { l: {} }
+hosts: { ${name}: { lan: l, run: sleep ${seconds} }, other: { lan: l } }
+checks: { report: { from: ${name}, run: ls /root, contains: report, deadline: 0s } }`
+    )
+  writeSlow('a', 0)
+  write('one.csv', 'name\nAda\n')
+  succeeded(await run('start', 'slow.violin.yaml', 'one.csv'))
+  await inside(teacher, 'slow-ada/a', 'touch', '/root/report')
+  const ada = (await readClass(teacher.folder, 'slow')).students[0] ?? assert.fail()
+  const coursework = courseworkOf(connectApi(teacher.api), teacher.folder, 'slow')
+  const handIn = () => coursework.run(ada, 'hand-in', new AbortController().signal, Date.now())
+  writeSlow('b', 5)
+  const child = teacher.spawn(teacher.violinArgv('class', 'update', 'slow', '--yes'))
+  await until(
+    'the new version',
+    () => readClass(teacher.folder, 'slow'),
+    ({ students }) => students[0]?.version === 2
+  )
+  child.kill('SIGKILL')
+  await teacher.violin('wait', 'slow-ada')
+  await assert.rejects(handIn(), /yet to return your work/)
+  await assert.rejects(coursework.assertHasWork(ada, 'b'), /yet to return your work/)
+  await coursework.assertHasWork(ada, 'other')
+  refused(await run('grade', 'slow'), /not graded: ada/)
+  assert.match((await run('list', 'slow')).stderr, /update of ada is unfinished/)
+  assert.match(
+    succeeded(await run('update', 'slow', '--yes')).stderr,
+    /b restarts with the work of a: newer files/
+  )
+  assert.equal((await handIn()).report.points, 1)
+})
+
 test('a renamed machine keeps its files on a disk that is too full for a trash', async () => {
   await using small = await Lab.create([{ name: 'home', delayMs: nearMs }])
   const home = small.host('home')

@@ -11,10 +11,11 @@ import { findRenames } from '#core/class/renames.ts'
 import { deletionNotice } from '#core/plan/plan.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import type { EntityFile, SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
+import { readPendingWork } from '#store/classes/machine-records.ts'
 import { getCopy } from '../copies.ts'
 import { gradable } from '../measure.ts'
 import type { CopyVersions, CurrentVersion } from '../versions.ts'
-import { isReadable } from './machine.ts'
+import { isReadable, isRunning } from './machine.ts'
 import { readOwnFiles } from './own-files.ts'
 import { SharedWork } from './shared.ts'
 
@@ -25,6 +26,7 @@ export interface UpdateParts {
   readonly service: Service
   readonly current: CurrentVersion
   readonly versions: CopyVersions
+  readonly folder: string
 }
 
 export interface CopyPlan {
@@ -61,7 +63,7 @@ interface Merging {
 
 /** Throws Error. */
 export async function planUpdate(
-  { service, current, versions }: UpdateParts,
+  { service, current, versions, folder }: UpdateParts,
   student: Student
 ): Promise<CopyUpdate> {
   const copy = gradable(await getCopy(service, student), true)
@@ -87,7 +89,12 @@ export async function planUpdate(
   const losses = lossesOf(plan, copy, staying)
   // The daemon adds the fate of files to its reasons, but does not know that the new files are the student's own.
   const steps = plan.steps.map((step) => ({ ...step, why: step.why.replace(/; .*/, '') }))
-  const notes = [...new Set([...machines.flatMap((one) => one.notes), ...losses])]
+  const returns = [...(await readPendingWork(folder, student))].flatMap(([name, { renamed }]) =>
+    renamed?.olderItems && isRunning(copy, name)
+      ? `${name} restarts with the work of ${renamed.from}: newer files go to the trash, and newer settings end`
+      : `${name} gets its stored work back`
+  )
+  const notes = [...new Set([...returns, ...machines.flatMap((one) => one.notes), ...losses])]
   const { leftovers } = sharedWork
   return { copy, versions: [former, next], topology, plan: { ...plan, steps }, notes, machines, leftovers }
 }

@@ -28,7 +28,6 @@ const maxNamed = 5
 
 export interface Updating extends UpdateParts {
   readonly stored: Class
-  readonly folder: string
   readonly timeoutMs: number
 }
 
@@ -56,6 +55,7 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
   const waiting = [...records].flatMap(([name, { pending }]) => (pending === undefined ? [] : name))
   if (failure !== null || waiting.length > 0) {
     if (missing.length > 0) warn(lack)
+    if (waiting.length > 0) warn('the student cannot hand in until the update is finished')
     const message = failure?.message ?? `not running: ${listFirst(waiting, maxNamed)}`
     throw new ViolinError(
       failure?.code ?? 'refused',

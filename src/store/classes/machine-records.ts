@@ -1,7 +1,8 @@
 /** Reads `machines/ID.json.gz` of a class: the baseline of each machine of a copy, and the work of an unfinished update. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { MachineRecord } from '#core/class/carry.ts'
+import type { MachineRecord, PendingWork } from '#core/class/carry.ts'
+import type { Student } from '#core/class/class.ts'
 import { readPacked } from './packed.ts'
 
 /** By the name of the machine. */
@@ -15,4 +16,13 @@ export function machineRecordsFile(classFolder: string, student: string): string
 export async function readMachineRecords(classFolder: string, student: string): Promise<MachineRecords> {
   const file = machineRecordsFile(classFolder, student)
   return new Map(existsSync(file) ? ((await readPacked(file)) as [string, MachineRecord][]) : [])
+}
+
+/** Returns the work that an update has yet to return, by the name of its machine. Throws ViolinError `store-damaged`. */
+export async function readPendingWork(
+  classFolder: string,
+  { id, unfinished }: Student
+): Promise<Map<string, PendingWork>> {
+  const records = unfinished === undefined ? [] : [...(await readMachineRecords(classFolder, id))]
+  return new Map(records.flatMap(([name, { pending }]) => (pending === undefined ? [] : [[name, pending]])))
 }

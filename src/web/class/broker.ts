@@ -54,7 +54,7 @@ function partsOf(options: BrokerOptions, isServed: () => Promise<boolean>): Rout
   const guard = new Guard(dir, name, now, isServed)
   const copies = new Copies(service, coursework)
   const quotas = new Quotas(now)
-  const consoles = new Consoles({ service, guard, copies, quotas })
+  const consoles = new Consoles({ service, guard, copies, coursework, quotas })
   const runs = new CheckRuns((...request) => copies.run(...request), now)
   return { name, service, coursework, guard, copies, quotas, runs, consoles }
 }

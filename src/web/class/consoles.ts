@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net'
 import { Duplex, finished } from 'node:stream'
 import type { Service } from '#api/contract.ts'
+import type { Coursework } from '#class/coursework.ts'
 import { readError } from '#core/base/errors.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import type { Student } from '#core/class/class.ts'
@@ -33,6 +34,7 @@ export interface ConsoleParts {
   readonly quotas: Quotas
   readonly guard: Guard
   readonly copies: Copies
+  readonly coursework: Coursework
 }
 
 export class Consoles {
@@ -71,7 +73,7 @@ export class Consoles {
   }
 
   async #enter(socket: Socket, visitor: Visitor, call: SessionCall): Promise<Duplex> {
-    const { service, copies, quotas } = this.#parts
+    const { service, copies, coursework, quotas } = this.#parts
     const { kind, key: token } = call
     const student = studentOf(visitor, call.student)
     const [entity = ''] = kind === 'console' ? [call.entity] : call.part.split(':')
@@ -79,6 +81,8 @@ export class Consoles {
     const { violin, nics } = await copies.machineOf(student, entity)
     let session: Duplex
     if (kind === 'console') {
+      // The returning work would replace what the student does now.
+      if (!visitor.isTeacher) await coursework.assertHasWork(student, entity)
       const terminal = { rows: call.rows, columns: call.columns }
       session = await service.session({ violin, entity, argv: [], terminal })
     } else {

@@ -1,7 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
-import { print, printJson } from '#terminal/print.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../../base/context.ts'
 import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
@@ -39,6 +40,9 @@ export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Co
       ...[row.runsOn.join(', ') || null, row.version, row.handIns]
     ])
     print(table(['name', 'id', 'copy', 'state', 'runs on', 'version', 'hand-ins'], cells))
+    const waiting = students.flatMap(({ id, unfinished }) => (unfinished === undefined ? [] : id))
+    if (waiting.length > 0)
+      reportLine(`the update of ${listFirst(waiting, 3)} is unfinished; run \`violin class update ${name}\``)
   }
 })
 

@@ -95,7 +95,7 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
     await current.store()
     using _notice = noticeOnInterrupt(
       `stopped updating ${name}`,
-      'repeat the command, so that the copies get their settings back'
+      'repeat the command, so that the students get their work back and can hand in'
     )
     const done = await forEachCopy(students, `updating ${name}`, (student, warn) =>
       updateCopy(parts, student, warn)
@@ -131,7 +131,7 @@ function reportPlans(
       )}:`
     )
     if (changesNetwork(one)) report(formatPlan(one, process.stderr))
-    else say('no machine changes')
+    else if (first.unfinished === undefined) say('no machine changes')
     const [former = [], next = []] = versions.map(({ checks }) => checks)
     const changed = [...new Set([...former, ...next].map(({ name }) => name))].filter(
       (name) => !isDeepEqual(findByName(former, name), findByName(next, name))
