@@ -4690,6 +4690,10 @@ components:
               isMemoryStated:
                 type: boolean
                 const: true
+              formerName:
+                type: string
+                minLength: 1
+                maxLength: 256
               hasOnlyRoot:
                 type: boolean
                 const: true
@@ -5530,6 +5534,10 @@ components:
                   isMemoryStated:
                     type: boolean
                     const: true
+                  formerName:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
                   hasOnlyRoot:
                     type: boolean
                     const: true

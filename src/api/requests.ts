@@ -112,6 +112,7 @@ const topologyParts = {
         memoryMiB,
         limitsPrograms: z.boolean().exactOptional(),
         isMemoryStated: z.literal(true).exactOptional(),
+        formerName: name.exactOptional(),
         hasOnlyRoot: z.literal(true).exactOptional(),
         ...wordSchemas(placementWords),
         ...wordSchemas(entityWords),

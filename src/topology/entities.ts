@@ -67,6 +67,7 @@ const withoutWords = {
   by: undefined,
   device: undefined,
   keptRoutes: undefined,
+  formerName: undefined,
   imageHash: undefined
 }
 

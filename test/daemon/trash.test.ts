@@ -6,8 +6,7 @@ import { test } from 'node:test'
 import { execFileSync } from 'node:child_process'
 import type { ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
-import { mayBeRenamed, nextEviction, type TrashItem } from '#core/files/trash.ts'
-import type { ViolinView } from '#core/records/view.ts'
+import { nextEviction, type TrashItem } from '#core/files/trash.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
 import { originOf, Trash } from '#daemon/files/trash.ts'
 import { needs } from '../abilities.ts'
@@ -79,8 +78,6 @@ test(
     assert.equal(readdirSync(trash.folder).length, 1)
     await trash.delete(trash.all()[0] as TrashItem, 'test')
     execFileSync('mount', ['-o', 'remount,size=10m', dir])
-    const renamed = { kind: 'kept', name: 'live', since: 1, mayBeRenamed: true } as const
-    await assert.rejects(trash.put({ folder: dir, name: 'live' }, violin, renamed), /space/)
     await put('live')
     assert.deepEqual(readdirSync(dir, { recursive: true }), ['trash'])
     assert.match(eventLog.last?.text ?? '', /the disk is full/)
@@ -104,12 +101,4 @@ test('the oldest item gives way to growing machines, and to a write that can fit
     [100, 101, 300, 301].map((needed) => evicted(356, needed)),
     [undefined, 1, 1, undefined]
   )
-})
-
-test('a host notices a rename in versions that it has missed', () => {
-  const entities = [{ name: 'new', keptSince: 3 }, { name: 'plain' }]
-  const view = { version: 5, spec: { entities } } as unknown as ViolinView
-  assert.equal(mayBeRenamed(view, 'old', 2), true)
-  assert.equal(mayBeRenamed(view, 'old', 3), false, 'one version had both machines')
-  assert.equal(mayBeRenamed(view, 'plain', 2), false, 'the machine has only lost its `keep:`')
 })

@@ -188,15 +188,14 @@ checks: { report: { from: ${name}, run: ls /root, contains: report, deadline: 0s
   )
   child.kill('SIGKILL')
   await teacher.violin('wait', 'slow-ada')
+  await inside(teacher, 'slow-ada/b', 'cp', '/root/report', '/root/newer')
   await assert.rejects(handIn(), /yet to return your work/)
   await assert.rejects(coursework.assertHasWork(ada, 'b'), /yet to return your work/)
   await coursework.assertHasWork(ada, 'other')
   refused(await run('grade', 'slow'), /not graded: ada/)
   assert.match((await run('list', 'slow')).stderr, /update of ada is unfinished/)
-  assert.match(
-    succeeded(await run('update', 'slow', '--yes')).stderr,
-    /b restarts with the work of a: newer files/
-  )
+  assert.match(succeeded(await run('update', 'slow', '--yes')).stderr, /b gets its stored work back/)
+  await inside(teacher, 'slow-ada/b', 'ls', '/root/newer')
   assert.equal((await handIn()).report.points, 1)
 })
 

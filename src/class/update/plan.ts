@@ -15,7 +15,7 @@ import { readPendingWork } from '#store/classes/machine-records.ts'
 import { getCopy } from '../copies.ts'
 import { gradable } from '../measure.ts'
 import type { CopyVersions, CurrentVersion } from '../versions.ts'
-import { isReadable, isRunning } from './machine.ts'
+import { isReadable } from './machine.ts'
 import { readOwnFiles } from './own-files.ts'
 import { SharedWork } from './shared.ts'
 
@@ -89,30 +89,20 @@ export async function planUpdate(
   const losses = lossesOf(plan, copy, staying)
   // The daemon adds the fate of files to its reasons, but does not know that the new files are the student's own.
   const steps = plan.steps.map((step) => ({ ...step, why: step.why.replace(/; .*/, '') }))
-  const returns = [...(await readPendingWork(folder, student))].flatMap(([name, { renamed }]) =>
-    renamed?.olderItems && isRunning(copy, name)
-      ? `${name} restarts with the work of ${renamed.from}: newer files go to the trash, and newer settings end`
-      : `${name} gets its stored work back`
+  const returns = [...(await readPendingWork(folder, student)).keys()].map(
+    (name) => `${name} gets its stored work back`
   )
   const notes = [...new Set([...returns, ...machines.flatMap((one) => one.notes), ...losses])]
   const { leftovers } = sharedWork
   return { copy, versions: [former, next], topology, plan: { ...plan, steps }, notes, machines, leftovers }
 }
 
-/** Throws ViolinError if the files of a renamed machine cannot pass the trash. */
 function lossesOf({ steps }: Plan, copy: Show, staying: ReadonlySet<string>): string[] {
   return steps.flatMap(({ kind, what, name, why }) => {
     if (what !== 'entity' || (kind !== 'restart' && kind !== 'remove')) return []
-    const isDeleted = why.includes(deletionNotice)
-    if (staying.has(name) && isDeleted)
-      throw new ViolinError(
-        'refused',
-        `the host of ${name} cannot keep its files under another name`,
-        'upgrade that host, or leave the name as it is'
-      )
     if (staying.has(name)) return []
     return findByName(copy.entities, name)?.keep
-      ? `the files of ${name} ${isDeleted ? 'are deleted' : 'go to the trash'}`
+      ? `the files of ${name} ${why.includes(deletionNotice) ? 'are deleted' : 'go to the trash'}`
       : `${name} has no \`keep:\`, and loses the files that students have written`
   })
 }
@@ -155,6 +145,7 @@ async function mergeMachine(
   const frr = conflicts.find(({ path }) => path === frrPath)
   const entity = {
     ...next,
+    ...(name !== formerName && { formerName }),
     files: frr ? withCorrectedFrr(files, frr.aside) : files,
     ...(next.shared && { shared })
   }

@@ -21,8 +21,8 @@ import { type Measured, measureCopy } from '../measure.ts'
 import { startOf } from '../starts.ts'
 import { isRunning } from './machine.ts'
 import { type CopyUpdate, planUpdate, type UpdateParts } from './plan.ts'
-import { keptItems, markFiles, readSettings, returnFiles, returnSettings } from './return-work.ts'
-import { storeLeftovers } from './shared.ts'
+import { readSettings, returnSettings } from './return-settings.ts'
+import { returnLeftovers, storeLeftovers } from './shared.ts'
 
 const maxNamed = 5
 
@@ -68,11 +68,7 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
   if (isWorse(now, was))
     warn(`${pointsText(now)} right after the update; the ${pointsText(was)} from before are stored`)
   if (missing.length > 0)
-    throw new ViolinError(
-      'refused',
-      lack,
-      'type the settings again, and see `violin trash` for files; the earlier points are stored'
-    )
+    throw new ViolinError('refused', lack, 'type the settings again; the earlier points are stored')
 }
 
 /** Runs the checks, and stores their result. */
@@ -113,12 +109,7 @@ async function saveWork(service: Service, update: CopyUpdate, records: MachineRe
             baseline
           )
         : { typed: [], deleted: [], rules: { former: [], own: [] } }
-    const renamed = entity.name !== formerName && {
-      from: formerName,
-      olderItems: former?.keep && entity.keep ? await keptItems(service, copy, formerName) : null
-    }
-    if (renamed && renamed.olderItems && isRunning(copy, formerName)) await markFiles(machine)
-    const fresh = { ...changes, savesFrr, hasLeftovers: paths !== undefined, ...(renamed && { renamed }) }
+    const fresh = { ...changes, savesFrr, hasLeftovers: paths !== undefined }
     // A machine that has not run since an earlier update still waits for the work of that one.
     records.set(entity.name, { baseline, pending: { ...fresh, ...pending } })
   }
@@ -129,7 +120,7 @@ async function saveWork(service: Service, update: CopyUpdate, records: MachineRe
  * for the work of an earlier update.
  */
 async function returnWork(
-  { service, versions, current, timeoutMs }: Updating,
+  { service, versions, current }: Updating,
   student: Student,
   records: MachineRecords,
   update: CopyUpdate | null,
@@ -142,10 +133,10 @@ async function returnWork(
     const entity = findByName(entities, name)
     if (pending === undefined || entity === undefined || !isRunning(copy, name)) continue
     const machine = { service, violin: copy.id, entity: name }
-    const files = await returnFiles(machine, copy, pending, timeoutMs)
+    if (pending.hasLeftovers) await returnLeftovers(machine)
     const start = await startOf(service, copy.id, entity)
     const { kept, given, lacking, replaced } = await returnSettings(machine, pending, start)
-    missing.push(...[...files, ...lacking].map((text) => `${text} in ${name}`))
+    missing.push(...lacking.map((text) => `${text} in ${name}`))
     for (const one of replaced)
       warn(`${name} has the student's settings instead of ${one.name} of the exercise`)
     for (const one of withGoneAddresses(kept, update?.copy ?? copy, copy))

@@ -26,8 +26,6 @@ export interface PendingWork extends Changes {
   readonly savesFrr: boolean
   /** It has stored entries of shared folders. */
   readonly hasLeftovers: boolean
-  /** Its kept files pass the trash under another name. `olderItems` were there before; null: it keeps no files. */
-  readonly renamed?: { readonly from: string; readonly olderItems: readonly string[] | null }
 }
 
 export interface MachineRecord {

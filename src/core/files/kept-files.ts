@@ -6,7 +6,7 @@ import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
-import { nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
+import { nextVersion, type Spec, type SpecEntity, type TopologyEntity } from '../spec/spec.ts'
 import { generationOf, publishedClaimHolder } from '../run/claims.ts'
 
 /** What one host has of a machine's files. */
@@ -140,19 +140,37 @@ export function withKeptPlaces(
     if (entity.keptSince === undefined) return entity
     const { keptOn: _, ...rest } = entity
     const former = findByName(before?.spec?.entities ?? [], entity.name)
-    // In a new generation, no claim from the time of other files suggests that its host has these.
-    if (before === null || former === undefined) return { ...rest, keptSince: version }
-    // The host of a checkpoint has prepared the new files of a rollback.
-    if (entity.keptSince === nextVersion && entity.rollback !== undefined)
-      return { ...entity, keptSince: version }
-    if (entity.keptSince === nextVersion)
-      return { ...entity, keptSince: version, generation: Math.max(entity.generation, former.generation + 1) }
+    if (former !== undefined && entity.keptSince === nextVersion) {
+      const { keptAs: __, ...fresh } = { ...entity, keptSince: version }
+      // The host of a checkpoint has prepared the new files of a rollback.
+      if (entity.rollback !== undefined) return fresh
+      // In a new generation, no claim from the time of other files suggests that its host has these.
+      return { ...fresh, generation: Math.max(entity.generation, former.generation + 1) }
+    }
+    const placed = former === undefined ? { ...rest, keptSince: version } : rest
+    const source =
+      former ??
+      (entity.keptAs && before?.spec?.entities.find((one) => inherits(entity, one.name, one.keptSince)))
+    if (before === null || source === undefined) return placed
     // The claims of a host expire when it is off for a day.
-    const [first] = former.hosts
-    const keptOn = expectedKeeper(former, before.runs) ?? (first === entity.hosts[0] ? undefined : first)
-    return keptOn === undefined ? rest : { ...rest, keptOn }
+    const [first] = source.hosts
+    const keptOn = expectedKeeper(source, before.runs) ?? (first === entity.hosts[0] ? undefined : first)
+    return keptOn === undefined ? placed : { ...placed, keptOn }
   })
   return { ...spec, entities }
+}
+
+/** Returns the machine of a VIOLIN whose kept files a machine of a topology continues. */
+export function formerMachine(
+  spec: Spec | null,
+  { name, formerName = name }: TopologyEntity
+): SpecEntity | undefined {
+  return findByName(spec?.entities ?? [], name) ?? findByName(spec?.entities ?? [], formerName)
+}
+
+/** Returns whether these files are those that a machine had under a former name. */
+export function inherits({ keptAs }: SpecEntity, entity: string, since: number | undefined): boolean {
+  return since !== undefined && keptAs?.includes(keptName(entity, since)) === true
 }
 
 /** Returns the name of the folder (`netns`) or disk (`uml`, `qemu`) with the files of a machine. */

@@ -1,10 +1,9 @@
 /** Decides what stays in the trash of a host, which hosts may use an item, and where it can be restored. */
 import { ViolinError } from '../base/errors.ts'
-import { findByName } from '../base/find-by-name.ts'
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
 import { announcedOwners } from '../records/format/bodies.ts'
 import { isCreatorKey, may } from '../records/sharing/rights.ts'
-import type { MeshView, ViolinView } from '../records/view.ts'
+import type { MeshView } from '../records/view.ts'
 import { hasAccepted } from '../records/sharing/consent.ts'
 import type { Checkpoint, Spec, SpecEntity } from '../spec/spec.ts'
 import { reservedDiskMiB } from './kept-files.ts'
@@ -26,12 +25,7 @@ export interface FilesFormat {
 export type TrashContent = { readonly name: string } & (
   | { readonly kind: 'shared' | 'edits' }
   /** Without `format`, the daemon restarted between the change of the record and the removal. */
-  | {
-      readonly kind: 'kept'
-      readonly since: number
-      readonly format?: FilesFormat
-      readonly mayBeRenamed?: true
-    }
+  | { readonly kind: 'kept'; readonly since: number; readonly format?: FilesFormat }
   | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint }
 )
 
@@ -66,27 +60,12 @@ export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
 }
 
-/** Returns whether a machine is gone, and the kept files of another one began after the last version known to have it. */
-export function mayBeRenamed({ spec }: ViolinView, machine: string, lastVersion: number): boolean {
-  const entities = spec?.entities ?? []
-  return (
-    findByName(entities, machine) === undefined &&
-    entities.some(({ keptSince = 0 }) => keptSince > lastVersion)
-  )
-}
-
-/** The files of a renamed machine only pass the trash, so they never give way to others. */
-export function isEvictable(item: TrashContent): boolean {
-  return item.kind !== 'kept' || item.mayBeRenamed !== true
-}
-
 /** Returns the next item to delete for space, the oldest; undefined: none. `neededBytes`: a write that is about to begin. */
 export function nextEviction(
-  all: readonly TrashItem[],
+  items: readonly TrashItem[],
   disk: { readonly freeBytes: number; readonly totalBytes: number },
   neededBytes: number
 ): TrashItem | undefined {
-  const items = all.filter(isEvictable)
   const spare = disk.freeBytes - reservedDiskMiB * 2 ** 20
   // A write that fails anyway must not empty the trash.
   const canFit = items.reduce((sum, { bytes }) => sum + bytes, spare) >= neededBytes

@@ -153,6 +153,7 @@ function topologyEntity(
       by: entity.by,
       imageHash: undefined,
       keptRoutes: undefined,
+      formerName: undefined,
       written: undefined
     },
     pickWords(entityWords, entity)

@@ -28,6 +28,8 @@ import {
   type TopologyEntity,
   type TopologyLan
 } from '../spec/spec.ts'
+import { formerMachine, keptName } from '../files/kept-files.ts'
+import { specLimits } from '../spec/limits.ts'
 import { pickWords } from '../spec/word-types.ts'
 import {
   type EntityWords,
@@ -88,7 +90,7 @@ export function resolveTopology(
         hosts: portalsOf(entity, previous) ?? place?.hosts ?? [],
         pinned: place?.pinned ?? false,
         restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),
-        ...keptFilesOf(entity, previous),
+        ...keptFilesOf(entity, topology, previous),
         rollback: rollbackOf(entity, previous),
         generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
         container: entity.container,
@@ -158,31 +160,44 @@ function resolveLans(
 
 /** Returns the files that an entity keeps: those that it has, or new ones. Throws ViolinError `topology-invalid`. */
 function keptFilesOf(
-  { name, keep, driver, users, restart, snapshotSeconds }: TopologyEntity,
+  entity: TopologyEntity,
+  { entities }: Topology,
   previous: Spec | null
-): { readonly keptSince: number | undefined; readonly keptOn: HostId | undefined } {
-  if (keep !== true) return { keptSince: undefined, keptOn: undefined }
+): { readonly [Field in 'keptSince' | 'keptOn' | 'keptAs']: SpecEntity[Field] } {
+  const { name, keep, driver, users, restart, snapshotSeconds } = entity
+  if (keep !== true) return { keptSince: undefined, keptOn: undefined, keptAs: undefined }
   if (!isMachine({ driver }) || restart === 'failover' || snapshotSeconds !== undefined)
     throw new ViolinError(
       'topology-invalid',
       `${name} cannot keep its files`,
       'use `keep:` only for machines that do not fail over'
     )
-  const former = findByName(previous?.entities ?? [], name)
-  if (former?.keptSince !== undefined && former.driver !== driver)
+  const former = formerMachine(previous, entity)
+  if (former?.keptSince === undefined) return { keptSince: nextVersion, keptOn: undefined, keptAs: undefined }
+  if (former.driver !== driver)
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`driver: ${former.driver}\``,
       'leave its driver as it is, or run `violin up FILE` once with `keep: false`, which moves them to the trash'
     )
   // Without the ids of their owners, not even root could open them.
-  if (former?.keptSince !== undefined && former.users === true && users !== true)
+  if (former.users === true && users !== true)
     throw new ViolinError(
       'topology-invalid',
       `the files that ${name} keeps need \`users: true\``,
       'leave that word, or run `violin up FILE` once with `keep: false`, which moves them to the trash'
     )
-  return { keptSince: former?.keptSince ?? nextVersion, keptOn: former?.keptOn }
+  const { keptSince, keptOn, keptAs } = former
+  if (former.name === name) return { keptSince, keptOn, keptAs }
+  const rival = entities.find((one) => one.name !== name && [one.name, one.formerName].includes(former.name))
+  if (rival !== undefined)
+    throw new ViolinError(
+      'topology-invalid',
+      `${name} and ${rival.name} both need the files of ${former.name}`,
+      `omit the former name of ${name}`
+    )
+  const names = [...(keptAs ?? []), keptName(former.name, keptSince)]
+  return { keptSince: nextVersion, keptOn, keptAs: names.slice(-specLimits.formerNames) }
 }
 
 /** Returns the last rollback of an entity. A change of `keep:` gives up the files that it has prepared. */

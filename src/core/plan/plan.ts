@@ -1,6 +1,7 @@
 /** Describes what an `apply` would change, by comparing two specs. */
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId, Mac } from '../base/ids.ts'
+import { inherits } from '../files/kept-files.ts'
 import { listFirst } from '../base/list-first.ts'
 import type { Placement } from '../layout/resolve.ts'
 import { isMachine } from '../spec/drivers.ts'
@@ -89,22 +90,18 @@ export function planChanges(
         hosts: lan.hosts,
         why: 'no longer in the file'
       })
-  for (const entity of before?.entities ?? [])
-    if (findByName(after.entities, entity.name) === undefined)
-      changes.push(
-        withKeptFiles(
-          {
-            kind: 'remove',
-            what: 'entity',
-            name: entity.name,
-            hosts: entity.hosts,
-            why: 'no longer in the file'
-          },
-          entity,
-          undefined,
-          keeperOf
-        )
-      )
+  const renamed = after.entities.filter(({ keptAs }) => keptAs !== undefined)
+  for (const entity of before?.entities ?? []) {
+    const { name, hosts, keptSince } = entity
+    if (findByName(after.entities, name) !== undefined) continue
+    const removal = { kind: 'remove', what: 'entity', name, hosts, why: 'no longer in the file' } as const
+    const heir = renamed.find((one) => inherits(one, name, keptSince))
+    changes.push(
+      heir
+        ? { ...removal, why: `renamed to ${heir.name}` }
+        : withKeptFiles(removal, entity, undefined, keeperOf)
+    )
+  }
   return changes
 }
 
@@ -261,7 +258,7 @@ function changedWords(before: SpecEntity, after: SpecEntity): string[] {
     if (field === 'memoryMiB') return 'memory'
     if (field === 'limitsPrograms') return 'memory limit'
     if (field === 'keptSince') return 'keep'
-    if (field === 'keptOn' || field === 'rollback') return []
+    if (field === 'keptOn' || field === 'keptAs' || field === 'rollback') return []
     if (field === 'fileSets') return 'files that this host cannot compare'
     if (field === 'container') return changedFields(before.container ?? {}, after.container ?? {})
     const isRelinked =

@@ -44,6 +44,7 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   keptSince: true,
   rollback: true,
   keptOn: false,
+  keptAs: false,
   exit: false,
   limitsPrograms: false,
   files: false,

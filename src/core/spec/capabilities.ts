@@ -46,6 +46,8 @@ export const hostCapabilities = {
   hostUsr: { release: '0.4.0', name: 'record', version: 20 },
   /** Older hosts reject access rules for the hosts of a site. */
   siteRules: { release: '0.4.0', name: 'record', version: 21 },
+  /** Older hosts would delete the kept files of a renamed machine. */
+  renamedMachines: { release: '0.4.0', name: 'record', version: 22 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Its daemon accepts connections inside trunks. */

@@ -8,6 +8,8 @@ export const specLimits = {
   hostsPerEntity: 16,
   offers: 256,
   checkpoints: 8,
+  /** Renames of one machine that the host of its kept files may miss. After more, the files go to its trash. */
+  formerNames: 64,
   /** A generation has 2¹⁶ claims, all of them below 2³¹. */
   generation: 0x7fff,
   ipsPerNic: 16,

@@ -135,6 +135,8 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly by?: HostId
   /** The image that a running entity keeps, even if its name stands for another image now. */
   readonly imageHash?: ImageHash
+  /** The name under which the VIOLIN has this machine now. Its kept files follow it. No file has a word for this. */
+  readonly formerName?: string
   /** The routes that a running entity keeps, even if the topology implies others now. */
   readonly keptRoutes?: readonly SpecRoute[]
   /** The values of the file that differ from those above: converted files and script, and memory too small for the image. */
@@ -225,6 +227,8 @@ export interface SpecEntity extends EntityWords {
   readonly keptSince?: number
   /** The host that had these files when this version was signed. It holds the record, even if `hosts` lacks it. */
   readonly keptOn?: HostId
+  /** The names that these files had before the machine was renamed, oldest first. Their host may have missed versions. */
+  readonly keptAs?: readonly string[]
   /** The id of its last rollback. Its host has prepared the files and memory of its next start under this id. */
   readonly rollback?: string
   /** Its owner stopped it; it keeps its hosts and addresses. */

@@ -108,9 +108,13 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     images: imageFolder(dir),
     folder: join(dir, 'checkpoints')
   })
-  const keptFiles = new KeptFiles({
+  const keptFiles: KeptFiles = new KeptFiles({
     ...keeping,
-    handover: new KeptHandover({ ...keeping, claimOf, restore: (id) => checkpoints.restore(id) }),
+    handover: new KeptHandover({
+      ...keeping,
+      claimOf,
+      restore: (id) => keptFiles.finishRename(id).then(() => checkpoints.restore(id))
+    }),
     losses,
     connect: (one) => peers.connect(one)
   })

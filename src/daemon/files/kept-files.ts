@@ -9,9 +9,15 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
-import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/files/kept-files.ts'
+import {
+  expectedKeeper,
+  inherits,
+  type KeptState,
+  locateKeptFiles,
+  reservedDiskMiB
+} from '#core/files/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { type FilesFormat, filesToReclaim, mayBeRenamed, type TrashItem } from '#core/files/trash.ts'
+import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { HostParts } from '../peers/host-parts.ts'
@@ -27,7 +33,7 @@ import { originOf, type Trash } from './trash.ts'
 const firstRetryMs = 2_000
 const lastRetryMs = 300_000
 const unusedCheckMs = 100
-const reclaimTimeoutMs = 60_000
+const askTimeoutMs = 60_000
 
 const reclaimProtocol = jsonProtocol(
   'kept-reclaim',
@@ -69,8 +75,8 @@ export class KeptFiles {
   readonly #attempts = new Map<string, Attempts>()
   readonly #duplicates: KeptDuplicates
   readonly #removals = new Map<string, Promise<void>>()
-  /** The last machine that a record named for each set of files, with the version of that record. */
-  readonly #machines = new Map<string, { readonly machine: SpecEntity; readonly version: number }>()
+  /** The last machine that a record named for each set of files. */
+  readonly #machines = new Map<string, SpecEntity>()
 
   constructor(parts: KeptFilesParts) {
     this.#parts = parts
@@ -137,13 +143,30 @@ export class KeptFiles {
       if (this.#isNeeded(id)) {
         this.#noteMachine(id)
         this.#duplicates.check(id)
-      } else if (!this.#removals.has(keyOf(id))) this.#removals.set(keyOf(id), this.#remove(id))
+      } else void this.#removalOf(id)
     if (violin !== undefined) await this.settled(violin)
   }
 
   /** Resolves when the running removals of a VIOLIN have ended. */
   async settled(violin: ViolinId): Promise<void> {
     for (const id of this.#parts.store.all()) if (id.violin === violin) await this.#removals.get(keyOf(id))
+  }
+
+  /** Resolves when this host has no files under a former name of a machine. Throws ViolinError `refused`. */
+  async finishRename(id: KeptId): Promise<void> {
+    const machine = this.#machineOf(id)
+    if (machine?.keptAs === undefined) return
+    const formerIds = (): KeptId[] =>
+      this.#parts.store
+        .all()
+        .filter(({ violin, entity, since }) => violin === id.violin && inherits(machine, entity, since))
+    for (const former of formerIds()) if (!this.#isNeeded(former)) await this.#removalOf(former)
+    if (formerIds().length > 0)
+      throw new ViolinError(
+        'refused',
+        'its files still have its former name',
+        'check the disk of this host; it is retried'
+      )
   }
 
   /** Moves all files to the trash. No slice may run. */
@@ -202,7 +225,7 @@ export class KeptFiles {
     if (await this.#reclaim(id, self)) return true
     for (const host of sharing === null ? [] : new Set([keptOn ?? self, ...hosts])) {
       if (host === self || !isConnected(host) || !records.hasCapability(host, 'trash')) continue
-      const signal = AbortSignal.timeout(reclaimTimeoutMs)
+      const signal = AbortSignal.timeout(askTimeoutMs)
       await records.sync.run(host, [id.violin], signal)
       if (await reclaimProtocol.ask(mesh, host, id, signal)) return true
     }
@@ -215,9 +238,15 @@ export class KeptFiles {
     return machine?.keptSince === since ? machine : undefined
   }
 
+  /** Returns the id of these files under the new name of their machine. */
+  #heirOf({ violin, entity, since }: KeptId): KeptId | undefined {
+    const { entities = [] } = this.#parts.records.view.violins.get(violin)?.spec ?? {}
+    const heir = entities.find((one) => inherits(one, entity, since))
+    return heir?.keptSince === undefined ? undefined : { violin, entity: heir.name, since: heir.keptSince }
+  }
+
   #noteMachine(id: KeptId, machine: SpecEntity | undefined = this.#machineOf(id)): void {
-    const version = this.#parts.records.view.violins.get(id.violin)?.version ?? id.since
-    if (machine !== undefined) this.#machines.set(keyOf(id), { machine, version })
+    if (machine !== undefined) this.#machines.set(keyOf(id), machine)
   }
 
   #isNeeded(id: KeptId): boolean {
@@ -232,6 +261,12 @@ export class KeptFiles {
     return violin.version < id.since || this.#machineOf(id) !== undefined
   }
 
+  #removalOf(id: KeptId): Promise<void> {
+    const removal = this.#removals.get(keyOf(id)) ?? this.#remove(id)
+    this.#removals.set(keyOf(id), removal)
+    return removal
+  }
+
   async #remove(id: KeptId): Promise<void> {
     const { store, records, isUnused, log } = this.#parts
     // This host may forget the record while the machine stops.
@@ -239,7 +274,12 @@ export class KeptFiles {
     const isNamed = (): boolean => this.#machineOf(id) !== undefined
     try {
       while (!(await isUnused(id)) && !isNamed()) await sleep(unusedCheckMs, undefined, { ref: false })
-      await store.inTurn(id, async () => (isNamed() ? undefined : this.#discard(id, violin)))
+      await store.inTurn(id, async () => {
+        if (isNamed()) return
+        const heir = this.#heirOf(id)
+        if (heir !== undefined) await store.rename(id, heir)
+        await this.#discard(id, violin)
+      })
     } catch (error: unknown) {
       log.warn('files not moved to the trash', { ...id, reason: errorData(error).message })
       await sleep(firstRetryMs, undefined, { ref: false })
@@ -252,11 +292,10 @@ export class KeptFiles {
   /** Must be called in turn. Received files can be the only ones, if their sender has released them. */
   async #discard(id: KeptId, violin: ViolinView | undefined, since: number = id.since): Promise<void> {
     const { store, trash } = this.#parts
-    const { machine, version = id.since } = this.#machines.get(keyOf(id)) ?? {}
+    const machine = this.#machines.get(keyOf(id))
     if (store.has(id) || store.has(id, 'received'))
       await trash.put(store.entryOf(id), originOf(id.violin, violin), {
         ...{ kind: 'kept', name: id.entity, since },
-        ...(violin && mayBeRenamed(violin, id.entity, version) && { mayBeRenamed: true }),
         ...(machine && { format: await this.formatOf(machine) })
       })
     await store.remove(id)
@@ -287,7 +326,7 @@ export class KeptFiles {
   async #obtain(violin: ViolinView, entity: SpecEntity, id: KeptId, attempts: Attempts): Promise<void> {
     const { self, store, handover, losses, nameOf, hasLeft, onChange } = this.#parts
     const expected = store.noteOf(id).kind === 'here' ? self : expectedKeeper(entity, violin.runs)
-    const place = locateKeptFiles(await this.#askHosts(id, entity.hosts, expected), expected, hasLeft)
+    const place = locateKeptFiles(await this.#askHosts(id, entity, expected), expected, hasLeft)
     if (store.has(id)) return
     if (place.kind === 'wait')
       throw new ViolinError(
@@ -329,10 +368,10 @@ export class KeptFiles {
    */
   async #askHosts(
     id: KeptId,
-    listed: readonly HostId[],
+    { hosts: listed, keptAs }: SpecEntity,
     expected: HostId | undefined
   ): Promise<Map<HostId, KeptState | null>> {
-    const { self, handover, connect, isConnected } = this.#parts
+    const { self, records, handover, connect, isConnected } = this.#parts
     const states = new Map<HostId, KeptState | null>()
     const hosts = new Set([
       self,
@@ -342,6 +381,8 @@ export class KeptFiles {
     for (const host of hosts) {
       const ask = async (): Promise<KeptState> => {
         await connect(host)
+        // Without the record, that host knows the files only by a former name.
+        if (keptAs !== undefined) await records.sync.run(host, [id.violin], AbortSignal.timeout(askTimeoutMs))
         return handover.stateOn(host, id)
       }
       const state = host === self ? await handover.ownState(id) : await ask().catch(() => null)

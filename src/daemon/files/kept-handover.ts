@@ -60,7 +60,7 @@ const keptReleaseProtocol = jsonProtocol('kept-release', releaseQuestion, z.bool
 export interface KeptHandoverParts extends HostParts<'records' | 'mesh' | 'log'> {
   readonly sentFiles: SentFiles
   readonly store: KeptStore
-  /** Adds the files to the store if a rollback has prepared them here. */
+  /** Adds the files to the store if a rollback has prepared them here, or if they have a former name of their machine. */
   readonly restore: (id: KeptId) => Promise<void>
   /** Returns the claim under which this host runs an entity or will start it; 0: none. */
   readonly claimOf: (violin: ViolinId, entity: string) => number

@@ -8,7 +8,7 @@ import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { keptName } from '#core/files/kept-files.ts'
-import { removeFile, replaceFile } from '#process/durable.ts'
+import { removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -104,6 +104,22 @@ export class KeptStore {
       throw error
     }
     await this.setNote(id, note)
+  }
+
+  /**
+   * Gives the files and their note to another id of the VIOLIN, unless that has had files of its own here. The caller then
+   * removes `id`. Until then, another call completes an interrupted one.
+   */
+  rename(id: KeptId, to: KeptId): Promise<void> {
+    return this.inTurn(to, async () => {
+      if (this.has(to) || this.has(to, 'received') || this.noteOf(to).kind === 'moved') return
+      const [note, { folder, name }] = [this.noteOf(id), this.entryOf(id)]
+      await this.removeFiles(to)
+      // The claims of the new name begin again.
+      await this.setNote(to, 'claim' in note ? { ...note, claim: 0 } : note)
+      if (this.has(id) || this.has(id, 'received'))
+        await renameDurably(join(folder, name), join(folder, this.entryOf(to).name))
+    })
   }
 
   removeFiles(id: KeptId): Promise<void> {

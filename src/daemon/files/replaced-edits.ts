@@ -53,7 +53,8 @@ export class ReplacedEdits {
     const { slices, eventLog } = this.#parts
     const slice = slices.get(violin.id)
     // Files that began with this version have had no other topology.
-    if (slice === null || machine.keptSince === undefined || machine.keptSince === violin.version) return
+    const areNew = machine.keptSince === violin.version && machine.keptAs === undefined
+    if (slice === null || machine.keptSince === undefined || areNew) return
     const runs = this.#runs.get(slice) ?? new Map<string, string>()
     if (runs.get(machine.name) === run) return
     this.#runs.set(slice, runs.set(machine.name, run))

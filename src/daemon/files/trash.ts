@@ -19,7 +19,6 @@ import type { ViolinView } from '#core/records/view.ts'
 import {
   describeItem,
   expiryOf,
-  isEvictable,
   nextEviction,
   type TrashContent,
   trashDays,
@@ -73,8 +72,7 @@ export const trashItem = z.union([
     ...common,
     kind: z.literal('kept'),
     since: count,
-    format: format.exactOptional(),
-    mayBeRenamed: z.literal(true).exactOptional()
+    format: format.exactOptional()
   }),
   z.object({ ...common, kind: z.literal('checkpoint'), checkpoint: checkpointManifest })
 ]) as unknown as z.ZodType<TrashItem>
@@ -133,7 +131,7 @@ export class Trash {
     return [...this.#items.values()].toSorted((a, b) => a.at - b.at)
   }
 
-  /** Moves an entry into the trash. Deletes an evictable one if the disk is too full even for that. Throws the system's errors. */
+  /** Moves an entry into the trash. Deletes it if the disk is too full even for that. Throws the system's errors. */
   async put(source: KeptEntry, violin: TrashOrigin, content: TrashContent): Promise<void> {
     const { bytes } = await measureGuestFiles(source.folder, source.name).catch(() => ({ bytes: 0 }))
     await this.makeRoom(0)
@@ -148,7 +146,7 @@ export class Trash {
     } catch (error: unknown) {
       if (this.#hasContent(item.id)) throw error
       await this.#erase(item.id)
-      if (errorData(error).code !== 'disk-full' || !isEvictable(item)) throw error
+      if (errorData(error).code !== 'disk-full') throw error
       await removeContent(source)
       return this.#logDeletion(item, 'the disk is full')
     }

@@ -182,6 +182,6 @@ function assertReadable(
   throw new ViolinError(
     'refused',
     `${names} would not understand ${packed === 'large' ? words[0] : words.join(', ')}`,
-    `upgrade violin there, or ${isTooLarge ? 'split the VIOLIN' : 'omit the keyword'}`
+    `upgrade violin there, or ${isTooLarge ? 'split the VIOLIN' : 'do without it'}`
   )
 }

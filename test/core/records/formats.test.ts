@@ -67,6 +67,16 @@ test('`keep:` needs a format that release 0.2.0 does not read, and the host with
   assert.ok(namedHosts(keeping).includes(keptOn))
 })
 
+test('a renamed machine needs a format that release 0.3.0 does not read', () => {
+  const spec = specOn([self])
+  const renamed = {
+    ...spec,
+    entities: spec.entities.map((one) => ({ ...one, keptSince: 3, keptAs: ['x.1'] }))
+  }
+  assert.equal(recordVersionOf(renamed).version, 22)
+  assert.deepEqual(violinRecord(owner, foundingOf(owner.owner.publicKey), renamed).body.spec, renamed)
+})
+
 test('checkpoints need a format of their own, and the hosts of their parts hold the record', () => {
   const spec = specOn([self])
   const [host, id] = [founder('other').chain.host as HostId, '1-0123456789abcdef']

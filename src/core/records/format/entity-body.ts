@@ -74,6 +74,7 @@ const laterFields = [
   'limitsPrograms',
   'keptSince',
   'keptOn',
+  'keptAs',
   'rollback',
   'fileSets',
   'exit',
@@ -98,6 +99,7 @@ export function entityToWire(
     ...(entity.container === undefined ? {} : { container: wordsToWire(containerWords, entity.container) }),
     ...(entity.exit === undefined ? {} : { exit: true }),
     ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
+    ...(entity.keptAs === undefined ? {} : { keptAs: entity.keptAs }),
     ...(entity.rollback === undefined ? {} : { rollback: entity.rollback }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...(entity.device === undefined ? {} : { device: deviceToWire(entity.device) }),
@@ -138,6 +140,11 @@ export function entityToWire(
     >),
     ...(entity.keptOn === undefined ? {} : { keptOn: indexesOf([entity.keptOn]) })
   }
+}
+
+/** Hosts only compare these names with those of their files, so they never become a path. */
+function keptNamesFromWire(value: unknown): string[] {
+  return readList(value, 'keptAs', 1, specLimits.formerNames).map((name) => readText(name, 'keptAs', 256))
 }
 
 /** Decodes an entity. Throws {@link MalformedDataError}. */
@@ -183,6 +190,7 @@ export function entityFromWire(
         readInteger(version, 'keptSince', 1, Number.MAX_SAFE_INTEGER)
       ),
       keptOn: readOptional(keptOn, (list) => readHostIndexes(list, hosts, 1, 1)[0]),
+      keptAs: readOptional(wire.keptAs ?? null, keptNamesFromWire),
       rollback: readOptional(wire.rollback ?? null, readOperationId),
       stopped: stopped || undefined,
       waitsFor: stopped ? awaited?.split(' ') : undefined,

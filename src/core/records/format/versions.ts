@@ -105,6 +105,9 @@ function needsOfEntity(entity: SpecEntity): Need[] {
     }),
     ...need('publishedPorts', 'ports', jetway?.ports),
     ...need('keptFiles', 'keep', keptSince),
+    ...(entity.keptAs
+      ? [{ version: hostCapabilities.renamedMachines.version, word: `the new name ${name}` }]
+      : []),
     ...(entity.exit ? [{ version: hostCapabilities.networkAccess.version, word: `the exit ${name}` }] : []),
     ...(entity.device === undefined
       ? []

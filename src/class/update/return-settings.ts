@@ -1,6 +1,4 @@
-/** Gives an updated machine the work that its topology does not contain: typed settings, and some files. */
-import type { Service } from '#api/contract.ts'
-import type { Show } from '#api/results.ts'
+/** Gives an updated machine the settings that its student had typed. */
 import { readOutput } from '#client/streams/entity-output.ts'
 import {
   type Carried,
@@ -16,10 +14,7 @@ import type { Start } from '#core/class/sources.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import { maxConfigurationBytes, settingsIn } from '../starts.ts'
 import { machineTimeoutMs, readMachine } from '../work.ts'
-import { type Machine, runScript } from './machine.ts'
-import { returnLeftovers } from './shared.ts'
-
-const renamedMark = '/var/lib/violin/renamed'
+import type { Machine } from './machine.ts'
 
 export interface Returned extends Carried {
   /** The names of the changes that could not be made. */
@@ -30,41 +25,6 @@ export interface Returned extends Carried {
 
 export async function readSettings({ service, violin, entity }: Machine): Promise<Setting[]> {
   return settingsIn(await readMachine(service, violin, entity, []))
-}
-
-/** Returns the ids of the kept files of a machine in the trash, oldest first. */
-export async function keptItems(service: Service, copy: Show, machine: string): Promise<string[]> {
-  const { items } = await service.trash({ which: copy.name })
-  return items.flatMap(({ id, kind, name }) => (kind === 'kept' && name === machine ? id : []))
-}
-
-/** Marks the kept files of a machine, so that an update finds out whether an interrupted one has returned them. */
-export async function markFiles(machine: Machine): Promise<void> {
-  await runScript(machine, 'mark its files', `: >${renamedMark}`)
-}
-
-async function hasMarkedFiles(machine: Machine): Promise<boolean> {
-  return (await runScript(machine, 'list its files', `[ ! -e ${renamedMark} ] || echo yes`)).length > 0
-}
-
-/** Returns the names of the files that it did not find. A second call changes nothing. Throws ViolinError. */
-export async function returnFiles(
-  machine: Machine,
-  copy: Show,
-  { renamed, hasLeftovers }: PendingWork,
-  timeoutMs: number
-): Promise<string[]> {
-  const { service, violin, entity } = machine
-  const lacking: string[] = []
-  if (renamed?.olderItems && !(await hasMarkedFiles(machine))) {
-    const id = (await keptItems(service, copy, renamed.from)).find(
-      (one) => !renamed.olderItems?.includes(one)
-    )
-    if (id === undefined) lacking.push(`the files of ${renamed.from}`)
-    else for await (const _ of service.restoreTrash({ id, violin, name: entity, timeoutMs })) continue
-  }
-  if (hasLeftovers) await returnLeftovers(machine)
-  return lacking
 }
 
 /** Throws Error. */
