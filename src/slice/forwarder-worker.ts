@@ -4,7 +4,7 @@ import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import { setThreadName, setTimeSlice } from '#syscalls/time-slice.ts'
 import type { Command, ForwarderStart } from './forwarder/base/contract.ts'
-import { demoteCompilerThreads, forwarderName } from './machines/thread-times.ts'
+import { deferCompilerThreads, forwarderName } from './machines/thread-times.ts'
 import { openMachinePort } from './vhost/open-port.ts'
 import { ForwarderLoop } from './forwarder/loop.ts'
 
@@ -19,7 +19,7 @@ if (port === null) throw new Error('the forwarding worker runs in a worker threa
 
 setTimeSlice(timeSliceMicroseconds)
 setThreadName(forwarderName)
-demoteCompilerThreads()
+deferCompilerThreads()
 new ForwarderLoop(workerData as ForwarderStart, {
   nextCommand: () => (receiveMessageOnPort(port)?.message ?? null) as Command | null,
   // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window

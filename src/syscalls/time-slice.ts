@@ -1,4 +1,4 @@
-/** A thread's name, and its time slice (sched_setattr(2)): how long it runs before the kernel lets others run. */
+/** A thread's name, its policy, and its time slice (sched_setattr(2)): how long it runs before the kernel lets others run. */
 import { allocate, free, libc } from './libc.ts'
 
 /** Numbers of sched_getattr and sched_setattr, for which older C libraries have no functions. */
@@ -11,6 +11,7 @@ const attributesBytes = 48
 const policyAt = 4
 const sliceAt = 24
 const SCHED_OTHER = 0
+const SCHED_BATCH = 3
 
 const systemCall = libc.func(
   'int64_t syscall(int64_t number, int64_t thread, uint64_t attributes, uint64_t a, uint64_t b)'
@@ -21,16 +22,26 @@ const systemCall = libc.func(
  * longer in total. Has no effect before Linux 6.12, and for threads with another scheduling policy.
  */
 export function setTimeSlice(microseconds: number): void {
+  changeAttributes(0, (view) => view.setBigUint64(sliceAt, BigInt(microseconds * 1_000), true))
+}
+
+/** Makes a thread wait for its turn when it wakes up. Its share of the processors stays the same. */
+export function setBatchPolicy(thread: number): void {
+  changeAttributes(thread, (view) => view.setUint32(policyAt, SCHED_BATCH, true))
+}
+
+/** Changes only a thread with the default policy. */
+function changeAttributes(thread: number, change: (attributes: DataView) => void): void {
   const [get, set] = callNumbers[process.arch] ?? []
   if (get === undefined) return
   const attributes = allocate(attributesBytes)
   const { address, view } = attributes
   if (
-    systemCall(get, 0, address, attributesBytes, 0) === 0 &&
+    systemCall(get, thread, address, attributesBytes, 0) === 0 &&
     view.getUint32(policyAt, true) === SCHED_OTHER
   ) {
-    view.setBigUint64(sliceAt, BigInt(microseconds * 1_000), true)
-    systemCall(set, 0, address, 0, 0)
+    change(view)
+    systemCall(set, thread, address, 0, 0)
   }
   free(attributes)
 }

@@ -1,7 +1,7 @@
-/** Statistics and priorities of the slice's threads. Unlike pressure files, they need no control group and no root. */
+/** Statistics and policies of the slice's threads. Unlike pressure files, they need no control group and no root. */
 import { readdirSync } from 'node:fs'
-import { constants, getPriority, setPriority } from 'node:os'
 import { readOrEmpty } from '#process/files/read.ts'
+import { setBatchPolicy } from '#syscalls/time-slice.ts'
 
 export const forwarderName = 'forwarder'
 
@@ -35,11 +35,12 @@ export function readStolenMs(): number[] {
   )
 }
 
-/** Lowers the priority of V8's compiler, which would displace the forwarder for milliseconds whenever traffic begins. */
-export function demoteCompilerThreads(): void {
-  for (const id of idsIn('/proc/self/task'))
-    if (nameOf(id).endsWith('V8Worker'))
-      setPriority(id, Math.max(getPriority(id), constants.priority.PRIORITY_BELOW_NORMAL))
+/**
+ * Keeps V8's compiler from displacing the forwarder whenever traffic begins. Its priority must stay: the forwarder waits for
+ * locks that these threads hold, so on a busy host it would starve with them.
+ */
+export function deferCompilerThreads(): void {
+  for (const id of idsIn('/proc/self/task')) if (nameOf(id).endsWith('V8Worker')) setBatchPolicy(id)
 }
 
 /** Node names its own threads since release 24. */

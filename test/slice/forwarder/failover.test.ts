@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { getPriority } from 'node:os'
 import { test } from 'node:test'
 import { needs } from '../../abilities.ts'
 import { recordTime } from '../../time-limits.ts'
@@ -135,4 +137,15 @@ test('a planned handoff neither loses nor duplicates frames', options, async () 
     })
     assert.deepEqual([lost, doubled], [0, 0])
   }
+})
+
+test('the compiler neither displaces a forwarder nor has a lower priority than it', options, async () => {
+  await using cluster = await Cluster.start('vf-', 2)
+  const tasks = `/proc/${cluster.active?.process?.pid}/task`
+  // The nice value and the policy are the fields 19 and 41 (proc_pid_stat(5)).
+  const compilers = readdirSync(tasks)
+    .map((id) => readFileSync(`${tasks}/${id}/stat`, 'utf8').split(' '))
+    .filter((fields) => fields[1]?.includes('V8Worker'))
+    .map((fields) => `nice ${fields[18]}, policy ${fields[40]}`)
+  assert.deepEqual([...new Set(compilers)], [`nice ${getPriority()}, policy 3`])
 })
