@@ -218,8 +218,8 @@ export interface SliceMethods {
   sendDatagram: [{ readonly peer: HostId; readonly datagram: Uint8Array }, Record<string, never>]
   /** Asks for shortcuts to these hosts, as frames to them would. Needs the capability `shortcuts`. */
   tryShortcuts: [{ readonly peers: readonly HostId[] }, Record<string, never>]
-  /** Sends frames from a local port to another one until a reply arrives. Needs the capability `pingFrames`. */
-  ping: [PingRoute & { readonly timeoutMs: number }, PingOutcome]
+  /** Sends frames from a local port to another one until a reply arrives, or `peer` refuses them. Needs the capability `pingFrames`. */
+  ping: [PingRoute & { readonly timeoutMs: number; readonly peer?: HostId }, PingOutcome]
   /** Hands the vSwitch of `lan` over to `to`, or to the next candidate. Replies when the new term is active. */
   handoff: [
     { readonly lan: string; readonly to: HostId | null },

@@ -364,9 +364,15 @@ export class Slice {
     }
   }
 
-  #ping({ lan, source, destination, timeoutMs }: SliceMethods['ping'][0]): Promise<PingOutcome> {
+  #ping({ lan, source, destination, timeoutMs, peer }: SliceMethods['ping'][0]): Promise<PingOutcome> {
     const mac = ({ entity, nic }: PingPort): Mac => macOf(hash, this.#parts.start.violin, entity, nic)
-    return this.#forwarder.ping(this.#lanKey(lan), mac(source), mac(destination), timeoutMs)
+    return this.#forwarder.ping(
+      this.#lanKey(lan),
+      mac(source),
+      mac(destination),
+      timeoutMs,
+      peer && this.#keyOf(peer)
+    )
   }
 
   async #handoff(lan: string, to: HostId | null): Promise<{ active: HostId; term: number }> {

@@ -4,7 +4,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import { type FramePingParts, repliesToFrames } from './frame-pings.ts'
 
-/** Time for a reply. Only the first report after the loss of a host waits for it. */
+/** Time for a reply. Only the first report after the loss of a host waits for it, unless its kernel refuses datagrams. */
 const contactReplyMs = 600
 /** Age at which a result is tested again. A frame wakes a resting network, so a host without any sign of life is tested rarely. */
 const retestMs = 1_000

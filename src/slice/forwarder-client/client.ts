@@ -283,10 +283,14 @@ export class ForwarderClient {
     }
   }
 
-  /** Pings a port from a local one. */
-  ping(lan: LanKey, source: Mac, destination: Mac, timeoutMs: number): Promise<PingOutcome> {
-    return this.#pings.run(timeoutMs, (id) => {
-      if (!this.#stopped) this.#post(lan, { kind: 'ping', id, lan, source, destination })
+  /**
+   * Pings a port from a local one, until the time is over or the kernel of `peer` refuses datagrams. One request is always
+   * sent, because frames can take another way than the refused one.
+   */
+  ping(lan: LanKey, source: Mac, destination: Mac, timeoutMs: number, peer?: HostKey): Promise<PingOutcome> {
+    return this.#pings.run(timeoutMs, (id, isRepeated) => {
+      if (!this.#stopped)
+        this.#post(lan, { kind: 'ping', id, lan, source, destination, ...(isRepeated && { peer }) })
     })
   }
 

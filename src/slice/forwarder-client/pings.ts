@@ -9,7 +9,7 @@ export class Pings {
   readonly #waiting = new Map<number, (outcome: PingOutcome) => void>()
 
   /** Calls `send` with the id of each request. Ids are random, so that a machine cannot guess them. */
-  async run(timeoutMs: number, send: (id: number) => void): Promise<PingOutcome> {
+  async run(timeoutMs: number, send: (id: number, isRepeated: boolean) => void): Promise<PingOutcome> {
     const { promise, resolve } = Promise.withResolvers<PingOutcome>()
     const ids: number[] = []
     const attempt = (): void => {
@@ -18,7 +18,7 @@ export class Pings {
       const id = randomInt(2 ** 32)
       ids.push(id)
       this.#waiting.set(id, resolve)
-      send(id)
+      send(id, ids.length > 1)
     }
     using _timer = setInterval(attempt, repeatMs)
     attempt()

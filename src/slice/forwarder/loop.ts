@@ -268,7 +268,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       case 'probe':
         return this.#probes.set(command.id, command.mark)
       case 'ping':
-        return this.#pings.request(command)
+        return this.#pings.request(command, this.#trunks)
       case 'capture-end':
         this.#captures.end(command.id, this.#ports)
         this.#env.report({ kind: 'capture-ended', id: command.id })

@@ -3,7 +3,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
 import { switchCandidates, trunkPeers } from '#core/run/reconcile.ts'
@@ -202,6 +202,16 @@ export class Cluster implements AsyncDisposable {
     ip('addr', 'add', `${of.site.ip}/32`, 'dev', 'eth1')
     ip('route', 'add', `${towards.site.ip}/32`, 'dev', 'eth1', 'src', of.site.ip)
     ip('neigh', 'replace', towards.site.ip, 'lladdr', towards.site.mac, 'dev', 'eth1')
+  }
+
+  /** Sends one request of a ping that ends if `to` refuses datagrams. Returns the kind of its outcome. */
+  async ping(from: ClusterHost, to: ClusterHost): Promise<string> {
+    const answers = on(from.process as ChildProcess, 'message', { signal: AbortSignal.timeout(10_000) })
+    const ends = { source: from.site.mac, destination: to.site.mac, peer: to.key }
+    send(from, { kind: 'command', command: { kind: 'ping', id: 1, lan, ...ends } })
+    for await (const [answer] of answers as AsyncIterable<[Answer]>)
+      if (answer.kind === 'report' && answer.report.kind === 'ping') return answer.report.outcome.kind
+    throw new Error('the ping has no outcome')
   }
 
   handoff(to: ClusterHost): void {

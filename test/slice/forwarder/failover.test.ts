@@ -149,3 +149,13 @@ test('the compiler neither displaces a forwarder nor has a lower priority than i
     .map((fields) => `nice ${fields[18]}, policy ${fields[40]}`)
   assert.deepEqual([...new Set(compilers)], [`nice ${getPriority()}, policy 3`])
 })
+
+test('a ping does not wait for a host whose kernel refuses datagrams', options, async () => {
+  await using cluster = await Cluster.start('vf-', 2)
+  const [active, other] = parts(cluster)
+  await measureInterruption(other, active, () => undefined)
+  assert.equal(await cluster.ping(other, active), 'reply')
+  await cluster.kill(active)
+  await cluster.until('the failover', () => cluster.active === other)
+  assert.equal(await cluster.ping(other, active), 'no-reply')
+})

@@ -170,6 +170,8 @@ export type Command =
       readonly lan: LanKey
       readonly source: Mac
       readonly destination: Mac
+      /** If the kernel of this host refuses datagrams, the worker reports `no-reply` instead. */
+      readonly peer?: HostKey | undefined
     }
   | { readonly kind: 'trunk'; readonly session: TrunkSessionParams }
   /** Sets whether datagrams of one peer for another are forwarded; at first they are. */

@@ -1,5 +1,5 @@
 /** Sends and answers the frames of `violin ping` (frame/ping.ts) for the ports of a worker. */
-import type { Mac } from '#core/base/ids.ts'
+import type { HostKey, Mac } from '#core/base/ids.ts'
 import { isGroup, macHigh } from '#frame/ethernet.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
 import { type Ping, pingFrameBytes, readPing, writePing } from '#frame/ping.ts'
@@ -37,7 +37,12 @@ export class WorkerPings {
   }
 
   /** Sends one request. Reports at once if its port is not open. */
-  request({ id, lan, source, destination }: Extract<Command, { kind: 'ping' }>): void {
+  request(
+    { id, lan, source, destination, peer }: Extract<Command, { kind: 'ping' }>,
+    trunks: { isRefused(peer: HostKey): boolean }
+  ): void {
+    if (peer !== undefined && trunks.isRefused(peer))
+      return this.#env.report({ kind: 'ping', id, outcome: { kind: 'no-reply' } })
     const entry = [...this.#ports].find((one) => one.lan === lan && one.mac === source)
     if (entry === undefined || entry.claim === null)
       return this.#env.report({ kind: 'ping', id, outcome: { kind: 'no-port' } })

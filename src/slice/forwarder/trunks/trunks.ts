@@ -148,6 +148,12 @@ export class Trunks implements TrunkEnvironment {
     return this.#byPeer.get(peer)
   }
 
+  /** Returns whether the kernel of a peer has refused a datagram, and none has arrived since. */
+  isRefused(peer: HostKey): boolean {
+    const trunk = this.find(peer)
+    return trunk?.up === true && trunk.lastContactMs === -Infinity
+  }
+
   byIndex(index: number): Trunk {
     const trunk = this.#all[index]
     if (trunk === undefined) throw new RangeError(`no trunk ${index}`)
