@@ -162,6 +162,23 @@ test('a reset takes the stored version if the file is gone, and keeps the result
   assert.match(succeeded(await run('grade', 'ex', '--use', 'best')).stdout, /ada +5\/5/)
 })
 
+test('a machine keeps running if the student has already made the corrected address', async () => {
+  const writeTypo = (ip: string): void =>
+    write(
+      'typo.violin.yaml',
+      `name: typo\ndriver: netns\nlans: { l: { subnet: 10.0.0.0/24 } }\nhosts: { pc: { lan: l, ip: ${ip} } }`
+    )
+  const type = (script: string) => inside(teacher, 'typo-ada/pc', 'sh', '-ec', script)
+  writeTypo('10.0.0.11')
+  write('one.csv', 'name\nAda\n')
+  succeeded(await run('start', 'typo.violin.yaml', 'one.csv'))
+  await type('touch /run/mark; ip addr del 10.0.0.11/24 dev eth0; ip addr add 10.0.0.1/24 dev eth0')
+  writeTypo('10.0.0.1')
+  succeeded(await run('update', 'typo', '--yes'))
+  const addresses = await type('test -e /run/mark; ip addr show eth0')
+  assert.deepEqual(addresses.match(/inet \S+/g), ['inet 10.0.0.1/24'])
+})
+
 test('a copy is neither handed in nor graded until an update has returned its work', async () => {
   const writeSlow = (name: string, seconds: number): void =>
     write(

@@ -80,11 +80,14 @@ export function changeScript(before: SpecEntity, after: SpecEntity): string {
       lines.push(...nicSteps(nic).map(commandOf))
       continue
     }
-    const dev = `dev ${quote(nic.name)}`
-    for (const ip of formerNic.ips)
-      if (!nic.ips.includes(ip)) lines.push(`ip ${isIpv6(ip) ? '-6 ' : ''}addr del ${quote(ip)} ${dev}`)
+    // The user may have made the same change by hand.
+    for (const address of formerNic.ips)
+      if (!nic.ips.includes(address))
+        lines.push(`${addressCommand('del', { device: nic.name, address })} 2>/dev/null || true`)
     const added = nic.ips.filter((ip) => !formerNic.ips.includes(ip))
-    if (added.length > 0 || hasRoutes) lines.push(...nicSteps({ ...nic, ips: added }).map(commandOf))
+    if (added.length > 0 || hasRoutes)
+      for (const step of nicSteps({ ...nic, ips: added }))
+        lines.push(step.kind === 'address' ? addressCommand('replace', step) : commandOf(step))
   }
   // Set all routes again, because the kernel has removed those that used a removed vNIC or address.
   for (const route of after.routes) lines.push(routeCommand('replace', route))
@@ -179,9 +182,7 @@ function commandOf(step: NetworkStep): string {
     case 'up':
       return `ip link set ${quote(step.device)} up`
     case 'address':
-      return isIpv6(step.address)
-        ? `ip -6 addr add ${quote(step.address)} dev ${quote(step.device)}`
-        : `ip addr add ${quote(step.address)} broadcast + dev ${quote(step.device)}`
+      return addressCommand('add', step)
     case 'route':
       return routeCommand('add', step)
     case 'setting':
@@ -189,7 +190,17 @@ function commandOf(step: NetworkStep): string {
   }
 }
 
-function routeCommand(verb: 'add' | 'del' | 'replace', { to, via }: SpecRoute): string {
+type Verb = 'add' | 'del' | 'replace'
+
+function addressCommand(
+  verb: Verb,
+  { device, address }: Readonly<Record<'device' | 'address', string>>
+): string {
+  const broadcast = isIpv6(address) || verb === 'del' ? '' : ' broadcast +'
+  return `ip ${isIpv6(address) ? '-6 ' : ''}addr ${verb} ${quote(address)}${broadcast} dev ${quote(device)}`
+}
+
+function routeCommand(verb: Verb, { to, via }: SpecRoute): string {
   return `ip ${isIpv6(via) ? '-6 ' : ''}route ${verb} ${quote(to)} via ${quote(via)}`
 }
 
