@@ -1,6 +1,6 @@
 /** Kept files follow a renamed machine before its first start, on whichever host they are. */
 import assert from 'node:assert/strict'
-import { globSync, writeFileSync } from 'node:fs'
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connectApi } from '#api/client.ts'
@@ -70,8 +70,28 @@ test('a daemon that dies between the new note and the files completes the rename
   await assertStarts('f', 'abadef')
 })
 
+for (const [former, name] of [
+  ['f', 'f'],
+  ['f', 'x']
+] as const)
+  test(`a host hands back files whose arrival it has not published: ${former} as ${name}`, async () => {
+    await inside(home, `net/${former}`, 'sh', '-c', 'printf mine >/work')
+    await rename(former, former, 'p2', false)
+    const [note = ''] = globSync(join(home.folder, 'kept', '*', `${former}.*.json`))
+    await until(
+      'the hand-over',
+      async () => readFileSync(note, 'utf8'),
+      (text) => text.includes('moved')
+    )
+    await other.killDaemon()
+    await rename(former, name, 'p1', false)
+    await other.startDaemon()
+    await home.violin('wait', 'net')
+    assert.equal(await inside(home, `net/${name}`, 'cat', '/work'), 'mine')
+  })
+
 test('a reset gives up the files of all former names', async () => {
-  await rename('f', 'g', 'p2')
+  await rename('x', 'g', 'p2')
   await other.killDaemon()
   await rename('g', 'h', 'p1', false)
   await home.violin('reset', 'net/h', '--yes')

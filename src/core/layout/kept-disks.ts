@@ -1,6 +1,6 @@
 /** Binds a machine with `keep:` to its disk image, because its overlay has only the blocks that differ from that image. */
 import { ViolinError } from '../base/errors.ts'
-import { formerMachine } from '../files/kept-files.ts'
+import { findByName } from '../base/find-by-name.ts'
 import { diskImageFormat, type ImageFormat, type ImageHash } from '../spec/image.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
@@ -19,7 +19,7 @@ export function keptQemuImages(spec: Spec | null): readonly ImageHash[] {
  */
 export function withKeptDisks(topology: Topology, former: Spec | null, formats: Formats): Topology {
   const bind = (entity: TopologyEntity): TopologyEntity => {
-    const running = formerMachine(former, entity)
+    const running = findByName(former?.entities ?? [], entity.name)
     if (entity.keep !== true || entity.driver !== 'qemu' || running === undefined || !keepsUnderQemu(running))
       return entity
     const { name, hash } = running.image

@@ -22,6 +22,7 @@ import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
+import { HeldRecords } from './held-records.ts'
 import { KeptDuplicates } from './kept-duplicates.ts'
 import { createEntry, keptKindOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
@@ -74,12 +75,14 @@ export class KeptFiles {
   readonly #parts: KeptFilesParts
   readonly #attempts = new Map<string, Attempts>()
   readonly #duplicates: KeptDuplicates
+  readonly #heldRecords: HeldRecords
   readonly #removals = new Map<string, Promise<void>>()
   /** The last machine that a record named for each set of files. */
   readonly #machines = new Map<string, SpecEntity>()
 
   constructor(parts: KeptFilesParts) {
     this.#parts = parts
+    this.#heldRecords = new HeldRecords(parts.self, parts.records)
     this.#duplicates = new KeptDuplicates({
       ...parts,
       machineOf: (id) => this.#machineOf(id),
@@ -144,6 +147,10 @@ export class KeptFiles {
         this.#noteMachine(id)
         this.#duplicates.check(id)
       } else void this.#removalOf(id)
+    const awaited = this.#parts.store
+      .all()
+      .filter((id) => this.#isStored(id) && (this.#isNeeded(id) || this.#heirOf(id) !== undefined))
+    this.#heldRecords.update(new Set(awaited.map((id) => id.violin)))
     if (violin !== undefined) await this.settled(violin)
   }
 
@@ -249,14 +256,15 @@ export class KeptFiles {
     if (machine !== undefined) this.#machines.set(keyOf(id), machine)
   }
 
+  #isStored(id: KeptId): boolean {
+    return ['here', 'received'].includes(this.#parts.store.noteOf(id).kind)
+  }
+
   #isNeeded(id: KeptId): boolean {
-    const { records, store } = this.#parts
+    const { records } = this.#parts
     const violin = records.view.violins.get(id.violin)
     // A record that is missing or outdated here may return.
-    if (violin === undefined)
-      return (
-        ['here', 'received'].includes(store.noteOf(id).kind) || records.missingRecordGraceMs(id.violin) > 0
-      )
+    if (violin === undefined) return this.#isStored(id) || records.missingRecordGraceMs(id.violin) > 0
     if (violin.spec === null) return false
     return violin.version < id.since || this.#machineOf(id) !== undefined
   }

@@ -414,8 +414,8 @@ export class Records {
   }
 
   /**
-   * Makes this host a holder of a private network that it is about to join. After the disposal, the records stay only if
-   * they name this host.
+   * Makes this host a holder of a VIOLIN, such as a private network that it is about to join. After the disposal, the
+   * records stay only if they name this host.
    */
   hold(violin: ViolinId): AsyncDisposable {
     this.#held.add(violin)
