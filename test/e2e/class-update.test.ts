@@ -210,6 +210,7 @@ checks: { report: { from: ${name}, run: ls /root, contains: report, deadline: 0s
   await assert.rejects(coursework.assertHasWork(ada, 'b'), /yet to return your work/)
   await coursework.assertHasWork(ada, 'other')
   refused(await run('grade', 'slow'), /not graded: ada/)
+  refused(await run('collect', 'slow'), /not collected: ada/)
   assert.match((await run('list', 'slow')).stderr, /update of ada is unfinished/)
   assert.match(succeeded(await run('update', 'slow', '--yes')).stderr, /b gets its stored work back/)
   await inside(teacher, 'slow-ada/b', 'ls', '/root/newer')

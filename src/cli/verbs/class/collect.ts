@@ -12,6 +12,7 @@ import { makeFolder, placeFolder } from '#process/durable.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { Context } from '../../base/context.ts'
 import { cannotWrite } from '#client/base/user-file.ts'
+import { assertUpdateFinished } from '#class/update/unfinished.ts'
 import { ownMachines } from '#client/input/names.ts'
 import { durationFlag, type JsonFlag, jsonFlag, textFlag } from '../../base/flags.ts'
 import {
@@ -79,11 +80,11 @@ export const collect: Command<Context> = buildCommand<Flags, [name: string], Con
         'choose another --output'
       )
     const files = new ResultFiles(classFolder(this.dir, name))
-    const outcomes = await forEachCopy(students, `collecting ${name}`, (student, warn) => {
+    const outcomes = await forEachCopy(students, `collecting ${name}`, async (student, warn) => {
       const collecting = { folder, paths: path, timeoutMs: timeout, warn }
-      return choice === null
-        ? collectCopy(this.service, student, collecting)
-        : collectStored(files, student, choice, collecting)
+      if (choice !== null) return collectStored(files, student, choice, collecting)
+      await assertUpdateFinished(this.dir, name, student)
+      return collectCopy(this.service, student, collecting)
     })
     reportOutcomes(folder, outcomes, 'collected', json)
   }

@@ -17,7 +17,7 @@ import { chooseResult, isWorse, pointsText, type ResultChoice } from '#core/clas
 import type { Check } from '#core/spec/check.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { readPendingWork } from '#store/classes/machine-records.ts'
+import { assertUpdateFinished } from '#class/update/unfinished.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
@@ -147,8 +147,7 @@ async function measuring(
   const checks = new Map<Student, readonly Check[]>()
   for (const one of students) checks.set(one, named.get(one) || (await ownChecks(versions, stored, one)))
   return async (student, warn) => {
-    if ((await readPendingWork(classFolder(dir, name), student)).size > 0)
-      throw new ViolinError('refused', 'its update is unfinished', `run \`violin class update ${name}\``)
+    await assertUpdateFinished(dir, name, student)
     const measured = await measureCopy(service, student, {
       ...{ kind: 'grade', atMs: Date.now(), withWork: false },
       ...{ checks: checks.get(student) ?? [], maxDeadlineMs: flags.deadline }
