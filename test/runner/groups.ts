@@ -112,7 +112,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'class class-update class-work term examples input library lifecycle ospf-tutorial readme run timed-examples up'
+        'class class-moves class-update class-work term examples input library lifecycle ospf-tutorial readme run timed-examples up'
       ),
       ...tests('cli', 'changes full-disk habits output'),
       'ui/',

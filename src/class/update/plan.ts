@@ -61,11 +61,13 @@ interface Merging {
   readonly sharedWork: SharedWork
 }
 
-/** Throws Error. */
+/** `moving`: the machines that take their shared folders to another host, by their present names. Throws Error. */
 export async function planUpdate(
-  { service, current, versions, folder }: UpdateParts,
-  student: Student
+  parts: UpdateParts,
+  student: Student,
+  moving: ReadonlySet<string> = new Set()
 ): Promise<CopyUpdate> {
+  const { service, current, versions, folder } = parts
   const copy = gradable(await getCopy(service, student), true)
   const [former, next] = [await versions.topologyOf(student), current.copyOf(student)]
   const applied = await service.topology({ name: copy.id })
@@ -77,7 +79,7 @@ export async function planUpdate(
       .filter((one) => one.keep && findByName(copy.entities, formerName(one))?.keep)
       .map(formerName)
   )
-  const sharedWork = new SharedWork(service, copy, { former, applied }, staying)
+  const sharedWork = new SharedWork(service, copy, { former, applied }, { staying, moving })
   const machines: MachineUpdate[] = []
   for (const entity of next.entities)
     machines.push(
@@ -86,6 +88,9 @@ export async function planUpdate(
   const topology = { ...next, entities: machines.map(({ entity }) => entity) }
   const plan = await service.plan({ topology })
   if (plan.refused !== undefined) throw new ViolinError('refused', plan.refused.message, plan.refused.remedy)
+  // Only the daemon's plan shows which machines move.
+  const allMoving = new Set([...moving, ...movingWithFolders(plan, copy, machines)])
+  if (allMoving.size > moving.size) return planUpdate(parts, student, allMoving)
   const losses = lossesOf(plan, copy, staying)
   // The daemon adds the fate of files to its reasons, but does not know that the new files are the student's own.
   const steps = plan.steps.map((step) => ({ ...step, why: step.why.replace(/; .*/, '') }))
@@ -95,6 +100,14 @@ export async function planUpdate(
   const notes = [...new Set([...returns, ...machines.flatMap((one) => one.notes), ...losses])]
   const { leftovers } = sharedWork
   return { copy, versions: [former, next], topology, plan: { ...plan, steps }, notes, machines, leftovers }
+}
+
+function movingWithFolders({ steps }: Plan, copy: Show, machines: readonly MachineUpdate[]): string[] {
+  const starts = steps.filter(({ kind, what }) => what === 'entity' && (kind === 'restart' || kind === 'add'))
+  return machines.flatMap(({ entity, formerName }) => {
+    const [step, present] = [findByName(starts, entity.name), findByName(copy.entities, formerName)]
+    return entity.shared && step && present && step.hosts[0] !== present.host ? formerName : []
+  })
 }
 
 function lossesOf({ steps }: Plan, copy: Show, staying: ReadonlySet<string>): string[] {

@@ -1,6 +1,6 @@
 /**
- * Keeps a student's work in shared folders. A corrected folder begins again with the files of the topology, so these become
- * the merged ones. Entries that no topology can contain wait in the kept files of a machine.
+ * Keeps a student's work in shared folders. A corrected or moved folder begins again with the files of the topology, so these
+ * become the merged ones. Entries that no topology can contain wait in the kept files of a machine.
  */
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
@@ -27,19 +27,21 @@ export class SharedWork {
   readonly #copy: Show
   readonly #versions: { readonly former: Topology; readonly applied: Topology }
   readonly #staying: ReadonlySet<string>
+  readonly #moving: ReadonlySet<string>
   readonly #merged = new Map<string, MergedFolder>()
 
-  /** `staying`: the machines whose own files outlive the update. */
+  /** `staying`: the machines whose own files outlive the update. `moving`: those that get another host. */
   constructor(
     service: Service,
     copy: Show,
     versions: { readonly former: Topology; readonly applied: Topology },
-    staying: ReadonlySet<string>
+    { staying, moving }: Readonly<Record<'staying' | 'moving', ReadonlySet<string>>>
   ) {
     this.#service = service
     this.#copy = copy
     this.#versions = versions
     this.#staying = staying
+    this.#moving = moving
   }
 
   /** Returns the files of a folder for the machine that now has the name `entity`, or is new. Throws Error. */
@@ -62,20 +64,23 @@ export class SharedWork {
     if (mount === undefined) return { files: next.files, conflicts: [], isKept: true }
     const { name, folder } = mount
     const former = mountsOf(this.#versions.former, next)[0]?.folder.files ?? []
-    if (folder.source === next.source && correctedPaths(former, next.files, hashOf).length === 0)
+    const moves = mounts.some((one) => this.#moving.has(one.name))
+    if (!moves && folder.source === next.source && correctedPaths(former, next.files, hashOf).length === 0)
       return { files: folder.files, conflicts: [], isKept: true }
     const isRead = isReadable(this.#copy, name)
     const { present, others } = isRead ? await this.#read(mount) : { present: folder.files, others: [] }
     const merged = mergeFiles({ former, next: next.files, present }, hashOf)
     const taken = new Set(merged.files.map(({ path }) => path))
     for (const path of others) if (taken.has(path) && isCopied(path)) throw collision(folder.path + path)
-    const canWait = this.#staying.has(name)
-    if (canWait && others.length > 0)
-      this.leftovers.set(name, [
-        ...(this.leftovers.get(name) ?? []),
-        ...others.map((path) => folder.path + path)
+    // After a move, any of the machines can be the only one with this folder on its host.
+    const wanted = others.length === 0 ? [] : moves ? mounts : [mount]
+    const carriers = wanted.filter((one) => this.#staying.has(one.name) && isRunning(this.#copy, one.name))
+    for (const one of carriers)
+      this.leftovers.set(one.name, [
+        ...(this.leftovers.get(one.name) ?? []),
+        ...others.map((path) => one.folder.path + path)
       ])
-    return { ...merged, isKept: isRead && (canWait || others.length === 0) }
+    return { ...merged, isKept: isRead && carriers.length === wanted.length }
   }
 
   async #read({ name, folder }: Mount): Promise<{ present: EntityFile[]; others: string[] }> {

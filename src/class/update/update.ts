@@ -13,7 +13,7 @@ import { isWorse, pointsText } from '#core/class/results.ts'
 import type { Setting } from '#core/class/settings.ts'
 import { sourcesIn } from '#core/class/sources.ts'
 import { isMachine } from '#core/spec/drivers.ts'
-import { sharedFolderNotice } from '#core/status/reasons.ts'
+import { sharedLossNotice } from '#core/status/reasons.ts'
 import { type MachineRecords, readMachineRecords } from '#store/classes/machine-records.ts'
 import { getCopy, type Warn } from '../copies.ts'
 import { applyCopy } from '../exercise.ts'
@@ -44,7 +44,7 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
   await current.put(latest, records)
   const onSigned = (): Promise<void> => current.put((latest = { ...latest, version: current.number }))
   // The plan has named the shared folders that really lose files.
-  const onWarning: Warn = (text) => void (text.includes(sharedFolderNotice) || warn(text))
+  const onWarning: Warn = (text) => void (text.includes(`started ${sharedLossNotice}`) || warn(text))
   const failure = await applyCopy(service, update.topology, timeoutMs, onWarning, onSigned).then(
     () => null,
     errorData

@@ -6,7 +6,7 @@ import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
-import { nextVersion, type Spec, type SpecEntity, type TopologyEntity } from '../spec/spec.ts'
+import { nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
 import { generationOf, publishedClaimHolder } from '../run/claims.ts'
 
 /** What one host has of a machine's files. */
@@ -158,14 +158,6 @@ export function withKeptPlaces(
     return keptOn === undefined ? placed : { ...placed, keptOn }
   })
   return { ...spec, entities }
-}
-
-/** Returns the machine of a VIOLIN whose kept files a machine of a topology continues. */
-export function formerMachine(
-  spec: Spec | null,
-  { name, formerName = name }: TopologyEntity
-): SpecEntity | undefined {
-  return findByName(spec?.entities ?? [], name) ?? findByName(spec?.entities ?? [], formerName)
 }
 
 /** Returns whether these files are those that a machine had under a former name. */

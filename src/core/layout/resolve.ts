@@ -28,7 +28,8 @@ import {
   type TopologyEntity,
   type TopologyLan
 } from '../spec/spec.ts'
-import { formerMachine, keptName } from '../files/kept-files.ts'
+import { keptName } from '../files/kept-files.ts'
+import { withNewNames } from './new-names.ts'
 import { specLimits } from '../spec/limits.ts'
 import { pickWords } from '../spec/word-types.ts'
 import {
@@ -68,7 +69,7 @@ export function resolveTopology(
   images: ReadonlyMap<string, ImageHash> = new Map()
 ): Spec {
   const topology = { ...requested, entities: requested.entities.map((entity) => withDoor(entity, previous)) }
-  const addressed = addressedEntities(topology, previous)
+  const addressed = addressedEntities(topology, withNewNames(previous, topology))
   const lans = resolveLans(topology, placement, previous, addressed)
   const entities = addressed.map(({ entity, nics }) => {
     const place = placement.entities.get(entity.name)
@@ -160,11 +161,10 @@ function resolveLans(
 
 /** Returns the files that an entity keeps: those that it has, or new ones. Throws ViolinError `topology-invalid`. */
 function keptFilesOf(
-  entity: TopologyEntity,
+  { name, formerName = name, keep, driver, users, restart, snapshotSeconds }: TopologyEntity,
   { entities }: Topology,
   previous: Spec | null
 ): { readonly [Field in 'keptSince' | 'keptOn' | 'keptAs']: SpecEntity[Field] } {
-  const { name, keep, driver, users, restart, snapshotSeconds } = entity
   if (keep !== true) return { keptSince: undefined, keptOn: undefined, keptAs: undefined }
   if (!isMachine({ driver }) || restart === 'failover' || snapshotSeconds !== undefined)
     throw new ViolinError(
@@ -172,7 +172,8 @@ function keptFilesOf(
       `${name} cannot keep its files`,
       'use `keep:` only for machines that do not fail over'
     )
-  const former = formerMachine(previous, entity)
+  const former =
+    findByName(previous?.entities ?? [], name) ?? findByName(previous?.entities ?? [], formerName)
   if (former?.keptSince === undefined) return { keptSince: nextVersion, keptOn: undefined, keptAs: undefined }
   if (former.driver !== driver)
     throw new ViolinError(

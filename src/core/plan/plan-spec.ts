@@ -7,6 +7,7 @@ import { withContainerUsers } from '../layout/container-users.ts'
 import { type Inherited, withInherited } from '../layout/inherited.ts'
 import { type Programs, withInits } from '../layout/inits.ts'
 import { withKeptDisks } from '../layout/kept-disks.ts'
+import { withNewNames } from '../layout/new-names.ts'
 import type { ImageNeeds } from '../layout/placement/image-needs.ts'
 import { placeEntities, type PlacementHost } from '../layout/placement/placement.ts'
 import { placeWhole } from '../layout/placement/whole.ts'
@@ -56,9 +57,10 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
   const keeperOf = ({ name }: SpecEntity): Keeper => request.keepers.get(name) ?? 'member'
   const current = withInits(withInherited(topology, inherited, former), request.programs, inherited)
-  const wanted = withKeptDisks(withContainerUsers(current, request.programs, hosts, former), former, needs)
+  const renamed = withNewNames(former, topology, runnerOf)
+  const wanted = withKeptDisks(withContainerUsers(current, request.programs, hosts, renamed), renamed, needs)
   const placeOn = (some: readonly PlacementHost[]): Placement => {
-    const placed = placeEntities(wanted, some, former, rank, needs, request.stranded, runnerOf)
+    const placed = placeEntities(wanted, some, renamed, rank, needs, request.stranded, runnerOf)
     // No running machine may stop because of its list of hosts.
     const safe = withoutOutdatedSpares(placed, former, runs)
     return withMoveSources(safe, former, runs, (host) => request.gone.has(host))

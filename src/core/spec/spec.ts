@@ -135,7 +135,7 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly by?: HostId
   /** The image that a running entity keeps, even if its name stands for another image now. */
   readonly imageHash?: ImageHash
-  /** The name under which the VIOLIN has this machine now. Its kept files follow it. No file has a word for this. */
+  /** The name under which the VIOLIN has this machine now. It keeps its host, addresses and files. No file has this word. */
   readonly formerName?: string
   /** The routes that a running entity keeps, even if the topology implies others now. */
   readonly keptRoutes?: readonly SpecRoute[]

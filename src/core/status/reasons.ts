@@ -52,8 +52,8 @@ export function hasFailedChange(warnings: readonly string[], version: number): b
   return warnings.some((text) => text.startsWith(failedChangeNotice(version)))
 }
 
-/** Ends the warning of a machine whose shared folder has other files from the topology. */
-export const sharedFolderNotice = 'before that folder began again'
+/** Begins the part of a warning that names the shared folders whose files a machine lacks. */
+export const sharedLossNotice = 'without the files written to'
 
 /** Returns whether the message of a `no-placement` error names a host with too little room. */
 export function namesFullHost(message: string): boolean {

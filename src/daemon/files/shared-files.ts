@@ -15,7 +15,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
 import { unsyncedFolders } from '#core/run/shared-folders.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
-import { sharedFolderNotice } from '#core/status/reasons.ts'
+import { sharedLossNotice } from '#core/status/reasons.ts'
 import type { TrashOrigin } from '#core/files/trash.ts'
 import { runInFolder } from '#process/folder-jail.ts'
 import { sharedName, sharedNamePattern, unwrittenFraction } from '#slice/shared-name.ts'
@@ -165,8 +165,8 @@ export class SharedFiles {
     const paths = copies
       .map(({ path }) => path)
       .filter((path) => host !== self || last?.copies.some((one) => one.isLost && one.path === path))
-    const where = host === self ? sharedFolderNotice : `on ${nameOf(host)}`
-    return paths.length === 0 ? '' : `without the files written to ${paths.join(', ')} ${where}`
+    const where = host === self ? 'before that folder began again' : `on ${nameOf(host)}`
+    return paths.length === 0 ? '' : `${sharedLossNotice} ${paths.join(', ')} ${where}`
   }
 
   /** Handles a new claim of a machine that keeps running here. */

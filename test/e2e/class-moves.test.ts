@@ -1,0 +1,67 @@
+/** The work of a student outlives corrections of a copy that can run on several hosts. */
+import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { inside, meshOf, show, succeeded } from './world.ts'
+
+const lab = await meshOf('p1', 'p2', 'p3')
+after(() => lab[Symbol.asyncDispose]())
+const teacher = lab.host('p1')
+const path = (name: string): string => join(teacher.folder, '../work', name)
+mkdirSync(path('common'), { recursive: true })
+writeFileSync(path('common/task'), 'task\n')
+writeFileSync(path('roster.csv'), 'name\nAda\n')
+const sh = (machine: string, script: string) => inside(teacher, `ex-ada/${machine}`, 'sh', '-ec', script)
+
+function writeExercise(hosts: string): void {
+  writeFileSync(
+    path('ex.violin.yaml'),
+    `name: ex
+defaults: { driver: netns, shared: { /shared: common } }
+lans: { l: { subnet: 10.0.0.0/24 } }
+hosts: { ${hosts} }`
+  )
+}
+
+async function update(hosts: string): Promise<void> {
+  writeExercise(hosts)
+  const { stderr } = succeeded(await teacher.runViolin(['class', 'update', 'ex', '--yes']))
+  assert.doesNotMatch(stderr, /without the files/)
+}
+
+async function placeOf(name: string) {
+  const machine = (await show(teacher, 'ex-ada')).entities.find((one) => one.name === name)
+  return { host: machine?.host ?? '', ips: machine?.nics[0]?.ips }
+}
+
+async function otherHost(name: string): Promise<string> {
+  return (await placeOf(name)).host === 'p3' ? 'p2' : 'p3'
+}
+
+test('a renamed machine keeps its host, its address and its shared folder', async () => {
+  writeExercise('first: { lan: l }, a: { lan: l }, mate: { lan: l }')
+  await teacher.violin('class', 'start', path('ex.violin.yaml'), path('roster.csv'))
+  await update('a: { lan: l }, mate: { lan: l }')
+  const to = await otherHost('a')
+  for (const name of ['a', 'mate']) await teacher.violin('migrate', `ex-ada/${name}`, '--to', to)
+  await sh('a', 'echo mine >/shared/mine; ln -s mine /shared/link')
+  const place = await placeOf('a')
+  await update('b: { lan: l }, mate: { lan: l }')
+  assert.deepEqual(await placeOf('b'), place)
+  await sh('b', 'cp /shared/mine /shared/later')
+  assert.equal(await sh('mate', 'cat /shared/later'), 'mine')
+})
+
+for (const [former, name] of [
+  ['b', 'b'],
+  ['b', 'c']
+] as const)
+  test(`a machine takes its shared work to the host that a correction names: ${former} as ${name}`, async () => {
+    await sh(former, `echo ${name} >/shared/mine`)
+    const to = await otherHost(former)
+    await update(`${name}: { lan: l, on: ${to} }, mate: { lan: l }`)
+    assert.equal((await placeOf(name)).host, to)
+    assert.equal(await sh(name, 'cat /shared/link'), name)
+    assert.equal(await sh('mate', 'cat /shared/link'), 'b')
+  })
