@@ -59,6 +59,6 @@ test('a machine is not renamed on a host of that release, which would delete its
   writeExercise('b')
   const outcome = await home.runViolin(['class', 'update', 'ex', '--yes'])
   refused(outcome, /ada/)
-  assert.match(outcome.stderr, /the host of a cannot keep its files/)
+  assert.match(outcome.stderr, /old would not understand the new name b/)
   await inside(home, 'ex-ada/a', 'ls', '/root/report')
 })

@@ -177,7 +177,7 @@ function assertReadable(
     throw new ViolinError(
       'refused',
       `${names} would not understand ${words[0]}`,
-      `upgrade violin there, or use only hosts of release ${hostCapabilities.sharedViolins.release} for ${spec.name}`
+      `upgrade violin there, or use only hosts of this release for ${spec.name}`
     )
   throw new ViolinError(
     'refused',
