@@ -177,6 +177,9 @@ test('a machine keeps running if the student has already made the corrected addr
   succeeded(await run('update', 'typo', '--yes'))
   const addresses = await type('test -e /run/mark; ip addr show eth0')
   assert.deepEqual(addresses.match(/inet \S+/g), ['inet 10.0.0.1/24'])
+  writeTypo('10.0.0.11')
+  succeeded(await run('update', 'typo', '--yes'))
+  assert.match(await type('ip addr show eth0'), /inet 10.0.0.11\//)
 })
 
 test('a copy is neither handed in nor graded until an update has returned its work', async () => {

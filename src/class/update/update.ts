@@ -7,7 +7,7 @@ import type { Show } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { changesOf, common, without } from '#core/class/carry.ts'
+import { changesOf, common, stillDeleted, without } from '#core/class/carry.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { isWorse, pointsText } from '#core/class/results.ts'
 import type { Setting } from '#core/class/settings.ts'
@@ -145,7 +145,9 @@ async function returnWork(
     const sourcesOf = sourcesIn(start)
     const isGiven = (one: Setting): boolean =>
       update !== null || common([one], baseline).length > 0 || sourcesOf(one).length > 0
-    records.set(name, { baseline: [...given.filter(isGiven), ...without(pending.deleted, given)] })
+    records.set(name, {
+      baseline: [...given.filter(isGiven), ...without(stillDeleted(pending, start), given)]
+    })
     await current.put(student, records)
   }
   return missing

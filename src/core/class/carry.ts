@@ -17,6 +17,8 @@ export interface Changes {
   /** `sources`: the commands that may have made it after the baseline, such as those in the background of a script. */
   readonly typed: readonly (Setting & { readonly sources: readonly string[] })[]
   readonly deleted: readonly Setting[]
+  /** The deleted settings that the text of the start makes. */
+  readonly scripted?: readonly Setting[]
   readonly rules: { readonly former: RuleOrder; readonly own: RuleOrder }
 }
 
@@ -48,7 +50,8 @@ export function changesOf({ settings, start }: MachineState, baseline: Baseline 
   const deleted = without(given, settings).filter((one) =>
     one.kind === 'names' ? sourcesOf(one).length > 0 : hasFrr || one.kind !== 'frr'
   )
-  return { typed, deleted, rules: { former: ruleOrder(given), own: ruleOrder(settings) } }
+  const scripted = deleted.filter((one) => sourcesOf(one).length > 0)
+  return { typed, deleted, scripted, rules: { former: ruleOrder(given), own: ruleOrder(settings) } }
 }
 
 /** Names the changes that the next start would not make. */
@@ -80,6 +83,15 @@ export function carrySettings({ typed, deleted }: Changes, after: MachineState):
     .map((one) => withAsNumber(head, one))
   const remove = common(after.settings, deleted).toReversed()
   return { kept, remove, given: without(after.settings, kept) }
+}
+
+/** Returns the deleted settings that the corrected exercise still makes. A machine that kept running cannot show them. */
+export function stillDeleted({ deleted, scripted = [] }: Changes, start: Start): Setting[] {
+  const sourcesOf = sourcesIn(start)
+  return without(
+    deleted,
+    scripted.filter((one) => sourcesOf(one).length === 0)
+  )
 }
 
 /** Returns the typed addresses that precede one of the exercise, as after a live change. Linux sends from the first address. */
