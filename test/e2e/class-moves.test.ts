@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { inside, meshOf, show, succeeded } from './world.ts'
+import { inside, meshOf, refused, show, succeeded } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3')
 after(() => lab[Symbol.asyncDispose]())
@@ -58,10 +58,39 @@ for (const [former, name] of [
   ['b', 'c']
 ] as const)
   test(`a machine takes its shared work to the host that a correction names: ${former} as ${name}`, async () => {
-    await sh(former, `echo ${name} >/shared/mine`)
+    for (const one of [former, 'mate']) await sh(one, `echo ${name} >/shared/mine`)
+    await sh(former, `touch /shared/of-${name}`)
     const to = await otherHost(former)
     await update(`${name}: { lan: l, on: ${to} }, mate: { lan: l }`)
     assert.equal((await placeOf(name)).host, to)
-    assert.equal(await sh(name, 'cat /shared/link'), name)
-    assert.equal(await sh('mate', 'cat /shared/link'), 'b')
+    assert.equal(await sh(name, `cat /shared/link /shared/of-${name}`), name)
+    assert.equal(await sh('mate', 'cat /shared/link'), name)
   })
+
+test('a new machine gets the folder of its host, and folders on one host are joined', async () => {
+  const { host } = await placeOf('mate')
+  const [near, far] = [`{ lan: l, on: ${host} }`, `{ lan: l, on: ${await otherHost('mate')} }`]
+  await update(`c: ${far}, mate: ${near}`)
+  for (const name of ['c', 'mate']) await sh(name, `echo ${name} >/shared/own`)
+  await update(`c: ${far}, added: ${near}, mate: ${near}`)
+  await sh('added', 'cp /shared/own /shared/seen')
+  assert.equal(await sh('mate', 'cat /shared/seen'), 'mate')
+  writeExercise(`c: ${near}, mate: ${near}`)
+  const outcome = await teacher.runViolin(['class', 'update', 'ex', '--yes'])
+  refused(outcome, /not updated: ada/)
+  assert.match(outcome.stderr, /student's \/shared\/own differs/)
+  await sh('c', 'mv /shared/own /shared/second')
+  await update(`c: ${near}, mate: ${near}`)
+  await sh('c', 'cat /shared/own /shared/second >/shared/both')
+  assert.equal(await sh('mate', 'cat /shared/both'), 'mate\nc')
+})
+
+test('a machine keeps its shared work if only its folder gets another source', async () => {
+  for (const source of ['second', 'third']) {
+    mkdirSync(path(source))
+    writeFileSync(path(`${source}/task`), source)
+    await sh('mate', `echo ${source} >/shared/mine`)
+    await update(`c: { lan: l }, mate: { lan: l, shared: { /shared: ${source} } }`)
+    assert.equal(await sh('mate', 'cat /shared/link /shared/task'), `${source}\n${source}`)
+  }
+})

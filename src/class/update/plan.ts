@@ -6,20 +6,22 @@ import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Student } from '#core/class/class.ts'
+import type { Mount } from '#core/class/folder-origins.ts'
 import { correctedPaths, mergeFiles } from '#core/class/merge-files.ts'
 import { findRenames } from '#core/class/renames.ts'
 import { deletionNotice } from '#core/plan/plan.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
-import type { EntityFile, SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
+import type { EntityFile, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { readPendingWork } from '#store/classes/machine-records.ts'
 import { getCopy } from '../copies.ts'
 import { gradable } from '../measure.ts'
 import type { CopyVersions, CurrentVersion } from '../versions.ts'
-import { isReadable } from './machine.ts'
+import { isReadable, isRunning } from './machine.ts'
 import { readOwnFiles } from './own-files.ts'
-import { SharedWork } from './shared.ts'
+import { type Merging, SharedWork } from './shared.ts'
 
 const maxNamed = 3
+const maxPlans = 3
 const formerFrrPath = `${frrPath}.before-update`
 
 export interface UpdateParts {
@@ -53,21 +55,11 @@ export interface MachineUpdate {
   readonly notes: readonly string[]
 }
 
-interface Merging {
-  readonly service: Service
-  readonly copy: Show
-  readonly former: Topology
-  readonly applied: Topology
-  readonly sharedWork: SharedWork
-}
-
-/** `moving`: the machines that take their shared folders to another host, by their present names. Throws Error. */
+/** Throws Error. */
 export async function planUpdate(
-  parts: UpdateParts,
-  student: Student,
-  moving: ReadonlySet<string> = new Set()
+  { service, current, versions, folder }: UpdateParts,
+  student: Student
 ): Promise<CopyUpdate> {
-  const { service, current, versions, folder } = parts
   const copy = gradable(await getCopy(service, student), true)
   const [former, next] = [await versions.topologyOf(student), current.copyOf(student)]
   const applied = await service.topology({ name: copy.id })
@@ -79,34 +71,58 @@ export async function planUpdate(
       .filter((one) => one.keep && findByName(copy.entities, formerName(one))?.keep)
       .map(formerName)
   )
-  const sharedWork = new SharedWork(service, copy, { former, applied }, { staying, moving })
+  const merging = { service, copy, former, applied, staying }
   const machines: MachineUpdate[] = []
-  for (const entity of next.entities)
-    machines.push(
-      await mergeMachine({ service, copy, former, applied, sharedWork }, entity, formerName(entity))
-    )
-  const topology = { ...next, entities: machines.map(({ entity }) => entity) }
-  const plan = await service.plan({ topology })
-  if (plan.refused !== undefined) throw new ViolinError('refused', plan.refused.message, plan.refused.remedy)
-  // Only the daemon's plan shows which machines move.
-  const allMoving = new Set([...moving, ...movingWithFolders(plan, copy, machines)])
-  if (allMoving.size > moving.size) return planUpdate(parts, student, allMoving)
+  for (const entity of next.entities) machines.push(await mergeMachine(merging, entity, formerName(entity)))
+  const entities = machines.map(({ entity }) => entity)
+  const { topology, plan, sharedWork } = await planWithSharedWork(merging, { ...next, entities })
   const losses = lossesOf(plan, copy, staying)
   // The daemon adds the fate of files to its reasons, but does not know that the new files are the student's own.
   const steps = plan.steps.map((step) => ({ ...step, why: step.why.replace(/; .*/, '') }))
   const returns = [...(await readPendingWork(folder, student)).keys()].map(
     (name) => `${name} gets its stored work back`
   )
-  const notes = [...new Set([...returns, ...machines.flatMap((one) => one.notes), ...losses])]
+  const notes = [
+    ...new Set([...returns, ...machines.flatMap((one) => one.notes), ...sharedWork.notes, ...losses])
+  ]
   const { leftovers } = sharedWork
   return { copy, versions: [former, next], topology, plan: { ...plan, steps }, notes, machines, leftovers }
 }
 
-function movingWithFolders({ steps }: Plan, copy: Show, machines: readonly MachineUpdate[]): string[] {
+/** The files of a shared folder depend on the hosts of its machines, and only a plan shows these. Throws Error. */
+async function planWithSharedWork(
+  merging: Merging,
+  next: Topology
+): Promise<{ topology: Topology; plan: Plan; sharedWork: SharedWork }> {
+  const { service, copy } = merging
+  let mounts = nextMounts(next, copy, [])
+  for (let attempt = 0; attempt < maxPlans; attempt++) {
+    const sharedWork = new SharedWork(merging)
+    const merged = Map.groupBy(await sharedWork.merge(mounts), ({ machine }) => machine)
+    const entities = next.entities.map((entity) => {
+      const shared = merged.get(entity.formerName ?? entity.name)?.map(({ folder }) => folder)
+      return { ...entity, ...(shared && { shared }) }
+    })
+    const topology = { ...next, entities }
+    const plan = await service.plan({ topology })
+    if (plan.refused !== undefined)
+      throw new ViolinError('refused', plan.refused.message, plan.refused.remedy)
+    const planned = nextMounts(next, copy, plan.steps)
+    if (mounts.every(({ host }, at) => host === planned[at]?.host)) return { topology, plan, sharedWork }
+    mounts = planned
+  }
+  throw new ViolinError('refused', 'the hosts of its machines changed during the plan', 'update again')
+}
+
+/** Without steps, no machine moves, and new ones have the host of the first. */
+function nextMounts({ entities }: Topology, copy: Show, steps: Plan['steps']): Mount[] {
   const starts = steps.filter(({ kind, what }) => what === 'entity' && (kind === 'restart' || kind === 'add'))
-  return machines.flatMap(({ entity, formerName }) => {
-    const [step, present] = [findByName(starts, entity.name), findByName(copy.entities, formerName)]
-    return entity.shared && step && present && step.hosts[0] !== present.host ? formerName : []
+  return entities.flatMap(({ name, formerName: machine = name, shared = [] }) => {
+    const present = (findByName(copy.entities, machine) ?? copy.entities[0])?.host ?? null
+    const { hosts = [] } = findByName(starts, name) ?? {}
+    // A machine keeps running on any of its hosts.
+    const stays = isRunning(copy, name) && hosts.some((one) => one === present)
+    return shared.map((folder) => ({ machine, host: stays ? present : (hosts[0] ?? present), folder }))
   })
 }
 
@@ -125,7 +141,7 @@ async function mergeMachine(
   next: TopologyEntity,
   formerName: string
 ): Promise<MachineUpdate> {
-  const { service, copy, sharedWork } = merging
+  const { service, copy } = merging
   const { name } = next
   const applied = findByName(merging.applied.entities, formerName)
   const former = (applied && findByName(merging.former.entities, formerName)?.files) ?? []
@@ -144,23 +160,11 @@ async function mergeMachine(
         ? `${name} gets the corrected ${path} with the student's lines; the student's file is ${formerFrrPath}`
         : `${name} keeps the student's ${path}; the corrected file is ${aside}`
     )
-  const shared: SharedFolder[] = []
-  for (const folder of next.shared ?? []) {
-    const merged = await sharedWork.merge(formerName, folder)
-    shared.push({ ...folder, files: merged.files })
-    if (!merged.isKept) notes.push(`work in ${folder.path} goes to the trash`)
-    for (const { path, aside } of merged.conflicts)
-      notes.push(`the student's ${folder.path + path} stays; the corrected file is ${folder.path + aside}`)
-  }
-  for (const { path, source } of applied?.shared ?? [])
-    if (!shared.some((one) => one.path === path || (source !== '' && one.source === source)))
-      notes.push(`${name} loses ${path}, which goes to the trash unless another machine has it`)
   const frr = conflicts.find(({ path }) => path === frrPath)
   const entity = {
     ...next,
     ...(name !== formerName && { formerName }),
-    files: frr ? withCorrectedFrr(files, frr.aside) : files,
-    ...(next.shared && { shared })
+    files: frr ? withCorrectedFrr(files, frr.aside) : files
   }
   return { entity, formerName, savesFrr: frr !== undefined, notes }
 }

@@ -7,88 +7,138 @@ import type { Show } from '#api/results.ts'
 import { baseOf, folderVersion, hashOf, isCopied } from '#client/lab-folder/entries.ts'
 import { GuestFolder } from '#client/lab-folder/guest-folder.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import { collision, correctedPaths, type MergedFiles, mergeFiles } from '#core/class/merge-files.ts'
-import type { EntityFile, SharedFolder, Topology } from '#core/spec/spec.ts'
+import {
+  findOrigins,
+  type HostFolder,
+  type Mount,
+  type NextFolder,
+  sourceOf
+} from '#core/class/folder-origins.ts'
+import { collision, correctedPaths, joinFiles, mergeFiles } from '#core/class/merge-files.ts'
+import type { EntityFile, Topology } from '#core/spec/spec.ts'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { isReadable, isRunning, type Machine, runScript } from './machine.ts'
 
 const archive = '/var/lib/violin/shared.tar'
 
-export interface MergedFolder extends MergedFiles {
-  /** False: no machine could read the folder, so its work goes to the trash. */
-  readonly isKept: boolean
+export interface Merging {
+  readonly service: Service
+  readonly copy: Show
+  /** The exercise before the correction, and the same with the files of earlier updates. */
+  readonly former: Topology
+  readonly applied: Topology
+  /** The machines whose own files outlive the update. */
+  readonly staying: ReadonlySet<string>
 }
 
-/** Merges each folder once for all machines that share it. */
+/** Merges each folder once for all machines that will share it. */
 export class SharedWork {
   /** The paths of links, pipes, empty folders and `.git`, by the present name of a machine that has them. */
   readonly leftovers: Map<string, string[]> = new Map()
-  readonly #service: Service
-  readonly #copy: Show
-  readonly #versions: { readonly former: Topology; readonly applied: Topology }
-  readonly #staying: ReadonlySet<string>
-  readonly #moving: ReadonlySet<string>
-  readonly #merged = new Map<string, MergedFolder>()
+  /** What happens to the work, where it does not simply stay. */
+  readonly notes: string[] = []
+  readonly #parts: Merging
 
-  /** `staying`: the machines whose own files outlive the update. `moving`: those that get another host. */
-  constructor(
-    service: Service,
-    copy: Show,
-    versions: { readonly former: Topology; readonly applied: Topology },
-    { staying, moving }: Readonly<Record<'staying' | 'moving', ReadonlySet<string>>>
-  ) {
-    this.#service = service
-    this.#copy = copy
-    this.#versions = versions
-    this.#staying = staying
-    this.#moving = moving
+  constructor(parts: Merging) {
+    this.#parts = parts
   }
 
-  /** Returns the files of a folder for the machine that now has the name `entity`, or is new. Throws Error. */
-  async merge(entity: string, next: SharedFolder): Promise<MergedFolder> {
-    const hostOf = (name?: string): unknown => findByName(this.#copy.entities, name ?? '')?.hostId
-    const all = mountsOf(this.#versions.applied, next)
-    // Each host has a separate folder.
-    const near = all.filter(({ name }) => hostOf(name) === hostOf(entity))
-    const mounts = near.length > 0 ? near : all.filter(({ name }) => hostOf(name) === hostOf(all[0]?.name))
-    const key = JSON.stringify([mounts[0]?.name, next.source || next.path])
-    const merged = this.#merged.get(key) ?? (await this.#mergeOnHost(mounts, next))
-    this.#merged.set(key, merged)
-    return merged
-  }
-
-  async #mergeOnHost(mounts: readonly Mount[], next: SharedFolder): Promise<MergedFolder> {
-    const rank = ({ name }: Mount): number =>
-      2 * Number(isRunning(this.#copy, name)) + Number(this.#staying.has(name))
-    const [mount] = mounts.toSorted((a, b) => rank(b) - rank(a))
-    if (mount === undefined) return { files: next.files, conflicts: [], isKept: true }
-    const { name, folder } = mount
-    const former = mountsOf(this.#versions.former, next)[0]?.folder.files ?? []
-    const moves = mounts.some((one) => this.#moving.has(one.name))
-    if (!moves && folder.source === next.source && correctedPaths(former, next.files, hashOf).length === 0)
-      return { files: folder.files, conflicts: [], isKept: true }
-    const isRead = isReadable(this.#copy, name)
-    const { present, others } = isRead ? await this.#read(mount) : { present: folder.files, others: [] }
-    const merged = mergeFiles({ former, next: next.files, present }, hashOf)
-    const taken = new Set(merged.files.map(({ path }) => path))
-    for (const path of others) if (taken.has(path) && isCopied(path)) throw collision(folder.path + path)
-    // After a move, any of the machines can be the only one with this folder on its host.
-    const wanted = others.length === 0 ? [] : moves ? mounts : [mount]
-    const carriers = wanted.filter((one) => this.#staying.has(one.name) && isRunning(this.#copy, one.name))
-    for (const one of carriers)
-      this.leftovers.set(one.name, [
-        ...(this.leftovers.get(one.name) ?? []),
-        ...others.map((path) => one.folder.path + path)
-      ])
-    return { ...merged, isKept: isRead && carriers.length === wanted.length }
-  }
-
-  async #read({ name, folder }: Mount): Promise<{ present: EntityFile[]; others: string[] }> {
-    const guest = new GuestFolder(
-      this.#service,
-      { violin: this.#copy.id, entity: name, path: folder.path },
-      'class'
+  /** Returns the mounts of the corrected exercise with the student's files. Throws Error. */
+  async merge(next: readonly Mount[]): Promise<Mount[]> {
+    const { applied, copy } = this.#parts
+    const present = applied.entities.flatMap(({ name, shared = [] }) =>
+      shared.map((folder) => ({ machine: name, host: findByName(copy.entities, name)?.host ?? null, folder }))
     )
+    const { folders, dropped } = findOrigins(present, next, ({ files }) =>
+      JSON.stringify(files.map((file) => [file.path, file.mode, hashOf(file)]))
+    )
+    for (const { machine, folder } of dropped)
+      this.notes.push(
+        `${machine} loses ${folder.path}, which goes to the trash unless another machine has it`
+      )
+    const merged = new Map<Mount, Mount>()
+    for (const folder of folders) {
+      const files = await this.#filesOf(folder)
+      for (const mount of folder.mounts) merged.set(mount, { ...mount, folder: { ...mount.folder, files } })
+    }
+    return next.flatMap((mount) => merged.get(mount) ?? [])
+  }
+
+  async #filesOf({ mounts, origins }: NextFolder): Promise<readonly EntityFile[]> {
+    const [[next], first] = [mounts, origins[0]?.[0]]
+    if (first !== undefined && origins.length === 1 && this.#isUnchanged(first, next))
+      return first.folder.files
+    const { copy } = this.#parts
+    const { path: root, files: corrected } = next.folder
+    const versions: (readonly EntityFile[])[] = []
+    const leftovers = new Map<HostFolder, string[]>()
+    for (const origin of origins) {
+      const mount = origin.find(({ machine }) => isRunning(copy, machine)) ?? origin[0]
+      const read = isReadable(copy, mount.machine) ? await this.#read(mount) : null
+      if (read === null) this.#noteLoss(mount)
+      const present = read?.present ?? mount.folder.files
+      const { files, conflicts } = mergeFiles(
+        { former: this.#formerFiles(mount), next: corrected, present },
+        hashOf
+      )
+      for (const { path, aside } of conflicts)
+        this.notes.push(`the student's ${root + path} stays; the corrected file is ${root + aside}`)
+      versions.push(files)
+      leftovers.set(origin, read?.others ?? [])
+    }
+    const files = joinFiles(next.folder, versions, hashOf)
+    const taken = new Set(files.map(({ path }) => path))
+    for (const path of [...leftovers.values()].flat())
+      if (taken.has(path) && isCopied(path)) throw collision(root + path)
+    this.#carry(leftovers, mounts)
+    return files
+  }
+
+  #isUnchanged(present: Mount, { host, folder }: Mount): boolean {
+    return (
+      present.host === host &&
+      sourceOf(present.folder) === sourceOf(folder) &&
+      correctedPaths(this.#formerFiles(present), folder.files, hashOf).length === 0
+    )
+  }
+
+  #formerFiles({ folder }: Mount): readonly EntityFile[] {
+    const all = this.#parts.former.entities.flatMap(({ shared = [] }) => shared)
+    return (
+      (all.find((one) => sourceOf(one) === sourceOf(folder)) ?? all.find(({ path }) => path === folder.path))
+        ?.files ?? []
+    )
+  }
+
+  /** Gives the leftovers of each origin to a machine that has the next folder at the same path. Of equal paths, the first counts. */
+  #carry(leftovers: ReadonlyMap<HostFolder, readonly string[]>, mounts: HostFolder): void {
+    const { copy, staying } = this.#parts
+    const canCarry = ({ machine, folder }: Mount): boolean =>
+      staying.has(machine) &&
+      isRunning(copy, machine) &&
+      mounts.some((one) => one.machine === machine && one.folder.path === folder.path)
+    const carried = new Set<string>()
+    for (const [origin, all] of leftovers) {
+      const carrier = origin.find(canCarry)
+      const paths = all.filter((path) => carrier !== undefined && !carried.has(path))
+      if (paths.length < all.length) this.#noteLoss(origin[0])
+      if (carrier === undefined || paths.length === 0) continue
+      for (const path of paths) carried.add(path)
+      const { machine, folder } = carrier
+      this.leftovers.set(machine, [
+        ...(this.leftovers.get(machine) ?? []),
+        ...paths.map((path) => folder.path + path)
+      ])
+    }
+  }
+
+  #noteLoss({ machine, folder }: Mount): void {
+    this.notes.push(`work in ${folder.path} of ${machine} goes to the trash`)
+  }
+
+  async #read({ machine, folder }: Mount): Promise<{ present: EntityFile[]; others: string[] }> {
+    const { service, copy } = this.#parts
+    const guest = new GuestFolder(service, { violin: copy.id, entity: machine, path: folder.path }, 'class')
     const { entries, contents, skipped, unread } = await guest.read(baseOf(folder.files))
     const files = Array.from(contents, ([path, data]) => ({
       path,
@@ -104,19 +154,6 @@ export class SharedWork {
       others: [...skipped, ...unread, ...empty]
     }
   }
-}
-
-interface Mount {
-  readonly name: string
-  readonly folder: SharedFolder
-}
-
-/** Finds a folder by its source, or by its path if the correction has given it another source. */
-function mountsOf({ entities }: Topology, { source, path }: SharedFolder): Mount[] {
-  const all = entities.flatMap(({ name, shared = [] }) => shared.map((folder) => ({ name, folder })))
-  const same = all.filter(({ folder }) => folder.source === source && (source !== '' || folder.path === path))
-  const atPath = all.filter(({ folder }) => folder.path === path)
-  return same.length > 0 || new Set(atPath.map(({ folder }) => folder.source)).size > 1 ? same : atPath
 }
 
 /** Stores entries of shared folders among the kept files of a machine. Throws ViolinError. */

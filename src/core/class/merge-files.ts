@@ -1,7 +1,7 @@
 /** Merges a student's files with those of a corrected exercise. Pure. */
 import { ViolinError } from '../base/errors.ts'
 import { printable } from '../base/printable.ts'
-import type { EntityFile } from '../spec/spec.ts'
+import type { EntityFile, SharedFolder } from '../spec/spec.ts'
 import { parentFolders } from '../spec/stored-files.ts'
 
 /** Ends the name of a corrected file beside the student's own. */
@@ -60,11 +60,39 @@ export function mergeFiles({ former, next, present }: FileVersions, hash: Hash):
     const place = isEdited ? aside : path
     files.set(place, { ...corrected, path: place })
   }
+  return { files: listFiles(files, next), conflicts }
+}
+
+/** Joins the student's versions of the folder `next`. An edit outranks a deletion. Throws ViolinError if two edits differ. */
+export function joinFiles(
+  next: SharedFolder,
+  versions: readonly (readonly EntityFile[])[],
+  hash: Hash
+): EntityFile[] {
+  const [files, edits] = [byPath(next.files), new Map<string, EntityFile>()]
+  for (const version of versions) {
+    const own = byPath(version)
+    for (const path of correctedPaths(next.files, version, hash)) {
+      const [edit, rival] = [own.get(path), edits.get(path)]
+      if (edit === undefined) files.delete(path)
+      else if (rival === undefined || hash(rival) === hash(edit)) edits.set(path, edit)
+      else
+        throw new ViolinError(
+          'refused',
+          `the correction joins folders in which the student's ${printable(next.path + path)} differs`,
+          'rename it in one machine, and update again'
+        )
+    }
+  }
+  return listFiles(new Map([...files, ...edits]), next.files)
+}
+
+/** Keeps the order of the exercise, because another one would restart the machine. Throws ViolinError for a file below a file. */
+function listFiles(files: ReadonlyMap<string, EntityFile>, exercise: readonly EntityFile[]): EntityFile[] {
   for (const path of files.keys())
     for (const folder of parentFolders(path)) if (files.has(folder)) throw collision(folder)
-  // Another order would restart the machine.
-  const paths = new Set([...after.keys(), ...files.keys()])
-  return { files: [...paths].flatMap((path) => files.get(path) ?? []), conflicts }
+  const paths = new Set([...exercise.map(({ path }) => path), ...files.keys()])
+  return [...paths].flatMap((path) => files.get(path) ?? [])
 }
 
 export function collision(path: string): ViolinError {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { mergeFiles } from '#core/class/merge-files.ts'
+import { joinFiles, mergeFiles } from '#core/class/merge-files.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 
 const textOf = ({ data }: EntityFile) => Buffer.from(data).toString()
@@ -36,4 +36,16 @@ test("a corrected mode applies to the student's content", () => {
 test('a file in the place of a folder is refused', () => {
   const versions = { former: [], next: [file('/a/b', '1')], present: [file('/a', 'mine')] }
   assert.throws(() => mergeFiles(versions, textOf), /\/a is in the way/)
+})
+
+test('joined folders have the edits of both, and an edit outranks a deletion', () => {
+  const filesOf = (texts: Record<string, string>) =>
+    Object.entries(texts).map(([name, text]) => ({ path: `/${name}`, mode: 0o644, data: Buffer.from(text) }))
+  const next = { path: '/shared', source: 'common', files: filesOf({ a: '1', b: '1', c: '1' }) }
+  const versions = [filesOf({ a: 'mine', b: '1', c: '1' }), filesOf({ c: '1', d: 'new' })]
+  for (const order of [versions, versions.toReversed()])
+    assert.deepEqual(
+      joinFiles(next, order, ({ data }) => String(data)),
+      filesOf({ a: 'mine', c: '1', d: 'new' })
+    )
 })
