@@ -94,3 +94,34 @@ test('a machine keeps its shared work if only its folder gets another source', a
     assert.equal(await sh('mate', 'cat /shared/link /shared/task'), `${source}\n${source}`)
   }
 })
+
+test('machines that swap their sources keep their own work, with the modes of its folders', async () => {
+  const hosts = (x: string, y: string): string =>
+    `c: { lan: l, shared: { /s: ${x} } }, mate: { lan: l, shared: { /s: ${y} } }`
+  for (const source of ['x', 'y']) {
+    mkdirSync(path(source))
+    writeFileSync(path(`${source}/task`), source)
+  }
+  await sh('mate', 'rm /shared/mine')
+  await update(hosts('x', 'y'))
+  await sh('c', 'cd /s; mkdir -m 700 keys; mkdir -m 1777 "all users"; touch keys/mine')
+  await update(hosts('y', 'x'))
+  assert.equal(await sh('mate', 'ls /s'), 'task')
+  assert.equal(await sh('c', 'cd /s; stat -c %a keys all*; ls keys'), '700\n1777\nmine')
+  await sh('mate', 'ln -s task /s/keys')
+  writeExercise(hosts('y', 'y'))
+  assert.match((await teacher.runViolin(['class', 'update', 'ex', '--yes'])).stderr, /keys is in the way/)
+  await sh('mate', 'rm /s/keys')
+  await update('mate: { lan: l, shared: { /s: y } }')
+  await sh('mate', 'ls /s/keys/mine')
+})
+
+test('work that an update has merged goes to the trash with its folder', async () => {
+  await update('mate: { lan: l, shared: { /last: x } }')
+  await sh('mate', 'touch /last/mine')
+  writeFileSync(path('x/task'), 'corrected')
+  await update('mate: { lan: l, shared: { /last: x } }')
+  await teacher.violin('trash', 'empty', '--yes')
+  await update('mate: { lan: l }')
+  assert.match(succeeded(await teacher.runViolin(['trash'])).stdout, /shared +\/last/)
+})

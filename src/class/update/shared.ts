@@ -6,12 +6,15 @@ import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { baseOf, folderVersion, hashOf, isCopied } from '#client/lab-folder/entries.ts'
 import { GuestFolder } from '#client/lab-folder/guest-folder.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { printable } from '#core/base/printable.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import {
   findOrigins,
   type HostFolder,
   type Mount,
   type NextFolder,
+  renewedSource,
   sourceOf
 } from '#core/class/folder-origins.ts'
 import { collision, correctedPaths, joinFiles, mergeFiles } from '#core/class/merge-files.ts'
@@ -20,6 +23,10 @@ import { parentFolders } from '#core/spec/stored-files.ts'
 import { isReadable, isRunning, type Machine, runScript } from './machine.ts'
 
 const archive = '/var/lib/violin/shared.tar'
+const folderList = '/var/lib/violin/shared.folders'
+/** A host creates the folders of a topology with this mode. */
+const folderMode = 0o755
+const maxNamed = 3
 
 export interface Merging {
   readonly service: Service
@@ -33,7 +40,10 @@ export interface Merging {
 
 /** Merges each folder once for all machines that will share it. */
 export class SharedWork {
-  /** The paths of links, pipes, empty folders and `.git`, by the present name of a machine that has them. */
+  /**
+   * The paths of links, pipes and `.git`, by the present name of a machine that has them. Those that end with a slash are
+   * folders that are empty or have a mode of their own.
+   */
   readonly leftovers: Map<string, string[]> = new Map()
   /** What happens to the work, where it does not simply stay. */
   readonly notes: string[] = []
@@ -58,16 +68,19 @@ export class SharedWork {
       )
     const merged = new Map<Mount, Mount>()
     for (const folder of folders) {
-      const files = await this.#filesOf(folder)
-      for (const mount of folder.mounts) merged.set(mount, { ...mount, folder: { ...mount.folder, files } })
+      const [[first], origin] = [folder.mounts, folder.origins[0]?.[0]]
+      const stays = origin !== undefined && folder.origins.length === 1 && this.#isUnchanged(origin, first)
+      const { source, files } = stays
+        ? origin.folder
+        : { source: renewedSource(first.folder, copy.version), files: await this.#filesOf(folder) }
+      for (const mount of folder.mounts)
+        merged.set(mount, { ...mount, folder: { ...mount.folder, source, files } })
     }
     return next.flatMap((mount) => merged.get(mount) ?? [])
   }
 
   async #filesOf({ mounts, origins }: NextFolder): Promise<readonly EntityFile[]> {
-    const [[next], first] = [mounts, origins[0]?.[0]]
-    if (first !== undefined && origins.length === 1 && this.#isUnchanged(first, next))
-      return first.folder.files
+    const [next] = mounts
     const { copy } = this.#parts
     const { path: root, files: corrected } = next.folder
     const versions: (readonly EntityFile[])[] = []
@@ -75,7 +88,10 @@ export class SharedWork {
     for (const origin of origins) {
       const mount = origin.find(({ machine }) => isRunning(copy, machine)) ?? origin[0]
       const read = isReadable(copy, mount.machine) ? await this.#read(mount) : null
-      if (read === null) this.#noteLoss(mount)
+      if (read === null)
+        this.notes.push(
+          `${mount.machine} does not run, so the work in ${mount.folder.path} goes to the trash`
+        )
       const present = read?.present ?? mount.folder.files
       const { files, conflicts } = mergeFiles(
         { former: this.#formerFiles(mount), next: corrected, present },
@@ -87,9 +103,7 @@ export class SharedWork {
       leftovers.set(origin, read?.others ?? [])
     }
     const files = joinFiles(next.folder, versions, hashOf)
-    const taken = new Set(files.map(({ path }) => path))
-    for (const path of [...leftovers.values()].flat())
-      if (taken.has(path) && isCopied(path)) throw collision(root + path)
+    assertNoCollision(root, files, [...leftovers.values()].flat())
     this.#carry(leftovers, mounts)
     return files
   }
@@ -121,7 +135,8 @@ export class SharedWork {
     for (const [origin, all] of leftovers) {
       const carrier = origin.find(canCarry)
       const paths = all.filter((path) => carrier !== undefined && !carried.has(path))
-      if (paths.length < all.length) this.#noteLoss(origin[0])
+      const lost = all.filter((path) => carrier === undefined || (carried.has(path) && !path.endsWith('/')))
+      if (lost.length > 0) this.#noteLoss(origin[0], lost)
       if (carrier === undefined || paths.length === 0) continue
       for (const path of paths) carried.add(path)
       const { machine, folder } = carrier
@@ -132,8 +147,11 @@ export class SharedWork {
     }
   }
 
-  #noteLoss({ machine, folder }: Mount): void {
-    this.notes.push(`work in ${folder.path} of ${machine} goes to the trash`)
+  #noteLoss({ machine, folder }: Mount, paths: readonly string[]): void {
+    const names = paths.map(
+      (path) => `${path.endsWith('/') ? 'the mode of ' : ''}${printable(folder.path + path)}`
+    )
+    this.notes.push(`${machine} loses ${listFirst(names, maxNamed)}; the former folder goes to the trash`)
   }
 
   async #read({ machine, folder }: Mount): Promise<{ present: EntityFile[]; others: string[] }> {
@@ -146,20 +164,31 @@ export class SharedWork {
       mode: (entries.get(path)?.mode ?? 0) & 0o777
     }))
     const filled = new Set([...entries.keys()].flatMap(parentFolders))
-    const empty = [...entries].flatMap(([path, { version }]) =>
-      version === folderVersion && !filled.has(path) ? path : []
+    const folders = [...entries].flatMap(([path, { version, mode }]) =>
+      version === folderVersion && (!filled.has(path) || (mode & 0o7777) !== folderMode) ? `${path}/` : []
     )
     return {
       present: [...folder.files.filter(({ path }) => !isCopied(path)), ...files],
-      others: [...skipped, ...unread, ...empty]
+      others: [...skipped, ...unread, ...folders]
     }
   }
 }
 
+/** Throws ViolinError if a leftover needs the place of a file, or a folder that of a leftover. */
+function assertNoCollision(root: string, files: readonly EntityFile[], leftovers: readonly string[]): void {
+  const plain = new Set(files.map(({ path }) => path))
+  const folders = new Set([...plain, ...leftovers].flatMap(parentFolders))
+  for (const path of plain) if (folders.has(path)) throw collision(root + path)
+  for (const path of leftovers)
+    if (isCopied(path) && (plain.has(path) || folders.has(path))) throw collision(root + path)
+}
+
 /** Stores entries of shared folders among the kept files of a machine. Throws ViolinError. */
 export async function storeLeftovers(machine: Machine, paths: readonly string[]): Promise<void> {
-  const script = `while IFS= read -r path; do set -- "$@" "$path"; done
-    tar -cf ${archive}.new -C / "$@"; sync ${archive}.new; mv ${archive}.new ${archive}`
+  const script = `cd /; while IFS= read -r path; do
+      case $path in */) stat -c '%a %n' "$path";; *) set -- "$@" "$path";; esac
+    done >${folderList}
+    tar -cf ${archive}.new .${folderList} "$@"; sync ${archive}.new; mv ${archive}.new ${archive}`
   await runScript(
     machine,
     'store its shared folders',
@@ -173,6 +202,8 @@ export async function returnLeftovers(machine: Machine): Promise<void> {
   await runScript(
     machine,
     `unpack ${archive}`,
-    `[ -e ${archive} ] || exit 0; tar -xf ${archive} -C /; rm ${archive}`
+    `[ -e ${archive} ] || exit 0; cd /; tar -xf ${archive}
+    while read -r mode path; do mkdir -p "$path"; chmod $mode "$path"; done <${folderList}
+    rm ${archive} ${folderList}`
   )
 }

@@ -1,4 +1,5 @@
 /** Finds the present shared folders whose work each folder of a corrected exercise continues. Pure. */
+import { renewalMark } from '../run/shared-folders.ts'
 import type { SharedFolder } from '../spec/spec.ts'
 
 /** A shared folder in one machine. `machine` is the name before the correction. */
@@ -23,9 +24,15 @@ export interface FolderOrigins {
   readonly dropped: readonly Mount[]
 }
 
-/** A folder without a source is known by its path. */
-export function sourceOf({ source, path }: SharedFolder): string {
-  return JSON.stringify([source, source === '' ? path : ''])
+/** Returns a source for which a host makes a new folder, even if it has one that began with the same files. */
+export function renewedSource({ source, path }: SharedFolder, version: number): string {
+  return `${source}${renewalMark}${version}${path}`
+}
+
+/** Identifies a folder of the exercise. One without a source is known by its path. */
+export function sourceOf(folder: SharedFolder): string {
+  const [source] = folder.source.split(renewalMark)
+  return JSON.stringify([source, source === '' ? folder.path : ''])
 }
 
 /** Machines share a folder if host, source and first files are equal. `filesOf` returns a digest of these files. */
@@ -42,10 +49,10 @@ export function findOrigins(
     const own = all.filter((origin) =>
       origin.some((one) => mounts.some((mount) => formerOf.get(mount) === one))
     )
-    if (own.length > 0) return { mounts, origins: own }
     const [first] = mounts
     const alike = all.filter(([one]) => hasSameSource(one, first))
     const near = alike.filter(([{ host }]) => host === first.host)
+    if (own.length > 0) return { mounts, origins: [...own, ...near.filter((one) => abandoned.includes(one))] }
     const atPath = abandoned.filter(([{ folder }]) => folder.path === first.folder.path)
     return { mounts, origins: [...near, ...alike, ...atPath].slice(0, 1) }
   })
@@ -53,7 +60,10 @@ export function findOrigins(
 }
 
 function hostFolders(mounts: readonly Mount[], filesOf: (folder: SharedFolder) => string): HostFolder[] {
-  const groups = Map.groupBy(mounts, ({ host, folder }) => `${host} ${sourceOf(folder)} ${filesOf(folder)}`)
+  const groups = Map.groupBy(
+    mounts,
+    ({ host, folder }) => `${host} ${folder.source} ${sourceOf(folder)} ${filesOf(folder)}`
+  )
   return [...groups.values()] as [Mount, ...Mount[]][]
 }
 
@@ -62,10 +72,9 @@ function formerMount(mount: Mount, present: readonly Mount[], next: readonly Mou
   const isOwn = ({ machine }: Mount): boolean => machine === mount.machine
   const own = present.filter(isOwn)
   const replaced = own.filter((one) => !next.some((other) => isOwn(other) && hasSameSource(one, other)))
-  return (
-    own.find((one) => hasSameSource(one, mount)) ??
-    replaced.find(({ folder }) => folder.path === mount.folder.path)
-  )
+  const same = own.filter((one) => hasSameSource(one, mount))
+  const isAtPath = ({ folder }: Mount): boolean => folder.path === mount.folder.path
+  return same.find(isAtPath) ?? same[0] ?? replaced.find(isAtPath)
 }
 
 function hasSameSource(a: Mount, b: Mount): boolean {

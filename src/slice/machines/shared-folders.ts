@@ -8,6 +8,7 @@ import { chmod, copyFile, mkdir, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
+import { renewalMark } from '#core/run/shared-folders.ts'
 import { sizeOfFile, parentFolders } from '#core/spec/stored-files.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { placeFolder } from '#process/durable.ts'
@@ -81,7 +82,7 @@ export class SharedFolders {
 /** Creates a whole copy or none, even at a power cut. */
 async function createCopy(
   path: string,
-  { path: inside, files }: SharedFolder,
+  { path: inside, source, files }: SharedFolder,
   contents: string,
   limitMiB: number
 ): Promise<void> {
@@ -91,7 +92,8 @@ async function createCopy(
   if (neededMiB > Math.min(limitMiB, freeMiB - reservedDiskMiB))
     throw new Error(describeProblem(inside, limitMiB))
   const staging = `${path}.new`
-  const past = Math.floor(Date.now() / 1_000) - 1 + unwrittenFraction
+  // Only a copy that counts as written goes to the trash.
+  const past = Math.floor(Date.now() / 1_000) - 1 + (source.includes(renewalMark) ? 0 : unwrittenFraction)
   const finish = async (below: string, mode: number): Promise<void> => {
     await chmod(join(staging, below), mode)
     await utimes(join(staging, below), past, past)
