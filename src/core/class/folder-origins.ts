@@ -1,6 +1,5 @@
 /** Finds the present shared folders whose work each folder of a corrected exercise continues. Pure. */
-import { renewalMark } from '../run/shared-folders.ts'
-import type { SharedFolder } from '../spec/spec.ts'
+import { renewalMark, type SharedFolder } from '../spec/spec.ts'
 
 /** A shared folder in one machine. `machine` is the name before the correction. */
 export interface Mount {

@@ -6,7 +6,7 @@ import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
-import { nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
+import { inherits, nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
 import { generationOf, publishedClaimHolder } from '../run/claims.ts'
 
 /** What one host has of a machine's files. */
@@ -158,16 +158,6 @@ export function withKeptPlaces(
     return keptOn === undefined ? placed : { ...placed, keptOn }
   })
   return { ...spec, entities }
-}
-
-/** Returns whether these files are those that a machine had under a former name. */
-export function inherits({ keptAs }: SpecEntity, entity: string, since: number | undefined): boolean {
-  return since !== undefined && keptAs?.includes(keptName(entity, since)) === true
-}
-
-/** Returns the name of the folder (`netns`) or disk (`uml`, `qemu`) with the files of a machine. */
-export function keptName(entity: string, since: number): string {
-  return `${entity}.${since}`
 }
 
 /** In a machine: a file for each one that the host has installed, with its path. */

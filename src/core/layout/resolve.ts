@@ -17,6 +17,7 @@ import type { HostId } from '../base/ids.ts'
 import { type ImageHash, type ImageRef, kernelImageName, tinyImage } from '../spec/image.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import {
+  keptName,
   defaultRestart,
   type LanService,
   lanServices,
@@ -28,7 +29,6 @@ import {
   type TopologyEntity,
   type TopologyLan
 } from '../spec/spec.ts'
-import { keptName } from '../files/kept-files.ts'
 import { withNewNames } from './new-names.ts'
 import { specLimits } from '../spec/limits.ts'
 import { pickWords } from '../spec/word-types.ts'

@@ -1,12 +1,11 @@
 /** Describes what an `apply` would change, by comparing two specs. */
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId, Mac } from '../base/ids.ts'
-import { inherits } from '../files/kept-files.ts'
 import { listFirst } from '../base/list-first.ts'
 import type { Placement } from '../layout/resolve.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { isDeepEqual } from '../spec/equality.ts'
-import { type Spec, type SpecEntity, type SpecLan, withoutLinkSettings } from '../spec/spec.ts'
+import { inherits, type Spec, type SpecEntity, type SpecLan, withoutLinkSettings } from '../spec/spec.ts'
 import type { WordTable } from '../spec/word-types.ts'
 import { entityWords, lanWords, violinWords } from '../spec/words.ts'
 import {

@@ -3,8 +3,6 @@ import type { SharedFolder, SpecEntity } from '../spec/spec.ts'
 
 /** Start of the path of the empty file that marks a folder which follows the folder of a lab (client/lab-folder). */
 export const labMarkPrefix = '/.violin-lab-'
-/** Follows the source of a folder that begins with the work of a student (class/folder-origins.ts). */
-export const renewalMark = '//update '
 
 /** Returns a text that is equal for the folders that are one copy. Stored copies are named by its digest, so it must not change. */
 export function sharedIdentity({ path, source, files }: SharedFolder): string {

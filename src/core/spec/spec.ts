@@ -92,6 +92,9 @@ export interface SharedFolder {
   readonly files: readonly EntityFile[]
 }
 
+/** Follows the source of a folder that begins with the work of a student (class/folder-origins.ts). */
+export const renewalMark = '//update '
+
 export interface TopologyNic {
   /** Default: eth0, eth1… in the file's order. */
   readonly name: string
@@ -251,6 +254,16 @@ export interface SpecEntity extends EntityWords {
    */
   readonly by?: HostId
   readonly unknown?: UnknownFields
+}
+
+/** Returns whether these files are those that a machine had under a former name. */
+export function inherits({ keptAs }: SpecEntity, entity: string, since: number | undefined): boolean {
+  return since !== undefined && keptAs?.includes(keptName(entity, since)) === true
+}
+
+/** Returns the name of the folder (`netns`) or disk (`uml`, `qemu`) with the files of a machine. */
+export function keptName(entity: string, since: number): string {
+  return `${entity}.${since}`
 }
 
 export interface SpecLan extends LanWords {

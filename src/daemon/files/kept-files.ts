@@ -9,14 +9,8 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
-import {
-  expectedKeeper,
-  inherits,
-  type KeptState,
-  locateKeptFiles,
-  reservedDiskMiB
-} from '#core/files/kept-files.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/files/kept-files.ts'
+import { inherits, type SpecEntity } from '#core/spec/spec.ts'
 import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import type { SliceEntity } from '#slice/contract.ts'

@@ -23,8 +23,8 @@ import {
   stagedName
 } from '#core/files/checkpoints.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
-import { keptName, reservedDiskMiB } from '#core/files/kept-files.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import { reservedDiskMiB } from '#core/files/kept-files.ts'
+import { keptName, type SpecEntity } from '#core/spec/spec.ts'
 import type { TrashContent, TrashItem } from '#core/files/trash.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
