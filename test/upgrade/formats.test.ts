@@ -87,7 +87,7 @@ test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts 
   refused(await h1.runViolin(['apply', '-'], { input }), /older release, which does not know `keep:` of a/)
   refused(
     await h1.runViolin(['link', 'set', 'new/b:eth0', '--corrupt', '1%']),
-    /h2 would not understand `corrupt: 1%` of b; upgrade violin there, or omit/
+    /h2 would not understand `corrupt: 1%` of b; upgrade violin there, or do without it/
   )
 
   await inside(h1, 'new/b', 'touch', '/root/note')
