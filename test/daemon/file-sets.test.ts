@@ -3,12 +3,14 @@ import assert from 'node:assert/strict'
 import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { uploadFiles } from '#api/file-upload.ts'
 import { readTopology } from '#client/input/topology-file.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
 import { fileSetsOf } from '#core/spec/stored-files.ts'
+import { KeptFiles } from '#daemon/files/kept-files.ts'
 import { unusedFilesMs } from '#daemon/images/topology-files.ts'
 import { readFileSets, restoreFileSets } from '#daemon/recovery/file-sets.ts'
 import type { Recovery } from '#api/recovery.ts'
@@ -136,4 +138,21 @@ test('a lab that release 0.2.0 truncated keeps its machines, and gets all files 
   const restored = await owner.changes.change(lab.name, () => before)
   assert.deepEqual(await apply(lab), restored.spec)
   assert.deepEqual(await restarted(lab, true), ['a', 'b'])
+})
+
+test('a machine that has to wait keeps its contents, because its slice may still be starting it', async (t) => {
+  worker.slices.contentsFolder = join(worker.dir, 'contents')
+  const topology = oneLan('waits', ['two', 'two'])
+  const files = [{ path: '/large', mode: 0o644, data: new Uint8Array(2 ** 20) }]
+  await apply({ ...topology, entities: topology.entities.map((entity) => ({ ...entity, files })) })
+  const { id } = owner.violins.find('waits')
+  const untilMachines = (count: number) =>
+    worker.reconciled(() => worker.slices.specs.get(id)?.entities.length === count)
+  await untilMachines(2)
+  const name = topology.entities[0]?.name
+  const waitsFor = t.mock.method(KeptFiles.prototype, 'waitsFor')
+  waitsFor.mock.mockImplementation((violin, one) => (violin.id === id && one.name === name ? 'waits' : null))
+  await untilMachines(1)
+  await setImmediate()
+  assert.equal(globSync(`${worker.slices.contentsFolder}/${name}/*`).length, 1)
 })

@@ -57,6 +57,8 @@ export class FakeSlices {
   readonly specs: Map<ViolinId, SliceSpec> = new Map<ViolinId, SliceSpec>()
   /** Trunks that every slice reports. */
   trunks: SliceStatus['trunks'] = []
+  /** With this folder, the slices accept large files. */
+  contentsFolder: string | null = null
   /** Entities that have not finished their boot. */
   readonly booting: Set<string> = new Set<string>()
   /** Receives the events of the slices. */
@@ -97,9 +99,10 @@ export class FakeSlices {
   #slice(violin: ViolinId): unknown {
     return {
       violin,
-      supports: (capability: string) => capability === 'counters',
+      supports: (capability: string) =>
+        capability === 'counters' || (capability === 'storedFiles' && this.contentsFolder !== null),
       movedFolder: '/nonexistent',
-      contentsFolder: '/nonexistent',
+      contentsFolder: this.contentsFolder ?? '/nonexistent',
       // As a machine of an older release, whose files do not move.
       session: (): Promise<Duplex> => {
         const exit = encodeSessionFrame(sessionFrameType.exit, Uint8Array.of(0, 0, 0, 3))

@@ -444,7 +444,12 @@ export class Reconciler {
     const record = this.#parts.records.view.violins.get(violin)?.spec ?? null
     this.#parts.images.topologyFiles.provide(slice.contentsFolder, part.entities, record)
     await slice.configure({ ...part, keptMiB: this.#parts.keptFiles.limitMiB })
-    this.#parts.images.topologyFiles.withdraw(slice.contentsFolder, part.entities)
+    // A machine can begin to wait during its restart, while the slice still reads its contents.
+    const claimed = this.#parts.claims.entities(violin)
+    const waiting = (record?.entities ?? []).filter(
+      ({ name }) => claimed.has(name) && findByName(part.entities, name) === undefined
+    )
+    this.#parts.images.topologyFiles.withdraw(slice.contentsFolder, [...part.entities, ...waiting])
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
     await this.#parts.doors.waitIdle(violin)
     running.part = part
