@@ -19,6 +19,9 @@ import { type Forward, isResponseTo, respond } from '#daemon/dns/answers.ts'
 import { Forwarder, maxClientForwarded, nameServersIn } from '#daemon/dns/forwarder.ts'
 import { hasListener } from '#daemon/dns/resolved.ts'
 import { maxClientConnections, startDnsServer } from '#daemon/dns/server.ts'
+import { needs, program } from '../abilities.ts'
+
+const withDig = needs(program('dig', 'bind9-dnsutils'))
 
 const topology = networkTopology('home', '10.84.3.0/25', 'members', 'fd12:3456:789a::/64')
 const spec = ['princeton', 'purdue', 'wpad'].reduce(
@@ -77,7 +80,7 @@ async function summary(from: string, words: string): Promise<string> {
 const queryFor = (name: string): Buffer => dns.encode({ id: 7, questions: [{ name, type: 'A' }] })
 
 for (const transport of ['+notcp', '+tcp'])
-  test(`answers with the addresses and names of members (${transport})`, async () => {
+  test(`answers with the addresses and names of members (${transport})`, withDig, async () => {
     const short = (words: string): Promise<string> => dig(member, `+short ${transport} ${words}`)
     assert.equal(await short('purdue.home.violin'), '10.84.3.2')
     assert.equal(await short('PurDue.Home.VIOLIN AAAA'), 'fd12:3456:789a::2')
@@ -87,7 +90,7 @@ for (const transport of ['+notcp', '+tcp'])
     assert.equal(await short('-x fd12:3456:789a::2'), 'purdue.home.violin.')
   })
 
-test('distinguishes unknown names, other types, and questions that are not for it', async () => {
+test('distinguishes unknown names, other types, and questions that are not for it', withDig, async () => {
   for (const [words, expected] of [
     ['nobody.home.violin', 'NXDOMAIN, qr aa rd, 0, 1'],
     ['www.purdue.home.violin', 'NXDOMAIN, qr aa rd, 0, 1'],
@@ -108,7 +111,7 @@ test('distinguishes unknown names, other types, and questions that are not for i
   assert.match(await dig(member, 'home.violin AXFR'), /Transfer failed/)
 })
 
-test('answers EDNS in kind, and rejects its unknown versions', async () => {
+test('answers EDNS in kind, and rejects its unknown versions', withDig, async () => {
   assert.match(
     await dig(member, '+dnssec +ednsopt=100 purdue'),
     /EDNS: version: 0, flags: do; udp: 1232\n;; QUES/
@@ -117,16 +120,20 @@ test('answers EDNS in kind, and rejects its unknown versions', async () => {
   assert.equal(await summary(member, '+edns=1 +noednsnegotiation purdue'), 'BADVERS, qr rd, 0, 0')
 })
 
-test('forwards other names for a device, past a dead server, and long responses by TCP', async () => {
-  assert.equal(await dig(device, '+short 1.example'), '192.0.2.1')
-  assert.equal(await summary(device, '+noedns +ignore 40.example'), 'NOERROR, qr tc rd ra, 0, 0')
-  assert.equal(await summary(device, '+ignore 40.example'), 'NOERROR, qr, 40, 0')
-  assert.equal(await summary(device, '200.example'), 'NOERROR, qr, 200, 0')
-  // The upstream server would answer with NOERROR.
-  assert.equal(await summary(device, 'purdue.office.violin'), 'NXDOMAIN, qr aa rd ra, 0, 1')
-})
+test(
+  'forwards other names for a device, past a dead server, and long responses by TCP',
+  withDig,
+  async () => {
+    assert.equal(await dig(device, '+short 1.example'), '192.0.2.1')
+    assert.equal(await summary(device, '+noedns +ignore 40.example'), 'NOERROR, qr tc rd ra, 0, 0')
+    assert.equal(await summary(device, '+ignore 40.example'), 'NOERROR, qr, 40, 0')
+    assert.equal(await summary(device, '200.example'), 'NOERROR, qr, 200, 0')
+    // The upstream server would answer with NOERROR.
+    assert.equal(await summary(device, 'purdue.office.violin'), 'NXDOMAIN, qr aa rd ra, 0, 1')
+  }
+)
 
-test('does not respond to a stranger', async () => {
+test('does not respond to a stranger', withDig, async () => {
   const socket = createSocket('udp4').bind(0, stranger)
   const received: Buffer[] = []
   socket.on('message', (message) => received.push(message))
@@ -140,7 +147,7 @@ test('does not respond to a stranger', async () => {
   await assert.rejects(dig(stranger, '+tcp +tries=1 purdue'))
 })
 
-test('one client cannot take all connections or all forwarded queries', async () => {
+test('one client cannot take all connections or all forwarded queries', withDig, async () => {
   const open = (): ReturnType<typeof connect> => connect({ host: address, port, localAddress: loopback(7) })
   const sockets = Array.from({ length: maxClientConnections }, open)
   await Promise.all(sockets.map((socket) => once(socket, 'connect')))
