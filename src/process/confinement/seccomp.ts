@@ -99,13 +99,13 @@ export function systemCallFilter(architecture: string): Uint8Array | null {
     [end, 0, 0, allow],
     [end, 0, 0, failWithEnosys]
   ]
-  return encode(program)
+  return encodeFilter(program)
 }
 
-type Instruction = readonly [code: number, jumpIfTrue: number, jumpIfFalse: number, value: number]
+export type Instruction = readonly [code: number, jumpIfTrue: number, jumpIfFalse: number, value: number]
 
 /** Encodes struct sock_filter for a little-endian machine. */
-function encode(program: readonly Instruction[]): Uint8Array {
+export function encodeFilter(program: readonly Instruction[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(program.length * 8))
   for (const [index, [code, jumpIfTrue, jumpIfFalse, value]] of program.entries()) {
     view.setUint16(index * 8, code, true)

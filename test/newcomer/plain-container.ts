@@ -1,0 +1,94 @@
+/**
+ * Restricts the new namespaces of bin/plain-container as Docker does, and runs a command in them. It makes the system
+ * calls itself, because a minimal system has neither `mount` nor `ip`.
+ */
+import { existsSync } from 'node:fs'
+import { getSystemErrorName } from 'node:util'
+import koffi from 'koffi'
+import { encodeFilter, type Instruction } from '#process/confinement/seccomp.ts'
+import { programPath } from '#process/programs.ts'
+
+const capabilities = [
+  ...['chown', 'dac_override', 'fowner', 'fsetid', 'kill', 'setgid', 'setuid', 'setpcap'],
+  ...['net_bind_service', 'net_raw', 'sys_chroot', 'mknod', 'audit_write', 'setfcap']
+]
+/** The system calls that Docker denies and VIOLIN might use, with their numbers on x86-64. */
+const denied = {
+  ...{ unshare: 272, setns: 308, mount: 165, umount2: 166, pivot_root: 155 },
+  ...{ bpf: 321, io_uring_setup: 425, pidfd_getfd: 438, kcmp: 312 }
+}
+const libc = koffi.load(null)
+
+if (!process.env['KEEP_NET']) raiseLoopback()
+mountAsDocker()
+installFilter(encodeFilter(dockerFilter()))
+const bounds = ['-all', ...capabilities.map((name) => `+${name}`)].join()
+// The command would inherit that Node ignores these signals.
+const command = ['env', '--default-signal=PIPE,XFSZ', ...process.argv.slice(2)]
+process.execve?.(programPath('setpriv'), ['setpriv', '--bounding-set', bounds, '--inh-caps=-all', ...command])
+
+function raiseLoopback(): void {
+  const [AF_INET, SOCK_DGRAM, SOCK_CLOEXEC, SIOCSIFFLAGS, IFF_UP] = [2, 2, 0x80000, 0x8914, 1]
+  const ifreq = Buffer.alloc(40)
+  ifreq.write('lo')
+  ifreq.writeUInt16LE(IFF_UP, 16)
+  const socket = call('int socket(int, int, int)', AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)
+  call('int ioctl(int, long, void *)', socket, SIOCSIFFLAGS, ifreq)
+}
+
+function mountAsDocker(): void {
+  const [MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND] = [1, 2, 4, 8, 32, 4096]
+  const mount = (source: string, target: string, flags: number, options = ''): void => {
+    if (existsSync(target))
+      call('int mount(str, str, str, long, str)', source, target, 'tmpfs', flags, options)
+  }
+  mount('none', '/dev/net', 0)
+  mount('shm', '/dev/shm', MS_NOSUID | MS_NODEV | MS_NOEXEC, 'size=64m')
+  mount('none', '/run', 0, 'mode=755')
+  mount('none', '/sys/fs/cgroup', MS_RDONLY)
+  mount('/proc/sys', '/proc/sys', MS_BIND)
+  mount('none', '/proc/sys', MS_REMOUNT | MS_BIND | MS_RDONLY)
+  mount('/dev/null', '/dev/kvm', MS_BIND)
+}
+
+function dockerFilter(): Instruction[] {
+  const [load, jumpIfEqual, jumpIfAnyBit, end] = [0x20, 0x15, 0x45, 0x06]
+  const [numberAt, firstArgumentAt] = [0, 16]
+  const [allow, failWithEperm, failWithEnosys] = [0x7fff0000, 0x50001, 0x50026]
+  const [clone, clone3, personality] = [56, 435, 135]
+  const [newNamespaces, ADDR_NO_RANDOMIZE, queryPersonality] = [0x7e020000, 0x40000, 0xffffffff]
+  const deny = (number: number, result: number): Instruction[] => [
+    [jumpIfEqual, 0, 1, number],
+    [end, 0, 0, result]
+  ]
+  const denyFlags = (number: number, flags: number): Instruction[] => [
+    [jumpIfEqual, 0, 5, number],
+    [load, 0, 0, firstArgumentAt],
+    [jumpIfEqual, 2, 0, queryPersonality],
+    [jumpIfAnyBit, 0, 1, flags],
+    [end, 0, 0, failWithEperm],
+    [end, 0, 0, allow]
+  ]
+  return [
+    [load, 0, 0, numberAt],
+    ...Object.values(denied).flatMap((number) => deny(number, failWithEperm)),
+    // The C library then uses `clone`, whose flags a filter can read.
+    ...deny(clone3, failWithEnosys),
+    ...denyFlags(clone, newNamespaces),
+    ...denyFlags(personality, ADDR_NO_RANDOMIZE),
+    [end, 0, 0, allow]
+  ]
+}
+
+function installFilter(filter: Uint8Array): void {
+  const [PR_SET_SECCOMP, SECCOMP_MODE_FILTER] = [22, 2]
+  koffi.struct('sock_fprog', { length: 'ushort', filter: 'uint8_t *' })
+  const program = { length: filter.length / 8, filter }
+  call('int prctl(int, long, sock_fprog *)', PR_SET_SECCOMP, SECCOMP_MODE_FILTER, program)
+}
+
+function call(prototype: string, ...args: readonly unknown[]): number {
+  const result = libc.func(prototype)(...args) as number
+  if (result < 0) throw new Error(`${prototype} fails: ${getSystemErrorName(-koffi.errno())}`)
+  return result
+}
