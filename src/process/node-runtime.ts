@@ -38,11 +38,16 @@ const libraries: readonly string[] = ownLibraries(loadedLibraries())
 export function programArguments(program: JailedProgram): string[] {
   return [
     parentsOf(program).flatMap((path) => ['--dir', path]),
-    libraryFolders.flatMap(systemFolder),
+    libraryArguments(),
     nodeArguments(),
     program.parts.flatMap((part) => ['--ro-bind-try', join(program.root, part), join(programFolder, part)]),
     [...program.modules].flatMap(([name, path]) => ['--ro-bind', path, join(programFolder, moduleAt(name))])
   ].flat()
+}
+
+/** Returns the arguments of bubblewrap that mount the libraries of the host. */
+export function libraryArguments(): string[] {
+  return libraryFolders.flatMap(systemFolder)
 }
 
 /** Returns the arguments of bubblewrap that mount Node. */

@@ -64,6 +64,7 @@ class HostRun {
         refuse: [],
         netns: true,
         shareUsr: false,
+        withoutJail: false,
         jetways: []
       }),
       { mayRun: () => true, hasArrived: () => false }

@@ -29,6 +29,8 @@ export interface Limits {
   readonly netns: boolean
   /** Whether machines can read the /usr of this host. */
   readonly shareUsr: boolean
+  /** Whether machines can run without a jail if this host cannot create one. */
+  readonly withoutJail: boolean
   /** Owners who can open jetways here. */
   readonly jetways: readonly JetwayPermission[]
 }
@@ -68,6 +70,7 @@ export function defaultLimits(machine: { readonly memoryMiB: number; readonly cp
     refuse: [],
     netns: true,
     shareUsr: false,
+    withoutJail: false,
     jetways: []
   }
 }

@@ -25,6 +25,8 @@ export interface NamespacePolicy {
   readonly needsPrivilege: boolean
 }
 
+export const containerRemedy = 'permit namespaces and mounts; docs/install.md has the options for a container'
+
 /** Returns the remedy for an error of bubblewrap; null: the message has another cause. */
 export function jailRemedy(message: string, policy: NamespacePolicy, allowCommand: string): string | null {
   if (message.includes('bwrap: Unknown option')) return 'install bubblewrap 0.7 or later'
@@ -35,5 +37,5 @@ export function jailRemedy(message: string, policy: NamespacePolicy, allowComman
   if (policy.hasZeroLimit) return 'sysctl -w user.max_user_namespaces=65536'
   if (policy.hasAppArmorRule) return allowCommand
   if (policy.needsPrivilege) return 'sysctl -w kernel.unprivileged_userns_clone=1'
-  return 'permit namespaces and mounts; docs/install.md has the options for a container'
+  return containerRemedy
 }

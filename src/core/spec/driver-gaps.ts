@@ -5,6 +5,8 @@ import { type DriverName, isMachine } from './drivers.ts'
 const programGaps = ['bwrap', 'setpriv', 'nsenter', 'nice', 'setarch'] as const
 /** A program of the host that a driver needs. */
 export type ProgramGap = (typeof programGaps)[number]
+/** Why a host cannot create jails. */
+export type JailGap = 'bwrap' | 'namespaces'
 export type DriverGap =
   | 'root'
   | 'off'
@@ -14,6 +16,7 @@ export type DriverGap =
   | 'nested'
   | 'kernel'
   | 'qemu'
+  | 'namespaces'
   | ProgramGap
 export const driverGaps: readonly DriverGap[] = [
   'root',
@@ -24,6 +27,7 @@ export const driverGaps: readonly DriverGap[] = [
   'nested',
   'kernel',
   'qemu',
+  'namespaces',
   ...programGaps
 ]
 
@@ -48,6 +52,7 @@ const texts: Readonly<Record<Exclude<DriverGap, ProgramGap>, GapText>> = {
   processor: { cause: 'there is no User-Mode Linux for its processor', remedy: useNetns },
   nested: { cause: 'User-Mode Linux does not run inside itself', remedy: useNetns },
   qemu: { cause: 'QEMU is not installed', remedy: 'install qemu-system-x86 and qemu-utils' },
+  namespaces: { cause: 'the namespaces of jails are not permitted', remedy: 'run `violin doctor`' },
   kernel: {
     cause: 'the kernel of virtual machines is missing',
     remedy: 'install VIOLIN again (in a checkout: npm run setup), and restart the daemon'

@@ -5,13 +5,12 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { hostGroupName, type GroupLimits } from '#core/run/control-groups.ts'
 import { missingLimits } from '#core/run/missing-limits.ts'
-import { jailRemedy } from '#core/run/start-failure.ts'
 import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { withoutDoctorAdvice, withoutRetryNotice } from '#core/status/reasons.ts'
-import { allowCommand, restrictsUserNamespaces } from '#process/confinement/apparmor.ts'
+import { localJailRemedy } from '#process/confinement/jail-gap.ts'
 import { readOrEmpty } from '#process/files/read.ts'
 import { stallTimer } from '#process/stall.ts'
 import type { SliceSpec } from '#slice/contract.ts'
@@ -232,14 +231,9 @@ async function checkLan(
 /** Returns the failed check with a remedy other than to run `doctor`. */
 function startFailure(name: string, error: unknown): Check {
   const { code, message, remedy } = errorData(error)
-  const policy = {
-    hasAppArmorRule: restrictsUserNamespaces(),
-    hasZeroLimit: readKernel('sys/user/max_user_namespaces') === '0',
-    needsPrivilege: readKernel('sys/kernel/unprivileged_userns_clone') === '0'
-  }
   const own = withoutDoctorAdvice(message, remedy)
   const usual = code === 'internal' ? reportRemedy : (own.remedy ?? reportRemedy)
-  return failed(name, own.message, jailRemedy(message, policy, allowCommand()) ?? usual)
+  return failed(name, own.message, localJailRemedy(message) ?? usual)
 }
 
 /** Never fails, because a host can run trusted VIOLINs without limits. */

@@ -37,6 +37,7 @@ export interface SettingsFile {
   readonly refuse?: readonly OwnerRef[]
   readonly netns?: boolean
   readonly shareUsr?: boolean
+  readonly withoutJail?: boolean
   readonly relay?: boolean
   readonly mapPorts?: boolean
   readonly mdns?: boolean
@@ -129,6 +130,10 @@ const fields = {
   shareUsr: z.boolean().exactOptional().meta({
     description:
       'Whether machines with `usr: host` run here, and read the /usr of this host; default: false. It applies to every owner of `allow`. False also stops those that run now'
+  }),
+  withoutJail: z.boolean().exactOptional().meta({
+    description:
+      'Whether `uml` machines run without a jail if this host cannot create one; default: false. They can then reach the files and the network of their user. Only VIOLINs of this host and of the owners in `allow` run so. False also stops those that run now'
   }),
   relay: z.boolean().exactOptional().meta({
     description:

@@ -344,6 +344,7 @@ export class Settings {
       refuse: refuse ?? [],
       netns: file.netns ?? allowsNetnsByDefault,
       shareUsr: file.shareUsr ?? false,
+      withoutJail: file.withoutJail ?? false,
       jetways: (jetways ?? []).map((one) => ({
         owner: one.owner,
         bridges: one.bridges ?? [],
