@@ -1,6 +1,6 @@
 /**
- * Release 0.2.0 introduced the record formats 2 to 6, and 0.3.0 the formats 7 to 19. Their host folders open whole, and
- * their hosts run such records of today.
+ * Release 0.2.0 introduced the record formats 2 to 6, 0.3.0 the formats 7 to 19, and 0.4.0 the formats 20 to 22. Their
+ * host folders open whole, and their hosts run such records of today.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -8,6 +8,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import { connectApi } from '#api/client.ts'
+import { readTopology } from '#client/input/topology-file.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
@@ -173,4 +175,57 @@ test('records of release 0.3.0 run after an upgrade and a reboot, and its hosts 
 
   await apply(h1, laterTopology('new'))
   for (const name of ['old', 'new']) await inside(h1, `${name}/a`, 'ping', '-c', '1', '-w', '30', 'B_1')
+})
+
+/** Applies a machine with `usr: host`, which is format 20. A new name for it is format 22. */
+async function applyMachine(owner: LabHost, on: string, formerName: string, name: string): Promise<void> {
+  const file = join(owner.folder, '../net.violin.yaml')
+  const machine = `{ lan: lan1, driver: netns, usr: host, keep: true, on: ${on} }`
+  writeFileSync(file, `name: on-${on}\nlans: { lan1: {} }\nhosts: { ${name}: ${machine} }`)
+  const service = connectApi(owner.api)
+  const read = await readTopology(file, service)
+  const renamed = { ...read, entities: read.entities.map((one) => ({ ...one, formerName })) }
+  for await (const _ of service.apply({ topology: renamed, wait: true, timeoutMs: 60_000 })) continue
+}
+
+test('records of release 0.4.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
+  using release = unpackRelease('0.4.0')
+  await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  for (const host of lab.hosts) host.program = release.program
+  await lab.foundMesh()
+  for (const host of lab.hosts) await host.violin('settings', 'set', 'shareUsr', 'true')
+  await h1.violin('network', 'create', 'home', '--subnet', '10.84.3.0/24')
+  await h2.violin('network', 'join', 'home')
+  const network = await h1.violin('network', 'export', 'home')
+  // `sites:` is format 21.
+  const permit = (rule: string): Promise<unknown> =>
+    apply(h1, `${network}access: { sites: { h2: 192.168.7.0/24 }, rules: [${rule}] }\n`)
+  const renameMachine = async (on: string): Promise<void> => {
+    await applyMachine(h1, on, 'a', 'a')
+    await inside(h1, `on-${on}/a`, 'sh', '-c', 'echo saved >/root/note')
+    await applyMachine(h1, on, 'a', 'b')
+  }
+  const reaches = async (from: LabHost, address: string): Promise<boolean> =>
+    (await from.run(['ping', '-c', '1', '-W', '2', address])).status === 0
+  await permit('{ from: h2, to: h1 }')
+  await renameMachine('h1')
+  const before = await contentOf(h1, 'on-h1')
+
+  await h1.killAll()
+  h1.program = violinProgram()
+  await h1.startDaemon()
+  await until(
+    'the network as before',
+    () => contentOf(h1, 'on-h1'),
+    (now) => isDeepStrictEqual(now, before)
+  )
+  await until('the private network', () => reaches(h2, '10.84.3.1'), Boolean)
+  assert.equal(await reaches(h1, '10.84.3.2'), false)
+
+  await permit('{ from: h1, to: h2 }')
+  await until('the rule of today', () => reaches(h1, '10.84.3.2'), Boolean)
+  await renameMachine('h2')
+  for (const machine of ['on-h1/b', 'on-h2/b'])
+    assert.equal(await inside(h1, machine, '/usr/bin/bash', '-c', 'cat /root/note'), 'saved')
 })
