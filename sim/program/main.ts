@@ -10,8 +10,18 @@ import { swarmCommand } from './swarm.ts'
 import { yearsCommand } from './years.ts'
 import { type Options, UsageError, help, parseOptions } from './options.ts'
 
+const introduction = `The host that switches a vLAN loses power, and another host takes over. The
+simulation repeats this in virtual time, and measures the gap in the traffic.
+\`npm run sim -- list\` names the other scenarios.
+
+`
+
 /** Returns the exit status. */
 async function main(args: readonly string[]): Promise<number> {
+  if (args.length === 0) {
+    process.stdout.write(introduction)
+    return main(['power-active'])
+  }
   try {
     return await run(parseOptions(args))
   } catch (error: unknown) {

@@ -165,6 +165,8 @@ function suggestion(word: string, words: readonly string[]): string {
 /** The text of `--help`. */
 export const help: string = `violin-sim: virtual meshes that run VIOLIN's own code in virtual time
 
+  violin-sim
+      Play a short failover: the scenario power-active.
   violin-sim SCENARIO|FILE.json [--hosts N] [--seed N] [--runs N] [--plant BUG]... [--json]
       Run a scenario, check all invariants and print its figures.
   violin-sim swarm [--seconds N | --seeds N] [--seed N|random] [--hosts N] [--plant BUG]... [--json]

@@ -9,7 +9,7 @@ import { run } from './run.ts'
 
 test('reports wrong usage in one line with a suggestion and exit status 2', () => {
   for (const [args, expected] of [
-    [[], /no scenario given/],
+    [['--seed', '2'], /no scenario given/],
     [['kil-active'], /did you mean kill-active/],
     [['swarm', '--plant', 'edge-forward'], /did you mean edge-forwards/],
     [['swarm', '--html', 'x'], /--html does not apply to swarm/],
@@ -28,6 +28,12 @@ test('reports wrong usage in one line with a suggestion and exit status 2', () =
     assert.match(err, expected)
     assert.equal(err.trim().split('\n').length, 1, err)
   }
+})
+
+test('plays a failover without arguments', () => {
+  const { status, out } = run()
+  assert.equal(status, 0)
+  assert.match(out, /loses power[^]*longest gap.* \d+ +ms/)
 })
 
 test('prints one JSON document of rows for a successful scenario', () => {
