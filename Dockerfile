@@ -3,7 +3,7 @@
 
 # Builds the Debian package from the sources.
 FROM node:24-bookworm-slim AS build
-RUN apt-get update && apt-get install -y --no-install-recommends git gpgv kmod xz-utils
+RUN apt-get update && apt-get install -y --no-install-recommends git kmod
 WORKDIR /violin
 COPY .npmrc package.json package-lock.json ./
 # Forced, since the Node of a checkout is for x86-64 alone.

@@ -13,7 +13,7 @@ import { patience, type Step } from './steps.ts'
 import { temporaryFolder } from './temporary-folder.ts'
 
 /** The machine has no network, so it has the packages that `npm start` would install. */
-export const restrictedPackages: readonly string[] = ['sudo', 'gpgv', 'xz-utils', 'mmdebstrap']
+export const restrictedPackages: readonly string[] = ['sudo', 'mmdebstrap']
 
 /** Debian's other profiles take minutes to load under emulation. */
 export const restrictedKernelWords: readonly string[] = ['systemd.mask=apparmor.service']
@@ -61,15 +61,14 @@ async function copyClone(machine: Machine): Promise<void> {
 }
 
 const refuse: Step = {
-  title: 'an ordinary user is refused; nothing is installed without a terminal, or after the answer no',
+  title: 'nothing is installed without a terminal, or after the answer no',
   async run(machine) {
     await machine.run(`useradd --create-home alice; useradd --create-home bob
 echo 'alice ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/alice`)
     await copyClone(machine)
     await machine.run(imitation)
     for (const script of ['bin/setup-host', answerOffer('n')]) {
-      const { status, output } = await asUser(machine, script)
-      assert.equal(status, 1, output)
+      const output = await succeed(machine, script)
       assert.match(output, /not only VIOLIN[^]*run `sudo bin\/allow-userns 1000`/)
     }
     await machine.run('[ ! -e /etc/apparmor.d/violin ]; [ ! -e /etc/violin ]')
@@ -114,7 +113,7 @@ const besideBwrapProfile: Step = {
     await machine.run(`umount /proc/sys/kernel; dpkg-deb --extract /root/apparmor-profiles_*.deb /tmp/profiles
 cd /etc/apparmor.d; cp /tmp/profiles/usr/share/apparmor/extra-profiles/bwrap-userns-restrict .
 apparmor_parser --remove unprivileged_userns; apparmor_parser --replace bwrap-userns-restrict violin`)
-    assert.equal((await asUser(machine, 'bin/setup-host', 'bob')).status, 1)
+    assert.match((await asUser(machine, 'bin/setup-host', 'bob')).output, /no jail without the profile/)
     assert.equal(await machine.run('/opt/clone/bin/setup-host'), '')
     const output = await succeed(
       machine,

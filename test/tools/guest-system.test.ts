@@ -17,7 +17,7 @@ import { fetchPackages, type Suite } from '../../tools/guest-system/archive.ts'
 import { installPart, type Places, updatePart, withChosenMirror } from '../../tools/guest-system/install.ts'
 
 await fileNeeds(
-  ...['gpg', 'gpg-agent', 'gpgv'].map((name) => program(name)),
+  ...['gpg', 'gpg-agent'].map((name) => program(name)),
   program('xz', 'xz-utils'),
   program('depmod', 'kmod'),
   program('apt-get', 'apt')
@@ -194,6 +194,16 @@ test('rejects each file that was changed after the signature', async () => {
     files.set(path, Buffer.from(change(files.get(path)?.toString('latin1') ?? ''), 'latin1'))
     await assert.rejects(fetchTool(), error)
   }
+})
+
+test('rejects a package that is cut off or damaged, and unpacks the next one', async () => {
+  const damaged = Buffer.from(packages.tool).fill(1, packages.tool.length - 100)
+  for (const tool of [packages.tool.subarray(0, -100), damaged]) {
+    publish(trusted, 'stable', { tool })
+    await assert.rejects(fetchTool(), /tool cannot be unpacked/)
+  }
+  publish(trusted)
+  await fetchTool()
 })
 
 test('repeats a download that the server or the network fails, as often as apt does', async () => {

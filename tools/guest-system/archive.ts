@@ -2,16 +2,16 @@
  * Downloads packages from Debian's archive without apt. As in apt, a signature covers the file `InRelease`, which has the
  * hashes of the indexes, which have the hashes of the packages. The host's keyring is not used: it may be old or absent.
  */
-import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { ViolinError } from '#core/base/errors.ts'
 import { retry } from '#images/container/retry.ts'
 import { download } from '#images/download/download.ts'
-import { programPath } from '#process/programs.ts'
 import { aptAccess, type MirrorAccess } from './apt-settings.ts'
+import { isSignedBy, type SignedText } from './signature.ts'
+import { readFolder, unpackPackage, unpackXz } from './unpack.ts'
 
 export interface Suite {
   /** Addresses of copies of the archive. The first one that delivers all packages is used. */
@@ -26,18 +26,17 @@ export interface DebianPackage {
   readonly version: string
   /** Source packages of its files, as `linux 6.12.113-1`. */
   readonly sources: readonly string[]
-  /** Folder with its unpacked files. */
+  /** Folder with its regular files. */
   readonly folder: string
 }
 
 /** Time for one download; the largest has 110 MB. */
 const downloadTimeoutMs = 900_000
-const maxUnpackedBytes: number = 2 ** 30
 const retryRemedy = 'try again, or name another mirror in VIOLIN_DEBIAN_MIRROR'
 
 /**
  * Downloads the present versions of packages and unpacks them below the empty folder `work`. Throws ViolinError
- * `refused`, `tool-missing`.
+ * `refused`.
  */
 export async function fetchPackages(
   suite: Suite,
@@ -69,38 +68,34 @@ async function fetchFrom(
   names: readonly string[],
   work: string
 ): Promise<DebianPackage[]> {
-  const { mirror, access, release } = signed
+  const { mirror, access, text } = signed
   const indexPath = `main/binary-${architecture}/Packages.xz`
-  const indexHash = new RegExp(`^ ([0-9a-f]{64}) +\\d+ ${indexPath}$`, 'm').exec(release)?.[1]
+  const indexHash = new RegExp(`^ ([0-9a-f]{64}) +\\d+ ${indexPath}$`, 'm').exec(text)?.[1]
   // By its hash, because a caching proxy may have an older index under its name.
   const indexUrl = `${mirror}/dists/${suite.codename}/main/binary-${architecture}/by-hash/SHA256/${indexHash}`
-  const index = filter('xz', ['-dc'], await downloadChecked(indexUrl, indexHash, access)).toString()
-  const untar = async (name: string, argv: readonly string[]): Promise<Buffer> => {
+  const packedIndex = await downloadChecked(indexUrl, indexHash, access)
+  const index = await unpackXz(packedIndex).then(String).catch(refuseUnpacking(indexUrl))
+  const downloadPackage = (name: string): Promise<Buffer> => {
     const field = fieldsOf(index, name)
-    const file = await downloadChecked(`${mirror}/${field('Filename')}`, field('SHA256'), access)
-    return filter('tar', ['-xJ', '-f', '-', ...argv], dataOf(file, name))
+    return downloadChecked(`${mirror}/${field('Filename')}`, field('SHA256'), access)
   }
-  // The keys come from the archive itself, and count only by their fingerprints. No file is unpacked before the check.
-  const keys = await untar('debian-archive-keyring', ['-O', './usr/share/keyrings'])
-  checkSignature(suite, signed, keys, work)
+  // The keys come from the archive itself, and count only by their fingerprints. No file is written before the check.
+  await checkSignature(suite, signed, await downloadPackage('debian-archive-keyring'))
   const packages: DebianPackage[] = []
   for (const name of names) {
     const folder = join(work, name)
-    mkdirSync(folder)
     // The package of a kernel has its version in its name, and an empty package without it depends on that.
     const real = /^linux-image-[^ ]+/.exec(fieldsOf(index, name)('Depends'))?.[0] ?? name
-    await untar(real, ['--no-same-owner', '-C', folder])
+    await unpackPackage(await downloadPackage(real), folder).catch(refuseUnpacking(real))
     const field = fieldsOf(index, real)
     packages.push({ name, version: field('Version'), sources: sourcesOf(field), folder })
   }
   return packages
 }
 
-interface SignedRelease {
+interface SignedRelease extends SignedText {
   readonly mirror: string
   readonly access: MirrorAccess
-  readonly release: string
-  readonly signature: string
 }
 
 /** Text and signature of a file `InRelease` (RFC 9580, 7). They are separated here, so that only signed text is read. */
@@ -114,27 +109,22 @@ async function fetchRelease(mirror: string, codename: string): Promise<SignedRel
   const text = (await downloadIfPresent(url, access))?.toString()
   if (text === undefined) return null
   const [, release, signature] = clearSigned.exec(text) ?? []
-  if (release !== undefined && signature !== undefined) return { mirror, access, release, signature }
+  if (release !== undefined && signature !== undefined) return { mirror, access, text: release, signature }
   throw new ViolinError('refused', `${url} has no signature`, retryRemedy)
 }
 
-function checkSignature(
-  suite: Suite,
-  { mirror, release, signature }: SignedRelease,
-  keys: Buffer,
-  work: string
-): void {
-  const [keysPath, signaturePath] = [join(work, 'keys.gpg'), join(work, 'signature.asc')]
-  writeFileSync(keysPath, keys)
-  writeFileSync(signaturePath, signature)
-  const argv = ['--homedir', work, '--status-fd', '1', '--keyring', keysPath, signaturePath, '-']
-  // Its status says nothing: it also fails if it lacks the key of one of several signatures.
-  const report = spawnSync(programPath('gpgv'), argv, { input: release }).stdout.toString()
-  const signers = Array.from(report.matchAll(/^\[GNUPG:\] VALIDSIG (\w+) /gm), ([, signer]) => signer)
+async function checkSignature(suite: Suite, signed: SignedRelease, keyringPackage: Buffer): Promise<void> {
+  const keyring = await readFolder(keyringPackage, '/usr/share/keyrings').catch(
+    refuseUnpacking('the keyring')
+  )
   // The same keys sign other suites.
-  const isSuite = release.split('\n').includes(`Codename: ${suite.codename}`)
-  if (isSuite && suite.signers.some((signer) => signers.includes(signer))) return
-  throw new ViolinError('refused', `${suite.codename} at ${mirror} is not signed by Debian`, retryRemedy)
+  const isSuite = signed.text.split('\n').includes(`Codename: ${suite.codename}`)
+  if (isSuite && (await isSignedBy(suite.signers, signed, keyring).catch(() => false))) return
+  throw new ViolinError(
+    'refused',
+    `${suite.codename} at ${signed.mirror} is not signed by Debian`,
+    retryRemedy
+  )
 }
 
 /** Returns a function that reads the fields of a package in an index. It returns '' for a missing field. */
@@ -153,25 +143,10 @@ function sourcesOf(field: (name: string) => string): string[] {
     )
 }
 
-/** Returns the files of a package, which is an archive of ar(1) with headers of 60 bytes (deb(5)). */
-function dataOf(file: Buffer, name: string): Buffer {
-  for (let at = '!<arch>\n'.length; at + 60 <= file.length;) {
-    const size = Number(file.toString('latin1', at + 48, at + 58))
-    if (!Number.isInteger(size) || size < 0) break
-    if (file.toString('latin1', at, at + 16).startsWith('data.tar.xz'))
-      return file.subarray(at + 60, at + 60 + size)
-    at += 60 + size + (size % 2)
+function refuseUnpacking(what: string): (error: unknown) => never {
+  return (error) => {
+    throw new ViolinError('refused', `${what} cannot be unpacked: ${(error as Error).message}`, retryRemedy)
   }
-  throw new ViolinError('refused', `the package ${name} has no data.tar.xz`, retryRemedy)
-}
-
-function filter(program: 'xz' | 'tar', argv: readonly string[], input: Buffer): Buffer {
-  // tar starts xz.
-  programPath('xz')
-  const result = spawnSync(programPath(program), argv, { input, maxBuffer: maxUnpackedBytes })
-  if (result.status === 0) return result.stdout
-  const reason = result.stderr.toString().split('\n')[0] || result.error?.message
-  throw new ViolinError('refused', `a download cannot be unpacked: ${reason}`, retryRemedy)
 }
 
 async function downloadChecked(

@@ -75,7 +75,7 @@ export async function assemblePart(suite: Suite, part: Part, work: string): Prom
   for (const { name, folder } of packages) {
     for (const [path, target] of Object.entries(contents[part][name] ?? {}))
       renameSync(join(folder, path), join(system, target))
-    if (name === pcKernelPackage) addPcKernel(folder, system)
+    if (name === pcKernelPackage) await addPcKernel(folder, system)
     const [copyright = ''] = globSync(`usr/share/doc/${name === pcKernelPackage ? '*' : name}/copyright`, {
       cwd: folder
     })

@@ -1,9 +1,10 @@
 /** Takes the kernel with which QEMU boots VIOLIN's own images from Debian's package, without drivers of real hardware. */
 import { execFileSync } from 'node:child_process'
-import { globSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { pcFiles } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
+import { unpackXz } from './unpack.ts'
 
 /** The package that depends on the present kernel. */
 export const pcKernelPackage = 'linux-image-amd64'
@@ -19,10 +20,9 @@ const wanted = [
   'fs/{9p,erofs,ext4,overlayfs}/*',
   'crypto/{authenc,cbc,cmac,crc32c_generic,ctr,echainiv,gcm,ghash-generic,seqiv}.*'
 ]
-const maxModuleBytes: number = 64 * 2 ** 20
 
 /** Moves the kernel from the unpacked package into `folder`, which becomes `pcFiles.folder` of a guest system. */
-export function addPcKernel(unpacked: string, folder: string): void {
+export async function addPcKernel(unpacked: string, folder: string): Promise<void> {
   const [version = ''] = readdirSync(join(unpacked, 'usr/lib/modules'))
   const source = join(unpacked, 'usr/lib/modules', version)
   // depmod expects this path below its base.
@@ -34,7 +34,7 @@ export function addPcKernel(unpacked: string, folder: string): void {
   for (const name of names) {
     const path = paths.get(name)
     if (path === undefined) continue
-    const module = execFileSync(programPath('xz'), ['-dc', join(source, path)], { maxBuffer: maxModuleBytes })
+    const module = await unpackXz(readFileSync(join(source, path)))
     mkdirSync(dirname(join(target, path)), { recursive: true })
     writeFileSync(join(target, path.replace(/\.xz$/, '')), module)
     const [, needs = ''] = /\0depends=([^\0]*)/.exec(module.toString('latin1')) ?? []

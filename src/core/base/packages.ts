@@ -24,7 +24,6 @@ export type HostProgram =
   | 'criu'
   | 'depmod'
   | 'flock'
-  | 'gpgv'
   | 'ip'
   | 'journalctl'
   | 'mke2fs'
@@ -52,7 +51,6 @@ export type HostProgram =
   | 'unshare'
   | 'wg'
   | 'wireguard-go'
-  | 'xz'
 
 const packages: Readonly<Record<HostProgram, Package>> = {
   bwrap: { name: 'bubblewrap' },
@@ -60,7 +58,6 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   criu: { name: 'criu', apk: null },
   depmod: { name: 'kmod' },
   flock: { ...utilLinux, apk: 'flock' },
-  gpgv: { name: 'gpgv', dnf: 'gnupg2', pacman: 'gnupg', zypper: 'gpg2' },
   ip: { name: 'iproute2', dnf: 'iproute' },
   journalctl: systemd,
   mke2fs: { name: 'e2fsprogs' },
@@ -87,8 +84,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   true: { name: 'coreutils' },
   unshare: utilLinux,
   wg: { name: 'wireguard-tools' },
-  'wireguard-go': { name: 'wireguard-go', dnf: null, pacman: null, zypper: null },
-  xz: { name: 'xz', 'apt-get': 'xz-utils' }
+  'wireguard-go': { name: 'wireguard-go', dnf: null, pacman: null, zypper: null }
 }
 
 /** Returns the command that installs a program, or advice if there is none. `manager` is null if it is unknown. */
