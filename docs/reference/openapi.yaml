@@ -7523,6 +7523,9 @@ components:
         hasBackup:
           description: Whether the host has written a recovery file; absent in output of older daemons.
           type: boolean
+        withoutJail:
+          description: Present if the host runs machines without a jail.
+          const: true
         isAbsent:
           description: Whether the host has been off for over 30 days; absent in output of older daemons.
           type: boolean

@@ -55,6 +55,8 @@ export interface HostRow {
   readonly role?: 'member' | 'admin'
   /** Whether the host has written a recovery file; absent in output of older daemons. */
   readonly hasBackup?: boolean
+  /** Present if the host runs machines without a jail. */
+  readonly withoutJail?: true
   /** Whether the host has been off for over 30 days; absent in output of older daemons. */
   readonly isAbsent?: boolean
   /** ISO 8601; a date in 2106 for a permanent membership. */

@@ -137,6 +137,7 @@ function openSlices(
     program: programs.slice,
     generation,
     groups: new ControlGroups(self, () => settings.groupLimits(slices.all().length + 1)),
+    runsWithoutJail: () => host.runsWithoutJail(),
     door: (violin, request) => doors.open(violin, request),
     onEvent,
     log

@@ -77,7 +77,7 @@ export function createControlPlane(parts: ControlPlaneParts, cleanup: AsyncDispo
   const status = createStatus({ ...common, images, slices, reconciler, pathRates }, cleanup)
   const roundTrips = new RoundTrips(mesh)
   const editing = createEditing(
-    { ...common, ...runtime, store, doors, loads, roundTrips, images, limits },
+    { ...common, ...runtime, store, slices, doors, loads, roundTrips, images, limits },
     status,
     cleanup
   )

@@ -24,6 +24,7 @@ import { Moves } from './moves/moves.ts'
 import { OrderedStarts } from './violins/ordered-starts.ts'
 import { SharedCopies } from './share/shared-copies.ts'
 import { Sharing } from './share/sharing.ts'
+import type { Slices } from './slices/slices.ts'
 import type { Status } from './status/create.ts'
 import { Topologies } from './violins/topologies.ts'
 import { TrashCommands } from './violins/trash-commands.ts'
@@ -32,6 +33,7 @@ interface Needs extends Pick<Files, 'keptFiles' | 'trashRequests'> {
   readonly host: Host
   readonly records: Records
   readonly store: Store
+  readonly slices: Slices
   readonly doors: Doors
   readonly peers: Peers
   readonly loads: Loads

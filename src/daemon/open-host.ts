@@ -1,9 +1,11 @@
 /** Opens a host's folder: identity, store, settings, images and records. */
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { limitRepeats, type Log } from '#core/base/log.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { makeFolder } from '#process/durable.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import type { Store } from '#store/contract.ts'
 import { openOrRepair } from '#store/level.ts'
 import { imageFolder } from './local/build.ts'
@@ -86,6 +88,7 @@ function openEventLog(dir: string, log: Log): EventLog {
 async function openImageStore(dir: string): Promise<ImageStore> {
   const imageStore = new ImageStore(imageFolder(dir))
   await makeFolder(imageStore.folder, 0o755)
-  await buildTiny(join(imageStore.folder, 'tiny'))
+  // A host without a guest system offers no driver, but is a member, and can start VIOLINs on others.
+  if (existsSync(busyboxPath)) await buildTiny(join(imageStore.folder, 'tiny'))
   return imageStore
 }

@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { ViolinError } from '#core/base/errors.ts'
 import { type ImageHash, kernelImageName } from '#core/spec/image.ts'
+import { assertCanJail } from '#process/confinement/jail-gap.ts'
 import { programPath } from '#process/programs.ts'
 import { systemFiles } from '#process/guest-system.ts'
 import { run, spawn } from '#process/spawn.ts'
@@ -47,6 +48,7 @@ const bootTimeoutSeconds = 60
  * ViolinError `tool-missing`, `boot-failed`.
  */
 export async function buildKernel(store: ImageStore, report: (text: string) => void): Promise<ImageHash> {
+  assertCanJail('a kernel of your own')
   checkTools()
   const folder = join(store.folder, `${stagingPrefix}linux-source`)
   await mkdir(join(folder, 'build'), { recursive: true })

@@ -9,6 +9,7 @@ export const tinyNames = {
   current: 'current',
   initrd: 'initrd.img',
   preload: 'uml-preload-x64.so',
+  unjailedPreload: 'uml-without-jail-x64.so',
   version: 'version'
 } as const
 

@@ -127,7 +127,9 @@ function partsOf({ busybox, kernel, pc }: GuestSystem): Part[] {
   return [
     ...partsAt(systemFiles.busybox, busybox),
     ...(pc === undefined ? [] : partsAt(pcFiles.folder, pc)),
-    ...partsAt(tinyNames.preload, fileURLToPath(new URL(tinyNames.preload, import.meta.url))),
+    ...[tinyNames.preload, tinyNames.unjailedPreload].flatMap((name) =>
+      partsAt(name, fileURLToPath(new URL(name, import.meta.url)))
+    ),
     ...(['kernel', 'loader', 'libc', 'modules'] as const).flatMap((part) =>
       partsAt(systemFiles[part], realpathSync(kernel[part]))
     )

@@ -33,9 +33,11 @@ export interface SystemVersions {
   }[]
 }
 
+/** Path of the guest system in an installation. */
+export const systemFolderName: string = `guest-system/${process.arch}`
 /** Folder of this installation's guest system, which may be missing. */
 export const systemFolder: string = fileURLToPath(
-  new URL(`${import.meta.url.endsWith('.ts') ? '../..' : '..'}/guest-system/${process.arch}`, import.meta.url)
+  new URL(`${import.meta.url.endsWith('.ts') ? '../..' : '..'}/${systemFolderName}`, import.meta.url)
 )
 
 /** Path of busybox in jails, and on a host that has Debian's package. */

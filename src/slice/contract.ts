@@ -68,6 +68,8 @@ export interface SliceStart {
   readonly acceleration?: Acceleration
   /** Whether `netns` machines may use the flow cache. Absent: a daemon of an older release. */
   readonly hasFlowCache?: boolean
+  /** Present if the slice has no jail. It then starts as its daemon's user, and becomes `user` unless that is null. */
+  readonly withoutJail?: { readonly user: number | null }
 }
 
 /** Descriptors of the UDP sockets of one forwarding thread. */

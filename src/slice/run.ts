@@ -7,6 +7,8 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createLog } from '#core/base/log.ts'
 import { sliceFiles, type SliceStart } from './contract.ts'
+import { startUmlWithoutJail } from './machines/uml/uml.ts'
+import { dropPrivileges } from './machines/uml/without-jail.ts'
 import { Slice, type SliceParts } from './slice.ts'
 
 /** If no daemon connects for this time, the slice stops, because its host no longer needs it. */
@@ -33,6 +35,8 @@ export async function runSlice(parts: Pick<SliceParts, 'machines' | 'program'>):
     process.stderr.write('violin was upgraded: restart the daemon (systemctl restart violin)\n')
     return 1
   }
+  const { withoutJail } = start
+  if (withoutJail !== undefined) dropPrivileges(withoutJail.user)
   await mkdir(join(start.folder, sliceFiles.entities), { recursive: true })
   const abandon = (): void => {
     log.warn('no daemon for a day')
@@ -42,6 +46,7 @@ export async function runSlice(parts: Pick<SliceParts, 'machines' | 'program'>):
   let orphan = setTimeout(abandon, orphanTimeoutMs)
   const slice = new Slice({
     ...parts,
+    machines: withoutJail === undefined ? parts.machines : { ...parts.machines, uml: startUmlWithoutJail },
     start,
     log,
     ended: (error) => {

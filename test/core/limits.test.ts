@@ -86,6 +86,7 @@ const anyLimits: fc.Arbitrary<Limits> = fc.record({
   refuse: fc.array(anyOwner, { maxLength: 2 }),
   netns: fc.constant(true),
   shareUsr: fc.constant(false),
+  withoutJail: fc.constant(false),
   jetways: fc.constant([])
 })
 

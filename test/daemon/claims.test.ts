@@ -67,7 +67,8 @@ class HostRun {
         withoutJail: false,
         jetways: []
       }),
-      { mayRun: () => true, hasArrived: () => false }
+      { mayRun: () => true, hasArrived: () => false },
+      { isUnjailed: () => false }
     )
   }
 

@@ -70,6 +70,10 @@ export class FakeSlices {
     return [...this.specs.keys()].map((violin) => this.#slice(violin))
   }
 
+  isUnjailed(): boolean {
+    return false
+  }
+
   get(violin: ViolinId): unknown {
     return this.specs.has(violin) ? this.#slice(violin) : null
   }
@@ -214,7 +218,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   const settings = await Settings.load(dir, hostMemoryMiB)
   const host = await loadHost(dir, identity, () => settings.limits)
   // Fake slices have all drivers, whatever this computer lacks.
-  Object.assign(host, { missingDrivers: () => withSettings(new Map(), settings.limits.netns) })
+  Object.assign(host, { missingDrivers: () => withSettings(new Map(), settings.limits) })
   const store = undo.adopt(await openStore(joinPath(dir, 'store')), (one) => one.close())
   const warned: string[] = []
   const warn = (line: string): void => {

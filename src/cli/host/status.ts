@@ -2,6 +2,7 @@
 import type { Check, ExitUse, FolderState, HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
+import { describeExposure } from '#core/layout/without-jail.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
@@ -87,12 +88,12 @@ async function readFolder({ dir, service }: Context, hasDaemon: boolean): Promis
   return state?.dir === dir ? state : runDaemonTask('folder', dir, {})
 }
 
-/** Returns failed checks, traffic that a firewall drops, and the limitations that can end a membership or a mesh. */
+/** Returns failed checks, traffic that a firewall drops, missing jails, and the limitations that can end a membership or a mesh. */
 function problemsOf(checks: readonly Check[]): Problem[] {
   return checks
     .filter(
       ({ name, ok, limited }) =>
-        !ok || (limited === true && ['identity', 'admins', 'firewall'].includes(name))
+        !ok || (limited === true && ['identity', 'admins', 'firewall', 'jails'].includes(name))
     )
     .map(({ name, detail, remedy }) => ({ name, detail, remedy }))
 }
@@ -100,6 +101,9 @@ function problemsOf(checks: readonly Check[]): Problem[] {
 export function hostProblems(hosts: readonly HostRow[]): Problem[] {
   const lost = hosts.filter(({ state }) => state === 'dead' || state === 'suspect').map(({ name }) => name)
   const framesOnly = hosts.filter(({ state }) => state === 'frames-only').map(({ name }) => name)
+  const unjailed = hosts
+    .filter(({ self, withoutJail }) => !self && withoutJail === true)
+    .map(({ name }) => name)
   const names = (all: readonly string[]): string =>
     `${all.slice(0, maxNamed).join(', ')}${all.length > maxNamed ? ' and others' : ''}`
   return [
@@ -113,6 +117,15 @@ export function hostProblems(hosts: readonly HostRow[]): Problem[] {
             name: 'mesh',
             detail: describeFramesOnly(names(framesOnly)),
             remedy: `run on ${framesOnly[0]}: violin status`
+          }
+        ]),
+    ...(unjailed.length === 0
+      ? []
+      : [
+          {
+            name: 'jails',
+            detail: describeExposure(unjailed),
+            remedy: `run on ${unjailed[0]}: violin doctor`
           }
         ]),
     ...(hosts.some(({ self, draining }) => self && draining)

@@ -2,10 +2,11 @@
 import { hostBridge } from '../spec/host-interface.ts'
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
 import { driverTraits } from '../spec/drivers.ts'
-import { type ImageRef, kernelImageName, tinyImage } from '../spec/image.ts'
+import { kernelImageName, tinyImage } from '../spec/image.ts'
 import { maxHostNics } from '../spec/limits.ts'
 import type { Jetway, SpecEntity } from '../spec/spec.ts'
 import { isAttached } from './doors.ts'
+import { type JailNeeds, needOfJail } from './without-jail.ts'
 
 /** Limits that the operator sets for this host and for individual owners. */
 export interface Limits {
@@ -86,6 +87,8 @@ interface Owner {
 export interface Owners extends Owner {
   /** If it is shared: all of its owners except this host. Each of them needs the operator's permission. */
   readonly others?: readonly Owner[]
+  /** The id of this host, if the VIOLIN has no jail here. */
+  readonly unjailedOn?: HostId | undefined
 }
 
 /** The entities that a VIOLIN asks this host to run. */
@@ -104,9 +107,7 @@ const namespaceMiB = 2
 const routerNamespaceMiB = 32
 
 /** A resolved or unresolved entity. */
-export type EntitySize = Pick<SpecEntity, 'driver' | 'memoryMiB' | 'users' | 'usr'> & {
-  readonly image: string | ImageRef
-}
+export type EntitySize = Pick<SpecEntity, 'memoryMiB' | 'users' | 'usr'> & JailNeeds
 
 /** Returns the memory that an entity takes on its host, MiB. */
 export function memoryOf({ driver, image, memoryMiB }: EntitySize): number {
@@ -116,18 +117,28 @@ export function memoryOf({ driver, image, memoryMiB }: EntitySize): number {
   return name === tinyImage.name ? namespaceMiB : routerNamespaceMiB
 }
 
+interface OwnerLimits {
+  readonly allow: readonly string[] | null
+  readonly refuse: readonly string[]
+  readonly withoutJail?: boolean
+}
+
 /**
  * Returns why a host refuses a VIOLIN because of its owners; null: it accepts the VIOLIN. One blocked owner is enough
  * to refuse it, but `allow` must name all owners: the founder of a VIOLIN can name others as its owners without their
  * knowledge.
  */
-export function ownerRefusal(
-  claim: Owners,
-  { allow, refuse }: { readonly allow: readonly string[] | null; readonly refuse: readonly string[] }
-): string | null {
+export function ownerRefusal(claim: Owners, { allow, refuse, withoutJail }: OwnerLimits): string | null {
   const all = [claim, ...(claim.others ?? [])]
   if (all.some(({ owners, ownerHost }) => [ownerHost, ...owners].some((one) => refuse.includes(one))))
     return `the operator of this host blocks ${describeOwner(claim)}`
+  if (claim.unjailedOn !== undefined) {
+    if (withoutJail !== true) return 'the operator of this host allows no machines without a jail'
+    const trusted = [claim.unjailedOn, ...(allow ?? [])]
+    return all.every((owner) => includesOwner(trusted, owner))
+      ? null
+      : `this host has no jails, and its setting \`allow\` does not name ${describeOwner(claim)}`
+  }
   return allow === null || all.every((owner) => includesOwner(allow, owner))
     ? null
     : `the operator of this host does not allow ${describeOwner(claim)}`
@@ -227,6 +238,7 @@ export function refusals(
       const jetwayReason = entity.jetway === undefined ? null : jetwayRefusal(claim, entity.jetway, limits)
       const reason =
         ownerReason ??
+        jailRefusal(claim, entity) ??
         machineRefusal(entity, limits) ??
         jetwayReason ??
         reserveCapacity(used, claim, entity, limits)
@@ -235,6 +247,11 @@ export function refusals(
     if (reasons.size > 0) refused.set(claim.violin, reasons)
   }
   return refused
+}
+
+function jailRefusal({ unjailedOn }: Owners, entity: EntitySize): string | null {
+  const need = unjailedOn === undefined ? null : needOfJail(entity)
+  return need === null ? null : `${need} needs a jail, and the VIOLIN has none on this host`
 }
 
 function machineRefusal({ driver, usr }: EntitySize, limits: Limits): string | null {
@@ -284,11 +301,7 @@ function isHostItself({ kind, ...entity }: ResourceClaim['entities'][number]): b
 }
 
 /** Returns the memory that one owner can still use on a host, MiB, for the placement. */
-export function freeMemoryMiB(
-  claims: readonly ResourceClaim[],
-  asking: { readonly owners: readonly PublicKey[]; readonly ownerHost: HostId },
-  limits: Limits
-): number {
+export function freeMemoryMiB(claims: readonly ResourceClaim[], asking: Owners, limits: Limits): number {
   if (ownerRefusal(asking, limits) !== null) return 0
   const refused = refusals(claims, limits)
   const entities = claims.flatMap((claim) =>

@@ -97,6 +97,8 @@ export const hostCapabilities = {
   subordinateIds: { release: '0.3.0', name: 'subordinate-ids', version: 1 },
   /** Its operator permits machines with `usr: host`. Only such a host announces this. */
   sharedUsr: { release: '0.4.0', name: 'shared-usr', version: 1 },
+  /** Its machines run without a jail. Only such a host announces this. */
+  withoutJail: { release: '0.5.0', name: 'without-jail', version: 1 },
   /** Its QEMU uses KVM. Only such a host announces this. */
   kvm: { release: '0.3.0', name: 'kvm', version: 1 }
 } as const

@@ -15,6 +15,7 @@ export type DriverGap =
   | 'processor'
   | 'nested'
   | 'kernel'
+  | 'guest-system'
   | 'qemu'
   | 'namespaces'
   | ProgramGap
@@ -26,6 +27,7 @@ export const driverGaps: readonly DriverGap[] = [
   'processor',
   'nested',
   'kernel',
+  'guest-system',
   'qemu',
   'namespaces',
   ...programGaps
@@ -38,6 +40,7 @@ export interface GapText {
 }
 
 const useNetns = 'use `driver: netns`'
+const installAgain = 'install VIOLIN again (in a checkout: npm run setup), and restart the daemon'
 const texts: Readonly<Record<Exclude<DriverGap, ProgramGap>, GapText>> = {
   root: { cause: 'its daemon does not run as root', remedy: 'run the daemon as root' },
   off: {
@@ -53,10 +56,12 @@ const texts: Readonly<Record<Exclude<DriverGap, ProgramGap>, GapText>> = {
   nested: { cause: 'User-Mode Linux does not run inside itself', remedy: useNetns },
   qemu: { cause: 'QEMU is not installed', remedy: 'install qemu-system-x86 and qemu-utils' },
   namespaces: { cause: 'the namespaces of jails are not permitted', remedy: 'run `violin doctor`' },
-  kernel: {
-    cause: 'the kernel of virtual machines is missing',
-    remedy: 'install VIOLIN again (in a checkout: npm run setup), and restart the daemon'
-  }
+  kernel: { cause: 'the kernel of virtual machines is missing', remedy: installAgain },
+  'guest-system': { cause: 'the guest system is missing', remedy: installAgain }
+}
+
+export function isJailGap(gap: DriverGap | undefined): gap is JailGap {
+  return gap === 'bwrap' || gap === 'namespaces'
 }
 
 export function isProgramGap(gap: DriverGap): gap is ProgramGap {

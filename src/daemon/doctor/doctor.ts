@@ -17,7 +17,7 @@ import { checkGuestSystem } from './guest-system.ts'
 import { checkNeighbourTables } from './neighbour-tables.ts'
 import { runTrial } from './trial.ts'
 import { allowsNetnsByDefault } from '../local/settings.ts'
-import { findMissingDrivers, withSettings } from '../peers/drivers.ts'
+import { findMissingDrivers, runsWithoutJail, withSettings } from '../peers/drivers.ts'
 
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const prerequisites: Readonly<Record<string, readonly string[]>> = {
@@ -34,12 +34,21 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   // The user of the slice must read the copies of images.
   process.umask(0o022)
   const { checks, settings } = await checkFolder(dir)
-  const missing = withSettings(findMissingDrivers(), settings?.limits.netns ?? allowsNetnsByDefault)
+  const permitted = settings?.limits ?? { netns: allowsNetnsByDefault, withoutJail: false }
+  const missing = withSettings(findMissingDrivers(), permitted)
+  const isUnjailed = runsWithoutJail(permitted)
   const download = isFull && !missing.has('qemu') ? await provideQemuKernel(signal) : []
   signal.throwIfAborted()
   // An emulated boot of Linux takes longer than all other checks.
   const bootsLinux = hasQemuKernel() && (isFull || findAcceleration() === 'kvm')
-  const trial = await runTrial({ dir, missing, limits: settings?.groupLimits(1) ?? null, bootsLinux, signal })
+  const trial = await runTrial({
+    dir,
+    missing,
+    limits: settings?.groupLimits(1) ?? null,
+    bootsLinux,
+    isUnjailed,
+    signal
+  })
   signal.throwIfAborted()
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
   const optional = [
@@ -51,7 +60,7 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   return withPrerequisites([
     ...checks,
     checkClock(),
-    ...checkPrograms(),
+    ...checkPrograms(isUnjailed),
     ...checkGuestSystem(),
     ...download,
     ...trial,

@@ -25,10 +25,14 @@ const programs = [
   ['conntrack', 'removes the flows of a closed jetway']
 ] as const
 
-export function checkPrograms(): readonly Check[] {
+/** A missing program fails only if this host would use it. Without root, that is bubblewrap alone. */
+export function checkPrograms(isUnjailed: boolean): readonly Check[] {
   return programs.map(([name, why]) => {
     const path = findProgram(name)
-    return path === null ? failed(name, `not installed (${why})`, installRemedy(name)) : passed(name, path)
+    if (path !== null) return passed(name, path)
+    const isUsed = !isUnjailed && (name === 'bwrap' || process.getuid?.() === 0)
+    const detail = `not installed (${why})`
+    return isUsed ? failed(name, detail, installRemedy(name)) : limited(name, detail)
   })
 }
 

@@ -13,8 +13,9 @@ import { listenError } from '../local/listen-port.ts'
 import { defaultListen } from '../local/ports.ts'
 import { readSettings } from '../local/settings-task.ts'
 import type { Settings } from '../local/settings.ts'
-import { readJail } from '../slices/start.ts'
+import { type JailRecord, readJail } from '../slices/start.ts'
 import { failed, failedBy, limited, passed } from './check.ts'
+import { checkJails } from './jails.ts'
 import { checkNeighbourTables } from './neighbour-tables.ts'
 import type { Check, FolderState } from '#api/results.ts'
 import type { WallTime } from '#core/base/ids.ts'
@@ -38,16 +39,21 @@ export async function checkFolder(dir: string): Promise<FolderChecks> {
   const keys = identity === null ? [] : [await rootKey(dir), await secrets(dir)]
   const port = await meshPort(dir, identity?.listen ?? defaultListen)
   const checks = [identityCheck, ...keys, settingsCheck, port, await disk(dir), ...(await unwatchedExit(dir))]
-  return { name: identity?.name ?? null, checks, settings }
+  const jails = checkJails(settings?.limits.withoutJail ?? false, await runningSlices(dir))
+  return { name: identity?.name ?? null, checks: [...checks, ...jails], settings }
 }
 
 /** Returns what the folder shows without a daemon. */
 export async function folderState(dir: string): Promise<FolderState> {
   const { name, checks } = await checkFolder(dir)
+  const slices = (await runningSlices(dir)).length
+  return { name, checks: slices === 0 ? checks : [...checks, await checkNeighbourTables()], slices }
+}
+
+async function runningSlices(dir: string): Promise<JailRecord[]> {
   const homes = await readdir(join(dir, 'slices')).catch(() => [])
   const jails = await Promise.all(homes.map((home) => readJail(join(dir, 'slices', home))))
-  const slices = jails.filter((jail) => jail !== null && isAlive(jail)).length
-  return { name, checks: slices === 0 ? checks : [...checks, await checkNeighbourTables()], slices }
+  return jails.filter((jail) => jail !== null).filter(isAlive)
 }
 
 /** Returns a folder, or the nearest one above it that exists. */

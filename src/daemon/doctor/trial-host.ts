@@ -18,9 +18,9 @@ import { buildTiny } from '#images/tiny.ts'
 import { imageFolder } from '../local/build.ts'
 import { ControlGroups } from '../slices/control-groups.ts'
 import { findProcess, isAlive } from '#process/process-id.ts'
-import { copyPrograms, type Programs } from '../slices/program-copy.ts'
+import { copyPrograms } from '../slices/program-copy.ts'
 import type { Slice } from '../slices/slice.ts'
-import { Slices, type SlicesEvent } from '../slices/slices.ts'
+import { Slices, type SlicesEvent, type SlicesOptions } from '../slices/slices.ts'
 import { existingFolder } from './folder.ts'
 
 /** Names of trial folders. They are as long as `slices`, so the paths of sockets are as long as the daemon's. */
@@ -40,7 +40,7 @@ export class TrialHost {
     this.id = `doctor${basename(folder).slice(1)}` as HostId
     this.#folder = folder
     this.#groups = new ControlGroups(this.id, () => limits)
-    this.#slices = this.#openSlices(() => undefined)
+    this.#slices = this.#openSlices({ onEvent: () => undefined })
   }
 
   /** Creates the folder, and removes the trials of a `doctor` that was killed. */
@@ -59,12 +59,13 @@ export class TrialHost {
   }
 
   /** Starts the slice with the files that the host in `dir` would use. Throws ViolinError. */
-  async startSlice(dir: string, onEvent: (event: SlicesEvent) => void): Promise<Slice> {
+  async startSlice(dir: string, isUnjailed: boolean, onEvent: (event: SlicesEvent) => void): Promise<Slice> {
     await writeFile(join(this.#folder, ownerName), JSON.stringify(findProcess(process.pid)))
     const { images } = this
     await buildTiny(join(images, 'tiny'))
     await copyChosenKernel(imageFolder(dir), images)
-    this.#slices = this.#openSlices(onEvent, await copyPrograms(join(this.#folder, 'programs')))
+    const { slice: program } = await copyPrograms(join(this.#folder, 'programs'))
+    this.#slices = this.#openSlices({ onEvent, program, runsWithoutJail: () => isUnjailed })
     return this.#slices.ensure(violin, 1, 'doctor')
   }
 
@@ -76,7 +77,7 @@ export class TrialHost {
     await rm(this.#folder, { recursive: true, force: true })
   }
 
-  #openSlices(onEvent: (event: SlicesEvent) => void, programs?: Programs): Slices {
+  #openSlices(options: Pick<SlicesOptions, 'onEvent' | 'program' | 'runsWithoutJail'>): Slices {
     return new Slices({
       folder: this.#folder,
       self: this.id,
@@ -85,8 +86,7 @@ export class TrialHost {
       generation: 1,
       groups: this.#groups,
       log: silentLog,
-      onEvent,
-      ...(programs === undefined ? {} : { program: programs.slice })
+      ...options
     })
   }
 }

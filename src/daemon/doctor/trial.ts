@@ -44,15 +44,21 @@ export interface TrialOptions {
   readonly limits: GroupLimits | null
   /** Whether QEMU boots Linux. Otherwise it boots only a boot sector. */
   readonly bootsLinux: boolean
+  /** Whether slices of this host start without a jail. */
+  readonly isUnjailed: boolean
   /** Ends the trial early. */
   readonly signal: AbortSignal
 }
 
 /** Returns the checks of the slice, of each driver and of the limits. Leaves no process, file or group behind. */
 export async function runTrial(options: TrialOptions): Promise<readonly Check[]> {
-  const { dir, missing, limits, bootsLinux, signal } = options
+  const { dir, missing, limits, bootsLinux, isUnjailed, signal } = options
   const drivers = machineDrivers.filter((driver) => !missing.has(driver))
-  const gaps = machineDrivers.flatMap((driver) => gapCheck(driver, missing.get(driver)))
+  const gaps = machineDrivers.flatMap((driver) =>
+    isUnjailed && driver !== 'uml'
+      ? limited(driverName(driver), 'it needs a jail')
+      : gapCheck(driver, missing.get(driver))
+  )
   const withLinux = drivers.filter((driver) => driver !== 'qemu' || bootsLinux)
   await using stack = new AsyncDisposableStack()
   const reports = new Reports()
@@ -60,7 +66,7 @@ export async function runTrial(options: TrialOptions): Promise<readonly Check[]>
   let slice: Slice
   try {
     host = stack.use(await TrialHost.create(dir, trialLimits(limits)))
-    slice = await host.startSlice(dir, (event) => reports.add(event))
+    slice = await host.startSlice(dir, isUnjailed, (event) => reports.add(event))
     const disk = withLinux.length < drivers.length ? await addTestDisk(host.images) : null
     await slice.configure(trialSpec(host.id, drivers, disk))
   } catch (error: unknown) {
@@ -89,7 +95,13 @@ export async function runTrial(options: TrialOptions): Promise<readonly Check[]>
   const results = machines.map((check) =>
     check.name === driverName('qemu') ? withQemuFeatures(check) : check
   )
-  return [passed('slice', 'started in its jail'), ...results, ...gaps, ...lan, ...groups]
+  return [
+    passed('slice', isUnjailed ? 'started without a jail' : 'started in its jail'),
+    ...results,
+    ...gaps,
+    ...lan,
+    ...groups
+  ]
 }
 
 /** The states of the trial's machines, as the slice reports them. */

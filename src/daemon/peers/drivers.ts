@@ -1,6 +1,7 @@
 /** Finds the drivers that this host can offer, and why it lacks the others. */
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
+import type { Limits } from '#core/layout/limits.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
 import { announces, hasCapability } from '#core/spec/capabilities.ts'
 import {
@@ -8,11 +9,14 @@ import {
   describeLack,
   type DriverGap,
   driverGaps,
+  isJailGap,
   isProgramGap,
   type ProgramGap
 } from '#core/spec/driver-gaps.ts'
 import { type Acceleration, type DriverName, drivers } from '#core/spec/drivers.ts'
 import { findGuestSystem } from '#images/system.ts'
+import { findJailGap, findJailProblem } from '#process/confinement/jail-gap.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
 import { qemuProgram } from '#process/qemu.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
@@ -21,30 +25,46 @@ import { canEnter } from '#syscalls/jails/enter.ts'
 export type MissingDrivers = ReadonlyMap<DriverName, DriverGap>
 
 const findGap: Readonly<Record<DriverName, () => DriverGap | null>> = {
-  uml: () => kernelGap() ?? programGap('nice', 'setarch'),
-  netns: () => (canEnter ? null : rootGap()) ?? deviceGap() ?? programGap('nsenter'),
-  qemu: () => qemuGap() ?? programGap('nice'),
-  tap: () => rootGap() ?? deviceGap() ?? programGap()
+  uml: () => kernelGap() ?? findJailGap() ?? programGap('nice', 'setarch'),
+  netns: () => (canEnter ? null : rootGap()) ?? findJailGap() ?? deviceGap() ?? programGap('nsenter'),
+  qemu: () => qemuGap() ?? findJailGap() ?? programGap('nice'),
+  tap: () => rootGap() ?? deviceGap() ?? sliceJailGap() ?? programGap()
 }
 
 /** Returns the drivers that this process cannot use. */
 export function findMissingDrivers(): MissingDrivers {
-  return collect(drivers, (driver) => findGap[driver]())
+  return collect(drivers, (driver) => (existsSync(busyboxPath) ? findGap[driver]() : 'guest-system'))
 }
 
 /**
  * Returns the drivers that are still missing, so that `modprobe tun` needs no restart. A driver is never withdrawn:
- * an upgrade of packages removes programs for a moment. The daemon copies the kernel only when it starts.
+ * an upgrade of packages removes programs for a moment. The daemon copies the guest system only when it starts.
  */
 export function stillMissing(missing: MissingDrivers): MissingDrivers {
-  return collect([...missing.keys()], (driver) =>
-    missing.get(driver) === 'kernel' ? 'kernel' : findGap[driver]()
-  )
+  return collect([...missing.keys()], (driver) => {
+    const gap = missing.get(driver)
+    return gap === 'kernel' || gap === 'guest-system' ? gap : findGap[driver]()
+  })
 }
 
-/** Adds the driver that the operator has not allowed. */
-export function withSettings(missing: MissingDrivers, allowsNetns: boolean): MissingDrivers {
-  return allowsNetns ? missing : new Map([...missing, ['netns', 'off']])
+type DriverSettings = Pick<Limits, 'netns' | 'withoutJail'>
+
+/** Returns whether slices that start now get no jail. The setting never applies where a jail is possible. */
+export function runsWithoutJail({ withoutJail }: Pick<Limits, 'withoutJail'>): boolean {
+  return withoutJail && findJailGap() !== null
+}
+
+/** Applies the operator's settings: `netns` can take a driver away, and `withoutJail` leaves only `uml`. */
+export function withSettings(missing: MissingDrivers, settings: DriverSettings): MissingDrivers {
+  const result = new Map(missing)
+  // The advice to permit `netns` would not help a host without jails.
+  if (!settings.netns && !isJailGap(missing.get('netns'))) result.set('netns', 'off')
+  const umlGap = missing.get('uml')
+  if (settings.withoutJail && isJailGap(umlGap)) {
+    result.delete('uml')
+    result.set('tap', missing.get('tap') ?? umlGap)
+  }
+  return result
 }
 
 /** Throws ViolinError `needs-root` or `no-placement` if this host lacks a driver. */
@@ -57,6 +77,7 @@ export function assertHasDriver(host: { missingDrivers(): MissingDrivers }, driv
 
 /** Returns the remedy for a gap of this host, whose package manager is known. */
 export function localRemedy(gap: DriverGap): string {
+  if (gap === 'namespaces') return findJailProblem()?.remedy ?? describeGap(gap).remedy
   return isProgramGap(gap) ? installRemedy(gap) : describeGap(gap).remedy
 }
 
@@ -110,6 +131,10 @@ function qemuGap(): DriverGap | null {
   return findProgram(qemuProgram) === null || findProgram('qemu-img') === null ? 'qemu' : null
 }
 
+function sliceJailGap(): DriverGap | null {
+  return findJailProblem()?.canJailSlices === true ? null : findJailGap()
+}
+
 function rootGap(): DriverGap | null {
   return process.getuid?.() === 0 ? null : 'root'
 }
@@ -126,6 +151,6 @@ function deviceGap(): DriverGap | null {
 
 /** Returns the first missing program of those that every slice needs, and of a driver's own. */
 function programGap(...own: readonly ProgramGap[]): DriverGap | null {
-  const ofSlices: readonly ProgramGap[] = process.getuid?.() === 0 ? ['bwrap', 'setpriv'] : ['bwrap']
+  const ofSlices: readonly ProgramGap[] = process.getuid?.() === 0 ? ['setpriv'] : []
   return [...ofSlices, ...own].find((name) => findProgram(name) === null) ?? null
 }

@@ -23,6 +23,7 @@ import {
   driverProtocols,
   findMissingDrivers,
   type MissingDrivers,
+  runsWithoutJail,
   stillMissing,
   withSettings
 } from './drivers.ts'
@@ -58,6 +59,8 @@ export interface Host {
   /** Returns the drivers that this host lacks now. */
   missingDrivers(): MissingDrivers
   sharesUsr(): boolean
+  /** Returns whether slices that start now get no jail. */
+  runsWithoutJail(): boolean
   /** Whether criu can save and continue the programs of machines. */
   readonly savesMemory: boolean
   /** Returns how its QEMU runs machines now. */
@@ -69,7 +72,7 @@ export interface Host {
 export async function loadHost(
   dir: string,
   identity: Identity,
-  limits: () => Pick<Limits, 'netns' | 'shareUsr'>
+  limits: () => Pick<Limits, 'netns' | 'shareUsr' | 'withoutJail'>
 ): Promise<Host> {
   const { chain } = identity
   let missing = findMissingDrivers()
@@ -90,7 +93,8 @@ export async function loadHost(
     },
     lastBackup: () => loadLastBackup(dir),
     hasBackup: () => hasLastBackup(dir),
-    missingDrivers: () => withSettings((missing = stillMissing(missing)), limits().netns),
+    missingDrivers: () => withSettings((missing = stillMissing(missing)), limits()),
+    runsWithoutJail: () => runsWithoutJail(limits()),
     sharesUsr: () => limits().shareUsr,
     acceleration: findAcceleration,
     savesMemory: (await criuProblem()) === null,
@@ -154,6 +158,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
         ...(host.acceleration() === 'kvm' ? [] : (['kvm'] as const)),
         ...(!missing.has('netns') && hasSubordinateIds() ? [] : (['subordinateIds'] as const)),
         ...(host.sharesUsr() ? [] : (['sharedUsr'] as const)),
+        ...(host.runsWithoutJail() ? [] : (['withoutJail'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
         ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const)),

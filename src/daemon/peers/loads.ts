@@ -20,6 +20,7 @@ import type { Coordinates } from './coordinates.ts'
 import type { Records } from '../records/records.ts'
 import { text } from '#slice/status.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
+import { findJailProblem } from '#process/confinement/jail-gap.ts'
 import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
@@ -162,6 +163,7 @@ export class Loads {
       owners: known?.founding.owners ?? (owner === undefined ? [] : [owner]),
       ownerHost: from,
       ...(known?.sharing != null && known.ownerHosts.includes(from) ? this.#ownersOf(known) : {}),
+      unjailedOn: this.#unjailedOn(),
       entities: theirs
     }
     const running = others.map((other) => ({ ...other, running: true }))
@@ -223,21 +225,31 @@ export class Loads {
   /** This host's record can lag behind a driver that has just become available. */
   #driversOf(
     body: HostBody
-  ): Pick<PlacementHost, 'drivers' | 'missingDrivers' | 'hasSubordinateIds' | 'sharesUsr'> {
+  ): Pick<
+    PlacementHost,
+    'drivers' | 'missingDrivers' | 'hasSubordinateIds' | 'sharesUsr' | 'isUnjailed' | 'jailRemedy'
+  > {
     if (body.host !== this.#host.identity.id)
       return {
         drivers: driversOf(body),
         missingDrivers: missingDriversOf(body),
         hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds'),
-        sharesUsr: this.#records.hasCapability(body.host, 'sharedUsr')
+        sharesUsr: this.#records.hasCapability(body.host, 'sharedUsr'),
+        isUnjailed: this.#records.hasCapability(body.host, 'withoutJail')
       }
     const missingDrivers = this.#host.missingDrivers()
     return {
       drivers: drivers.filter((driver) => !missingDrivers.has(driver)),
       missingDrivers,
       hasSubordinateIds: hasSubordinateIds(),
-      sharesUsr: this.#host.sharesUsr()
+      sharesUsr: this.#host.sharesUsr(),
+      isUnjailed: this.#host.runsWithoutJail(),
+      jailRemedy: findJailProblem()?.remedy
     }
+  }
+
+  #unjailedOn(): HostId | undefined {
+    return this.#host.runsWithoutJail() ? this.#host.identity.id : undefined
   }
 
   /** Returns the entities that run or will run on this host, according to its records. */
@@ -255,12 +267,17 @@ export class Loads {
 
   #localLoad(asking: HostId): Load {
     const claims = this.#localClaims()
+    // The VIOLIN is not signed yet, so the usual key of the host counts here. The reconciler checks the real keys later.
+    const key = this.#records.view.members.get(asking)?.body.owner?.key
+    const owner = {
+      owners: key === undefined ? [] : [key],
+      ownerHost: asking,
+      unjailedOn: this.#unjailedOn()
+    }
     return {
       entities: claims.reduce((sum, claim) => sum + claim.entities.length, 0),
       load: currentLoad(),
-      // The owner's keys are not known before it signs the VIOLIN, so only its host counts here. The reconciler checks
-      // the keys later.
-      ownerFreeMiB: freeMemoryMiB(claims, { owners: [], ownerHost: asking }, this.#limits())
+      ownerFreeMiB: freeMemoryMiB(claims, owner, this.#limits())
     }
   }
 

@@ -6,7 +6,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { isAttached } from '#core/layout/doors.ts'
-import { type ResourceClaim, type Limits, ownerRefusal, refusals } from '#core/layout/limits.ts'
+import { type ResourceClaim, type Limits, ownerRefusal, type Owners, refusals } from '#core/layout/limits.ts'
 import { bodyLimits, type RunsBody } from '#core/records/format/bodies.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -23,6 +23,7 @@ import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Host } from '../peers/host.ts'
+import type { Slices } from '../slices/slices.ts'
 import type { Records } from '../records/records.ts'
 
 /** This host's contact with peers over libp2p. */
@@ -67,11 +68,20 @@ export class Claims {
   /** What the last decision wanted to run. */
   #resourceClaims: readonly ResourceClaim[] = []
   readonly #doors: ClaimDoors
+  readonly #slices: Pick<Slices, 'isUnjailed'>
   readonly #ledger: ClaimLedger
   readonly #trunks = new Map<HostId, PeerTrunks>()
   readonly #startedAt = performance.now()
 
-  constructor(host: Host, records: Records, liveness: PeerLiveness, limits: () => Limits, doors: ClaimDoors) {
+  constructor(
+    host: Host,
+    records: Records,
+    liveness: PeerLiveness,
+    limits: () => Limits,
+    doors: ClaimDoors,
+    slices: Pick<Slices, 'isUnjailed'>
+  ) {
+    this.#slices = slices
     this.#limits = limits
     this.#doors = doors
     this.#host = host
@@ -181,7 +191,13 @@ export class Claims {
   /** Returns whether this host runs nothing of a VIOLIN: it was revoked, or its operator blocks the owner. */
   refusesAllOf(violin: ViolinView): boolean {
     if (this.#isRevoked) return true
-    return ownerRefusal(ownersOf(violin, this.#records.view, this.#host.identity.id), this.#limits()) !== null
+    return ownerRefusal(this.#ownersOf(violin), this.#limits()) !== null
+  }
+
+  #ownersOf(violin: ViolinView): Owners {
+    const self = this.#host.identity.id
+    const unjailedOn = this.#slices.isUnjailed(violin.id) ? self : undefined
+    return { ...ownersOf(violin, this.#records.view, self), unjailedOn }
   }
 
   /** Returns the rows of this host's next `runs` record, and counts them as published. */
@@ -275,7 +291,7 @@ export class Claims {
       )
       return Array.from(byViolin, ([violin, rows]): ResourceClaim => ({
         violin: violin.id,
-        ...ownersOf(violin, this.#records.view, this.#host.identity.id),
+        ...this.#ownersOf(violin),
         entities: rows.map(({ entity }) => entity),
         running
       }))

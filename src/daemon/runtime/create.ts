@@ -31,7 +31,7 @@ export interface Runtime extends Pick<Files, 'keptFiles' | 'trashRequests'> {
 /** Creates the parts; `cleanup` closes them. */
 export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runtime {
   const { dir, host, records, mesh, peers, slices, doors, images, settings, eventLog, log } = needs
-  const claims = new Claims(host, records, peers, () => settings.limits, doors)
+  const claims = new Claims(host, records, peers, () => settings.limits, doors, slices)
   const files = createFiles(
     {
       ...{ dir, host, records, mesh, peers, slices, settings, eventLog, log },

@@ -25,6 +25,7 @@ import type { Host } from '../peers/host.ts'
 import { ownerKeyFor } from '../peers/owner-keys.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
+import type { Slices } from '../slices/slices.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Leftovers } from './leftovers.ts'
@@ -48,6 +49,7 @@ export interface SharingParts {
   readonly changes: ViolinEditor
   readonly copies: SharedCopies
   readonly leftovers: Leftovers
+  readonly slices: Pick<Slices, 'isUnjailed'>
   readonly limits: () => Limits
 }
 
@@ -249,12 +251,13 @@ export class Sharing {
   }
 
   #refusalHere(violin: ViolinView, owner: HostId): string | null {
-    const { host, records, limits } = this.#parts
+    const { host, records, slices, limits } = this.#parts
     const self = host.identity.id
     const jetways = (violin.spec?.entities ?? []).flatMap(({ hosts, jetway }) =>
       hosts.includes(self) && jetway?.enabled === true ? [jetway] : []
     )
     const added = owner === self ? [] : [hostAsOwner(violin, records.view, owner)]
-    return newOwnerRefusal(ownersOf(violin, records.view, self), added, jetways, limits())
+    const unjailedOn = slices.isUnjailed(violin.id) ? self : undefined
+    return newOwnerRefusal({ ...ownersOf(violin, records.view, self), unjailedOn }, added, jetways, limits())
   }
 }

@@ -28,7 +28,7 @@ import { usrViewArguments } from './views.ts'
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
 const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
-const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
+export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
 
 /** Paths inside the jail, and the descriptor of the UDP socket. */
 export const inside = {

@@ -3,6 +3,7 @@
  * but programs of two releases do not always fit together. Each slice gets links to the daemon's copy, so that it also
  * finds its own workers after the next daemon replaced the copy.
  */
+import { existsSync } from 'node:fs'
 import { chmod, copyFile, link, mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -24,19 +25,24 @@ export async function copyPrograms(folder: string): Promise<Programs> {
   const installed = defaultProgram()
   if (import.meta.url.endsWith('.ts')) return { slice: installed }
   await rm(folder, { recursive: true, force: true })
-  await makeFolder(folder)
-  for (const part of installed.parts)
-    await recreate(join(installed.root, part), join(folder, part), copyReadable)
-  for (const [name, source] of installed.modules)
-    await recreate(source, join(folder, modulesFolder, name), async (from, to) => {
-      if (isRuntimeFile(from.slice(source.length))) await copyReadable(from, to)
-    })
+  await copyProgram(installed, folder)
   const parts = [...installed.parts, modulesFolder]
   return {
     slice: { root: folder, parts, main: installed.main, modules: new Map(), isCopy: true },
     relay: pathToFileURL(join(folder, dirname(installed.main), 'relay-worker.js')),
     tasks: pathToFileURL(join(folder, dirname(installed.main), 'task-worker.js'))
   }
+}
+
+/** Copies a program with its native modules, so that every user can read it. */
+export async function copyProgram(installed: SliceProgram, folder: string): Promise<void> {
+  await makeReadableFolder(folder)
+  for (const part of installed.parts)
+    await recreate(join(installed.root, part), join(folder, part), copyReadable)
+  for (const [name, source] of installed.modules)
+    await recreate(source, join(folder, modulesFolder, name), async (from, to) => {
+      if (isRuntimeFile(from.slice(source.length))) await copyReadable(from, to)
+    })
 }
 
 /** Links the files of a copied program into `folder`, which must be on the same file system. */
@@ -53,12 +59,13 @@ async function recreate(
   add: (from: string, to: string) => Promise<void>
 ): Promise<void> {
   if (!(await stat(source)).isDirectory()) return add(source, target)
-  await makeFolder(target)
+  await makeReadableFolder(target)
   for (const name of await readdir(source)) await recreate(join(source, name), join(target, name), add)
 }
 
-/** The users of slices must read the copy, whatever the umask. */
-async function makeFolder(path: string): Promise<void> {
+/** Creates a folder and its missing parents. The users of slices must read the copy, whatever the umask. */
+export async function makeReadableFolder(path: string): Promise<void> {
+  if (!existsSync(dirname(path))) await makeReadableFolder(dirname(path))
   await mkdir(path, { recursive: true })
   await chmod(path, 0o755)
 }

@@ -43,6 +43,7 @@ export class Slice {
   readonly violin: ViolinId
   /** Its user id on the host; null: the daemon's own. */
   readonly user: number | null
+  readonly isUnjailed: boolean
   readonly #options: SliceOptions
   readonly #process: ProcessId
   readonly #taps: TapMaker
@@ -58,6 +59,7 @@ export class Slice {
   constructor(options: SliceOptions, jail: JailRecord) {
     this.violin = options.violin
     this.user = jail.user
+    this.isUnjailed = jail.isUnjailed === true
     this.#options = options
     this.#process = { pid: jail.pid, startTicks: jail.startTicks }
     const { home, run } = pathsOf(options)

@@ -45,6 +45,8 @@ export interface SlicesOptions {
     violin: ViolinId,
     wanted: Extract<SliceMessage, { kind: 'tap-wanted' }>
   ) => Promise<TapDescriptors> | null
+  /** Returns whether a slice that starts now gets no jail. Default: each slice gets one. */
+  readonly runsWithoutJail?: () => boolean
   readonly onEvent: (event: SlicesEvent) => void
   readonly log: Log
   /** Replaces the slice's program. */
@@ -87,6 +89,12 @@ export class Slices {
 
   get(violin: ViolinId): Slice | null {
     return this.#slices.get(violin) ?? null
+  }
+
+  /** Returns whether the slice of a VIOLIN has no jail, or would start without one. Null: a new VIOLIN. */
+  isUnjailed(violin: ViolinId | null): boolean {
+    const slice = violin === null ? null : this.get(violin)
+    return slice?.isUnjailed ?? this.#options.runsWithoutJail?.() ?? false
   }
 
   all(): readonly Slice[] {
@@ -192,6 +200,7 @@ export class Slices {
       images,
       generation,
       program: program ?? defaultProgram(),
+      runsWithoutJail: () => this.isUnjailed(null),
       log,
       groups: groups ?? null,
       door: (wanted) => door?.(violin, wanted) ?? null

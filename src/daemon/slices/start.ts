@@ -30,6 +30,7 @@ import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'
 import type { TapDescriptors } from './taps.ts'
 import { createUsrView, hideView, views } from './views.ts'
+import { prepareUnjailed, unjailedFolders } from './without-jail.ts'
 
 /** A slice usually accepts requests within a second. */
 const startTimeoutMs = 30_000
@@ -46,13 +47,15 @@ export interface JailRecord extends ProcessId {
   readonly violin: string
   /** User id of the slice; null: the user id of the daemon that started it. */
   readonly user: number | null
+  readonly isUnjailed?: true
 }
 
 const jailRecord = z.strictObject({
   violin: z.string().regex(hex256),
   pid: z.int().positive(),
   startTicks: z.int().nonnegative(),
-  user: z.int().positive().nullable()
+  user: z.int().positive().nullable(),
+  isUnjailed: z.literal(true).exactOptional()
 })
 
 export interface SliceOptions {
@@ -73,6 +76,8 @@ export interface SliceOptions {
   /** Returns the TAP of a door of this host; null: the entity is no door. */
   readonly door: (wanted: Extract<SliceEvent, { kind: 'tap-wanted' }>) => Promise<TapDescriptors> | null
   readonly program: SliceProgram
+  /** Returns whether a slice that starts now gets no jail. */
+  readonly runsWithoutJail: () => boolean
   readonly log: Log
 }
 
@@ -125,49 +130,17 @@ export async function spawnJail(
   threads: number,
   user: number | null
 ): Promise<JailRecord> {
-  const { home, run, record } = pathsOf(options)
-  const { violin, self, ports, images } = options
-  const kept = options.kept === undefined ? null : keptFilesFolder(options.kept, violin)
-  const program = await linkProgram(options.program, join(home, 'program'))
-  const tiny = linkTiny(join(images, 'tiny'), join(home, 'tiny'))
-  if (user !== null) await checkReadable(join(program.root, program.main))
-  const granted = user !== null ? null : kept === null ? grantedIds() : await idsForFiles(kept)
+  const { home, record } = pathsOf(options)
+  const { violin, ports } = options
+  const isUnjailed = options.runsWithoutJail()
   const logPath = join(home, sliceFiles.log)
   await using log = await open(logPath, 'a', 0o600)
   const { port, sockets } = openTrunkSockets(ports, threads)
   const [first, ...others] = sockets
   try {
-    const start: SliceStart = {
-      violin,
-      self,
-      folder: inside.folder,
-      socket: inside.socket,
-      ...(threads === 1 ? {} : { threadSockets: inheritedSockets(threads) }),
-      candidates: localCandidates(port),
-      images: inside.images,
-      acceleration: findAcceleration(),
-      hasFlowCache: process.env['VIOLIN_FLOW_CACHE'] !== 'off',
-      moved: join(inside.daemon, movedFolder),
-      contents: join(inside.daemon, contentsFolder),
-      ...(kept === null ? {} : { kept: inside.kept }),
-      daemon: inside.daemon
-    }
-    const daemon = join(home, 'daemon')
-    const { prefix, machines: groups } = options.groups?.open(violin, user, options.name) ?? unbounded
-    const jailed = jailCommand({
-      folder: run,
-      daemon,
-      images,
-      kept,
-      tiny,
-      groups,
-      start,
-      user,
-      granted,
-      program
-    })
+    const launch = await launchCommand(options, { threads, port, user, isUnjailed })
     // Detached, so that the slice keeps running after this daemon and gets no signals from the terminal.
-    const [command, ...rest] = [...prefix, ...jailed] as [string, ...string[]]
+    const [command, ...rest] = launch as [string, ...string[]]
     const child = spawn(command, rest, {
       detached: true,
       stdio: ['ignore', 'pipe', log.fd, 'pipe', first.shared, 'pipe', ...others.flatMap(descriptorsOf)],
@@ -179,9 +152,14 @@ export async function spawnJail(
       () => undefined
     )
     filter.end(systemCallFilter(process.arch) ?? '')
-    const jail = { violin, user, ...(await waitUntilServing(child, logPath)) }
+    const jail = {
+      violin,
+      user,
+      ...(isUnjailed ? { isUnjailed } : {}),
+      ...(await waitUntilServing(child, logPath))
+    }
     try {
-      for (const view of views) hideView(daemon, view)
+      for (const view of views) hideView(join(home, 'daemon'), view)
       await replaceFile(record, JSON.stringify(jail), 0o600)
     } catch (error: unknown) {
       // Without its record, as on a full disk, nothing would find this process again.
@@ -192,6 +170,51 @@ export async function spawnJail(
   } finally {
     for (const fd of sockets.flatMap(descriptorsOf)) close(fd)
   }
+}
+
+interface Launch {
+  readonly threads: number
+  /** The UDP port of the trunks. */
+  readonly port: number
+  readonly user: number | null
+  readonly isUnjailed: boolean
+}
+
+/** Gives the slice its own links to its program and to the image `tiny`. Returns the command that starts it. */
+async function launchCommand(
+  options: SliceOptions,
+  { threads, port, user, isUnjailed }: Launch
+): Promise<string[]> {
+  const { home, run } = pathsOf(options)
+  const { violin, self, images } = options
+  const kept = options.kept === undefined || isUnjailed ? null : keptFilesFolder(options.kept, violin)
+  const program = await linkProgram(options.program, join(home, 'program'))
+  const tiny = linkTiny(join(images, 'tiny'), join(home, 'tiny'))
+  const folders = isUnjailed ? unjailedFolders : inside
+  const start: SliceStart = {
+    violin,
+    self,
+    folder: folders.folder,
+    socket: inside.socket,
+    ...(threads === 1 ? {} : { threadSockets: inheritedSockets(threads) }),
+    candidates: localCandidates(port),
+    images: folders.images,
+    acceleration: findAcceleration(),
+    hasFlowCache: process.env['VIOLIN_FLOW_CACHE'] !== 'off',
+    moved: join(folders.daemon, movedFolder),
+    contents: join(folders.daemon, contentsFolder),
+    ...(kept === null ? {} : { kept: inside.kept }),
+    daemon: folders.daemon
+  }
+  const { prefix, machines: groups } = options.groups?.open(violin, user, options.name) ?? unbounded
+  if (isUnjailed) return [...prefix, ...(await prepareUnjailed({ home, tiny, start, user, program }))]
+  if (user !== null) await checkReadable(join(program.root, program.main))
+  const granted = user !== null ? null : kept === null ? grantedIds() : await idsForFiles(kept)
+  const daemon = join(home, 'daemon')
+  return [
+    ...prefix,
+    ...jailCommand({ folder: run, daemon, images, kept, tiny, groups, start, user, granted, program })
+  ]
 }
 
 /** Returns the sockets of all forwarding threads but the first, as the slice inherits them. */

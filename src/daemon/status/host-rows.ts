@@ -72,6 +72,7 @@ export async function hosts({
       role: chain.role,
       isAbsent: !isSelf && !records.view.members.has(id),
       hasBackup: hasBackup({ host }, body),
+      ...(records.hasCapability(id, 'withoutJail') ? { withoutJail: true } : {}),
       membershipEndsAt: new Date(chain.endsAt).toISOString()
     }
   })

@@ -18,6 +18,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting } from '#core/layout/start-order.ts'
 import type { Quality } from '#core/layout/placement/best-places.ts'
 import type { Placement } from '#core/layout/resolve.ts'
+import { describeExposure } from '#core/layout/without-jail.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { hostAddressOf, hostInterfaceOf } from '#core/spec/host-interface.ts'
@@ -38,6 +39,7 @@ import type { OpenedTopology } from '../images/topology-files.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { RoundTrips } from '../peers/round-trips.ts'
 import { isLarge } from '../records/task-thread.ts'
+import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
 import { machinesInOlderSlices, readersOf } from './outdated-hosts.ts'
@@ -80,7 +82,7 @@ export interface Planned {
   readonly away: ReadonlyMap<string, string>
 }
 
-export interface PlannerParts extends HostParts<'host' | 'records' | 'peers'> {
+export interface PlannerParts extends HostParts<'host' | 'records' | 'peers' | 'slices'> {
   readonly violins: Violins
   readonly statuses: Statuses
   readonly loads: Loads
@@ -234,6 +236,7 @@ export class Planner {
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
     const warnings = [
       ...nameWarnings(topology),
+      ...this.#jailWarnings(existing, spec),
       ...accessWarnings(spec),
       ...dnsWarnings(spec),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
@@ -273,6 +276,22 @@ export class Planner {
       `the scripts and configurations of the machines on ${this.#parts.peers.nameOf(host)} exceed the limit of ${maxHostLoadedBytes / 2 ** 20} MiB`,
       'use more hosts, or put what the machines have in common into an image'
     )
+  }
+
+  /** Warns of each host that runs a machine without a jail, or can take one over. */
+  #jailWarnings(existing: ViolinView | null, { entities }: Spec): string[] {
+    const { host, records, peers, slices } = this.#parts
+    const hosts = new Set(entities.flatMap((entity) => entity.hosts))
+    const warnings: string[] = []
+    if (hosts.has(host.identity.id) && slices.isUnjailed(existing?.id ?? null)) {
+      const { what, remedy } = unjailedWarning()
+      warnings.push(`${what}; ${remedy}`)
+    }
+    const others = [...hosts].filter(
+      (one) => one !== host.identity.id && records.hasCapability(one, 'withoutJail')
+    )
+    if (others.length > 0) warnings.push(describeExposure(others.map((one) => peers.nameOf(one))))
+    return warnings
   }
 
   #sharingNotes(violin: ViolinView | null): string[] {

@@ -117,9 +117,10 @@ export class Sessions {
   /** Throws ViolinError if this host's settings exclude a host. */
   #assertPermitted(violin: ViolinView, host: HostId, key: PublicKey): void {
     const { view } = this.#records
+    const unjailedOn = this.#slices.isUnjailed(violin.id) ? this.#host.identity.id : undefined
     if (
       !isCreatorKey(violin, view, key) &&
-      ownerRefusal(hostAsOwner(violin, view, host), this.#limits()) !== null
+      ownerRefusal({ ...hostAsOwner(violin, view, host), unjailedOn }, this.#limits()) !== null
     )
       throw new ViolinError(
         'refused',

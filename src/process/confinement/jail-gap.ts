@@ -27,8 +27,8 @@ let last: { readonly problem: JailProblem | null; readonly at: number } | undefi
  * Returns why machines cannot have a jail; null: they can. A success holds for the life of this process, because an upgrade
  * of packages removes programs for a moment.
  */
-export function findJailProblem(maxAgeMs: number = retryAfterMs): JailProblem | null {
-  if (last === undefined || (last.problem !== null && performance.now() - last.at >= maxAgeMs))
+export function findJailProblem(): JailProblem | null {
+  if (last === undefined || (last.problem !== null && performance.now() - last.at >= retryAfterMs))
     last = { problem: tryJails(), at: performance.now() }
   return last.problem
 }

@@ -1,5 +1,6 @@
 /** Statistics and policies of the slice's threads. Unlike pressure files, they need no control group and no root. */
 import { readdirSync } from 'node:fs'
+import { childrenOfThread } from '#process/children.ts'
 import { readOrEmpty } from '#process/files/read.ts'
 import { setBatchPolicy } from '#syscalls/time-slice.ts'
 
@@ -16,8 +17,11 @@ export interface ThreadTimes {
 /** Returns the totals of the threads of the forwarder and the machines, by id; none without CONFIG_SCHED_INFO. */
 export function readThreadTimes(): Map<number, ThreadTimes> {
   const threads = new Map<number, ThreadTimes>()
-  for (const pid of idsIn('/proc'))
+  // Without a jail, /proc also has the other processes of the host. So this list grows by the children of each thread.
+  const processes = [process.pid]
+  for (const pid of processes)
     for (const id of idsIn(`/proc/${pid}/task`)) {
+      processes.push(...childrenOfThread(pid, id))
       const [runNs = 0, waitNs = 0, turns = 0] = readOrEmpty(`/proc/${pid}/task/${id}/schedstat`)
         .split(' ')
         .map(Number)

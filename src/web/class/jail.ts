@@ -19,6 +19,7 @@ import {
   programFolder
 } from '#process/node-runtime.ts'
 import { programPath } from '#process/programs.ts'
+import { assertCanJail } from '#process/confinement/jail-gap.ts'
 import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { spawn } from '#process/spawn.ts'
 import { brokerPath, listenerDescriptor } from './calls.ts'
@@ -39,6 +40,7 @@ export async function startJail(
   broker: string,
   certificate: Certificate
 ): Promise<JailedServer> {
+  assertCanJail('the server of class pages')
   const filter = systemCallFilter(process.arch)
   // Node has no public way to pass a listening socket without a channel for messages.
   const { fd } = Reflect.get(listener, '_handle') as { readonly fd: number }

@@ -18,9 +18,10 @@ import {
 } from './image-needs.ts'
 import { fullMeshHosts } from '../../base/trunk-limits.ts'
 import { memoryOf, type EntitySize } from '../limits.ts'
+import { needOfJail, withoutJailCommand } from '../without-jail.ts'
 import { closestMatch } from '../../base/suggest.ts'
 import type { Placement } from '../resolve.ts'
-import { describeGap, describeLack, type DriverGap } from '../../spec/driver-gaps.ts'
+import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec/driver-gaps.ts'
 import type { Acceleration, DriverName } from '../../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity, TopologyLan } from '../../spec/spec.ts'
@@ -51,6 +52,10 @@ export interface PlacementHost extends Located {
   readonly hasSubordinateIds?: boolean
   /** It runs machines with `usr: host`; absent: it does not. */
   readonly sharesUsr?: boolean
+  /** It runs machines without a jail; absent: it does not. */
+  readonly isUnjailed?: boolean
+  /** How it gets the jails that it lacks. Only the host itself knows that. */
+  readonly jailRemedy?: string | undefined
   /** Memory that entities of this owner can still use. */
   readonly freeMemoryMiB: number
   /** Entities that run there already. */
@@ -276,6 +281,10 @@ function driverRemedy(entity: EntitySize, rooms: readonly Room[]): string | null
   const host = hosts.find(({ missingDrivers }) => missingDrivers?.has(driver) === true) ?? hosts[0]
   if (host === undefined) return null
   const gap = host.missingDrivers?.get(driver)
+  if (isJailGap(gap)) {
+    const otherwise = needOfJail(entity) === null ? `; or run it without a jail: ${withoutJailCommand}` : ''
+    return `on ${host.name}: ${host.jailRemedy ?? describeGap(gap).remedy}${otherwise}`
+  }
   const instead =
     (gap === 'root' || gap === 'off') && driver === 'netns' ? 'use `--driver uml` or `driver: uml`, or ' : ''
   return `${instead}on ${host.name}: ${gap === undefined ? 'run `violin doctor`' : describeGap(gap).remedy}`
@@ -349,7 +358,10 @@ function runsOn(entity: Needing<EntitySize>, host: PlacementHost | undefined): b
 }
 
 /** Returns why a host with the driver cannot run an entity, and the command for its operator; null: it can. */
-function lackOf(host: PlacementHost, { users, usr }: EntitySize): { text: string; command: string } | null {
+function lackOf(host: PlacementHost, entity: EntitySize): { text: string; command: string } | null {
+  const { users, usr } = entity
+  const need = host.isUnjailed === true ? needOfJail(entity) : null
+  if (need !== null) return { text: `lacks the jail that ${need} needs`, command: 'violin doctor' }
   if (users === true && host.hasSubordinateIds !== true)
     return { text: 'has no ids for `users:`', command: 'violin doctor' }
   if (usr === 'host' && host.sharesUsr !== true)
@@ -437,6 +449,8 @@ function unsuitableReason(
     return describeLack(entity.driver, room.host.missingDrivers?.get(entity.driver))
   const lack = lackOf(room.host, entity)
   if (lack !== null) return lack.text
+  if (room.freeMiB <= 0 && room.host.isUnjailed === true)
+    return 'has no jails, and is full or does not name this host in its setting `allow`'
   if (room.freeMiB <= 0) return 'is full: its memory or the limits in its settings are used up'
   if (room.freeMiB < memoryOf(entity))
     return `has ${Math.max(0, Math.floor(room.freeMiB))} MiB free, but ${memoryOf(entity)} are needed`

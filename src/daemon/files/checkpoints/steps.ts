@@ -127,6 +127,8 @@ export class CheckpointSteps {
     const view = records.view.violins.get(violin)
     if (view?.spec == null || !hasVersion(view, base))
       throw new ViolinError('refused', 'it has another version of the VIOLIN', 'try again')
+    if (slices.isUnjailed(violin))
+      throw new ViolinError('refused', 'checkpoints need a jail, which it lacks', 'run `violin doctor` there')
     if (slices.get(violin)?.supports('checkpoints') === false)
       throw new ViolinError(
         'refused',

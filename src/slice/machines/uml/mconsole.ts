@@ -15,8 +15,8 @@ const magic = 0xcafebabe
 const version = 2
 /** Flag of open(2) for a descriptor that only refers to the path. Node has no constant for it. */
 const O_PATH = 0o10000000
-/** Path of the socket in the jail, set by `uml_dir` and `umid` on the kernel's command line. */
-const socketInside = 'tmp/vm/mconsole'
+/** Path of the socket below `uml_dir`, set by `umid` on the kernel's command line. */
+const socketName = 'vm/mconsole'
 
 /**
  * Sends a command such as `halt` to the kernel in the jail that process `pid` started. Returns false if there is no
@@ -24,17 +24,20 @@ const socketInside = 'tmp/vm/mconsole'
  * replaced it.
  */
 export function commandKernel(pid: number, command: string): boolean {
+  return childrenOf(pid).some(
+    (child) => commandKernelIn(`/proc/${child}/root/tmp`, command) || commandKernel(child, command)
+  )
+}
+
+/** Does the same for the kernel whose `uml_dir` is a folder. */
+export function commandKernelIn(folder: string, command: string): boolean {
   const text = Buffer.from(command)
   const request = Buffer.alloc(12 + text.length)
   request.writeUInt32LE(magic, 0)
   request.writeUInt32LE(version, 4)
   request.writeUInt32LE(text.length, 8)
   text.copy(request, 12)
-  for (const child of childrenOf(pid)) {
-    const sent = sendTo(`/proc/${child}/root/${socketInside}`, request) || commandKernel(child, command)
-    if (sent) return true
-  }
-  return false
+  return sendTo(`${folder}/${socketName}`, request)
 }
 
 function sendTo(path: string, request: Uint8Array): boolean {

@@ -29,16 +29,11 @@ import { Agent } from '../virtual/agent.ts'
 import { cableScript, entityArchive, namingScript, stopMsOf } from '../virtual/archive.ts'
 import { hostFolders } from '../stored-files.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
-import {
-  deviceArguments,
-  nicDevices,
-  nicSocket,
-  ownInterrupts,
-  plugCommands,
-  unplugCommands
-} from './devices.ts'
+import { nicDevices, nicSocket, ownInterrupts, plugCommands, unplugCommands } from './devices.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
-import { type Jail, jailSockets, startJail } from './jail.ts'
+import { startJail } from './jail.ts'
+import type { KernelProcess, StartKernel } from './kernel.ts'
+import { startWithoutJail } from './without-jail.ts'
 import { pauseScript, resumeScript } from '../virtual/pause.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { guestLayer } from '../virtual/layer.ts'
@@ -57,14 +52,16 @@ const haltTimeoutMs = 3_000
 const diskSyncMs = 20_000
 
 /** Starts an entity of driver `uml`. The machine dies with the calling thread, which must be the main one. */
-export const startUml: StartMachine = (setup) => new UmlMachine(setup)
+export const startUml: StartMachine = (setup) => new UmlMachine(setup, startJail)
+export const startUmlWithoutJail: StartMachine = (setup) => new UmlMachine(setup, startWithoutJail)
 
 class UmlMachine implements Machine {
   layer: Layer | undefined
   readonly #setup: MachineSetup
+  readonly #startKernel: StartKernel
   readonly #started: Promise<void>
   readonly #lifecycle: Lifecycle
-  #jail: Jail | null = null
+  #process: KernelProcess | null = null
   #consoles: ConsoleWorkerRef | null = null
   #device: ConsoleDevice | null = null
   #agent: Agent | null = null
@@ -81,14 +78,15 @@ class UmlMachine implements Machine {
   /** Longer with an image whose program must end first. */
   #haltTimeoutMs = haltTimeoutMs
 
-  constructor(setup: MachineSetup) {
+  constructor(setup: MachineSetup, startKernel: StartKernel) {
+    this.#startKernel = startKernel
     this.#setup = setup
     this.#entity = setup.entity
     this.#names = setup.names
     this.#lifecycle = new Lifecycle(setup, {
-      pid: () => this.#jail?.pid,
+      pid: () => this.#process?.pid,
       kill: (reason) => {
-        this.#jail?.kill()
+        this.#process?.kill()
         this.#sessions?.end(reason)
       }
     })
@@ -117,7 +115,7 @@ class UmlMachine implements Machine {
     // During the boot, the agent takes no script.
     if (this.#lifecycle.isRunning) await this.#runScript(pauseScript)
     // The guest's first process ignores SIGSTOP, and could still write.
-    await paused.pause(this.#jail?.kernel() ?? [])
+    await paused.pause(this.#process?.kernel() ?? [])
   }
 
   async resume(): Promise<void> {
@@ -130,12 +128,15 @@ class UmlMachine implements Machine {
     const halting = this.#lifecycle.stop() && this.#paused === null && !isFrozen
     this.#sessions?.end(`${this.#setup.entity.name} is being stopped`)
     if (halting) this.#agent?.halt()
-    else this.#jail?.kill()
+    else this.#process?.kill()
     // The kernel halts even if the guest's agent does not respond.
-    const kernelHalt = setTimeout(() => this.#jail?.command('halt'), this.#haltTimeoutMs - haltTimeoutMs / 2)
-    const timer = setTimeout(() => this.#jail?.kill(), this.#haltTimeoutMs)
+    const kernelHalt = setTimeout(
+      () => this.#process?.command('halt'),
+      this.#haltTimeoutMs - haltTimeoutMs / 2
+    )
+    const timer = setTimeout(() => this.#process?.kill(), this.#haltTimeoutMs)
     await this.#started
-    await this.#jail?.ended
+    await this.#process?.ended
     clearTimeout(kernelHalt)
     clearTimeout(timer)
     this.#device?.close()
@@ -166,7 +167,7 @@ class UmlMachine implements Machine {
     this.#consoles = useConsoles()
     if (!this.#lifecycle.isBooting) return
     const sockets = this.#createSockets(this.#consoles)
-    this.#jail = this.#boot(initrd, sockets)
+    this.#process = this.#boot(initrd, sockets)
   }
 
   /** Creates the sockets of the machine's devices and passes them to the workers. Returns their folder. */
@@ -209,14 +210,14 @@ class UmlMachine implements Machine {
     return device
   }
 
-  #boot(initrd: string, sockets: string): Jail {
+  #boot(initrd: string, sockets: string): KernelProcess {
     const { memoryMiB } = this.#setup.entity
     const image = imageFolder(this.#setup)
     const kernel = machineKernel(this.#setup.images)
     let killed = 0
     const onMemoryKill = (programs: number): void =>
       this.#setup.events.killed((killed += programs), memoryMiB)
-    const jail = startJail({
+    const started = this.#startKernel({
       kernel,
       initrd,
       image,
@@ -224,14 +225,13 @@ class UmlMachine implements Machine {
       disk: this.#setup.kept,
       folders: hostFolders(this.#setup),
       memoryMiB,
-      onMemoryKill,
-      kernelArguments: deviceArguments(jailSockets)
+      onMemoryKill
     })
-    void jail.ended.then((outcome) =>
-      this.#lifecycle.fail(`${outcome}: ${jail.lastLines() || 'no console output'}`)
+    void started.ended.then((outcome) =>
+      this.#lifecycle.fail(`${outcome}: ${started.lastLines() || 'no console output'}`)
     )
-    this.#lifecycle.failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${jail.lastLines()}`)
-    return jail
+    this.#lifecycle.failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${started.lastLines()}`)
+    return started
   }
 
   async #changeHosts(names: SliceSpec['names']): Promise<void> {

@@ -1,0 +1,30 @@
+/** What a host with the setting `withoutJail` runs, and what its users must know. Pure. */
+import { someOf } from '../base/suggest.ts'
+import { type ImageRef, tinyImage } from '../spec/image.ts'
+import type { SpecEntity, TopologyEntity } from '../spec/spec.ts'
+
+/** The parts of a resolved or unresolved entity that can need a jail. */
+export type JailNeeds = Pick<SpecEntity, 'driver' | 'keptSince' | 'shared' | 'snapshotSeconds'> &
+  Pick<TopologyEntity, 'keep'> & { readonly image: string | ImageRef }
+
+export const withoutJailCommand = 'violin settings set withoutJail true'
+
+/** Returns the setting of an entity that needs a jail; null: the entity can run without one. */
+export function needOfJail(entity: JailNeeds): string | null {
+  const image = typeof entity.image === 'string' ? entity.image : entity.image.name
+  if (entity.driver !== 'uml') return `the driver ${entity.driver}`
+  if (image !== tinyImage.name) return `the image ${image}`
+  if (entity.keep === true || entity.keptSince !== undefined) return '`keep:`'
+  if (entity.shared !== undefined && entity.shared.length > 0) return '`shared:`'
+  return entity.snapshotSeconds === undefined ? null : '`snapshot:`'
+}
+
+/** Returns the warning about this host, whose machines run as `user`. */
+export function describeOwnExposure(user: string): string {
+  return `machines on this host run without a jail, and can reach the files and the network of ${user}`
+}
+
+/** Returns the warning about other hosts. */
+export function describeExposure(hosts: readonly string[]): string {
+  return `machines on ${someOf(hosts)} run without a jail, and can reach the files and the network of their user there`
+}
