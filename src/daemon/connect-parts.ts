@@ -107,7 +107,7 @@ export function connectParts(
     deviceService: createDeviceService({ ...open, ...plane, mesh, portals, firewalls: doors.firewalls }),
     ...createClasses(open, cleanup),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
-    reachability: new Reachability({ mesh, peers }),
+    reachability: new Reachability({ mesh, peers, ip: host.identity.ports.ip }),
     departure,
     ...createJoining({ ...open, ...plane, ...networks, mesh, departure }, cleanup),
     sessions: new Sessions(host, records, slices, mesh, () => settings.limits, { ...plane, records })

@@ -1,16 +1,23 @@
 /** Demonstrates the paper's Figure 2 on this machine: checks each step, and removes everything afterwards. */
 import { readFileSync } from 'node:fs'
-import { join as joinPath } from 'node:path'
+import { dirname, join as joinPath } from 'node:path'
 import { readdir } from 'node:fs/promises'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { quote } from '#core/base/shell.ts'
+import { findGuestSystem, systemRemedy } from '#images/system.ts'
+import { findJailProblem } from '#process/confinement/jail-gap.ts'
+import { isAlive } from '#process/process-id.ts'
 import { pingByBroadcast, RunningPing } from './gap.ts'
 import { violinCommand } from '#process/violin-command.ts'
 import type { LabHost } from './host.ts'
-import { joinMesh, Lab } from './lab.ts'
-import { sites } from './plan.ts'
+import { type CreatedLab, joinMesh, Lab } from './lab.ts'
+import { isOnLoopback, sites } from './plan.ts'
 import { StepFailedError, Steps } from './steps.ts'
 
 /** Number of replies after which the host of the vSwitch is killed. */
 const pingsBefore = 50
+/** The member that creates the VIOLIN. */
+const owner = 'chicago'
 /** The host whose vSwitch fails. */
 const victim = 'seattle'
 /** The hops from vHost1 to vHost3: the router's address on the vLAN of vHost1, and vHost3. */
@@ -44,14 +51,20 @@ interface Results {
   failoverMs: number | null
 }
 
-/** Runs the demo and returns the exit status: 0 if every step succeeded, 130 after an interruption. */
+/** Runs the demo and returns the exit status: 0 if every step succeeded, 130 after an interruption. Throws ViolinError. */
 export async function demo({ keep, json }: DemoOptions): Promise<number> {
+  if (findGuestSystem().kernel === null)
+    throw new ViolinError(
+      'tool-missing',
+      'the demo lacks the kernel of User-Mode Linux',
+      `${systemRemedy}, or npm run sim for a simulated failover`
+    )
   const steps = new Steps(json ? process.stderr : process.stdout)
   const findings: Results = { hops: [], failoverMs: null }
   const { promise: interrupted, resolve: interrupt } = Promise.withResolvers<'interrupted'>()
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(signal, () => interrupt('interrupted'))
-  const creating = Lab.create(sites)
+  const creating = Lab.createAnywhere(sites)
   try {
     const ended = await Promise.race([runDemo(creating, steps, findings, keep), interrupted])
     if (ended === 'interrupted') {
@@ -59,8 +72,8 @@ export async function demo({ keep, json }: DemoOptions): Promise<number> {
       return 130
     }
   } finally {
-    const lab = await creating.catch(() => null)
-    await lab?.[Symbol.asyncDispose]()
+    const created = await creating.catch(() => null)
+    await created?.lab[Symbol.asyncDispose]()
   }
   printSummary(steps, findings, json)
   return steps.ok ? 0 : 1
@@ -68,19 +81,15 @@ export async function demo({ keep, json }: DemoOptions): Promise<number> {
 
 /** Runs the steps up to the first that fails. */
 async function runDemo(
-  creating: Promise<Lab>,
+  creating: Promise<CreatedLab>,
   steps: Steps,
   findings: Results,
   keep: boolean
 ): Promise<void> {
   try {
-    await steps.step(`${sites.length} hosts, each in a network namespace`, async () => {
-      const { plan, hosts } = await creating
-      const addresses = `${hosts[0]?.address} to ${hosts.at(-1)?.address}`
-      return `lab ${plan.name}: ${addresses}\n${hosts.map(({ name }) => name).join(', ')}`
-    })
-    const lab = await creating
-    await runSteps(lab, steps, findings)
+    await steps.step(`${sites.length} hosts on this computer`, () => creating.then(describeLab, withRemedy))
+    const { lab, whyLoopback } = await creating
+    await runSteps(lab, whyLoopback, steps, findings)
     if (keep) keepLab(lab, steps)
     else await cleanUp(lab, steps)
   } catch (error: unknown) {
@@ -88,11 +97,23 @@ async function runDemo(
   }
 }
 
-async function runSteps(lab: Lab, steps: Steps, findings: Results): Promise<void> {
+async function runSteps(
+  lab: Lab,
+  whyLoopback: string | null,
+  steps: Steps,
+  findings: Results
+): Promise<void> {
   const [first, ...others] = lab.hosts as [LabHost, ...LabHost[]]
-  const user = lab.host('chicago')
+  const user = lab.host(owner)
+  const jail = findJailProblem()
+  if (jail !== null)
+    steps.warn(
+      `machines run without a jail, because ${jail.cause}. The demo sets \`withoutJail\` and \`allow\` on its own hosts. ` +
+        `Machines can reach the files and network of ${lab.plan.user === 0 ? 'an unprivileged user' : 'your user'}. For jails: ${jail.remedy}`
+    )
   await steps.step(`create a mesh on ${first.name}`, async () => {
-    await first.violin('init', '--name', first.name)
+    if (jail !== null) await lab.permitWithoutJail(user)
+    await first.violin('init', ...first.identityFlags)
     await first.startDaemon()
   })
   await steps.step(`${others.map(({ name }) => name).join(', ')} join with its invite`, async () => {
@@ -100,6 +121,7 @@ async function runSteps(lab: Lab, steps: Steps, findings: Results): Promise<void
     await Promise.all(others.map((host) => joinMesh(host, token)))
     await lab.waitUntilConverged([user])
   })
+  await steps.stepUnless(whyLoopback, 'the links between hosts have delays', () => measureDelay(user))
   await steps.step(`start figure2.yaml on ${user.name}, which runs no entity`, async () => {
     const { status, stderr } = await user.runViolin(['apply', '-', ...patience], { input: figure2() })
     if (status !== 0) throw new Error(stderr.trim())
@@ -114,11 +136,42 @@ async function runSteps(lab: Lab, steps: Steps, findings: Results): Promise<void
     if (findings.hops.join() !== expectedHops.join()) throw new Error(output)
     return output
   })
-  await steps.step('virtual hosts reach no underlay address', () => checkIsolation(lab, user))
+  await steps.stepUnless(
+    whyLoopback === null ? null : 'hosts on loopback ports have no address that a machine could try',
+    'virtual hosts reach no underlay address',
+    () => checkIsolation(lab, user)
+  )
   await steps.step('vLAN 1 survives a kill -9 of everything on its vSwitch’s host', () =>
     failover(lab, user, findings)
   )
   await steps.step('add a vHost while the VIOLIN runs', () => addVhost(user))
+  await steps.step(`switch ${victim} on again: it returns to the mesh`, async () => {
+    await lab.host(victim).startDaemon()
+    await lab.waitUntilConverged([user, lab.host(victim)])
+  })
+}
+
+function describeLab({ lab: { plan } }: CreatedLab): string {
+  const { name, hosts } = plan
+  const where = isOnLoopback(plan)
+    ? `loopback ports ${hosts.map(({ port }) => port).join(', ')}`
+    : `network namespaces, ${hosts[0]?.address} to ${hosts.at(-1)?.address}`
+  return `lab ${name}: ${where}\n${hosts.map((host) => host.name).join(', ')}`
+}
+
+function withRemedy(error: unknown): never {
+  const { message, remedy } = errorData(error)
+  throw new Error(`${message}; ${remedy}`)
+}
+
+async function measureDelay(user: LabHost): Promise<string> {
+  const ends = sites.filter(({ name }) => name === user.name || name === victim)
+  const oneWayMs = ends.reduce((sum, { delayMs }) => sum + delayMs, 0)
+  const { rttMs } = (await user.json('ping', victim)) as { rttMs: number | null }
+  if (rttMs === null) throw new Error(`${victim} does not answer`)
+  const measured = `round trip from ${user.name} to ${victim}: ${Math.round(rttMs)} ms`
+  if (rttMs < oneWayMs) throw new Error(measured)
+  return measured
 }
 
 function figure2(): string {
@@ -189,13 +242,15 @@ async function addVhost(user: LabHost): Promise<string> {
 }
 
 async function cleanUp(lab: Lab, steps: Steps): Promise<void> {
+  // A lab on loopback ports would not find a machine that has outlived its slice.
+  const started = lab.hosts.flatMap((host) => host.processes())
   await steps.step('delete figure2: no machine and no slice remains on any host', async () => {
-    await lab.host('chicago').violin('delete', 'figure2', '--yes', ...patience)
+    await lab.host(owner).violin('delete', 'figure2', '--yes', ...patience)
     for (const host of lab.hosts) await assertIdle(host)
   })
   await steps.step('remove the lab: no process, namespace, device, socket or file remains', async () => {
     await lab[Symbol.asyncDispose]()
-    const remaining = lab.leftovers()
+    const remaining = [...lab.leftovers(), ...started.filter(isAlive).map(({ pid }) => `process ${pid}`)]
     if (remaining.length > 0) throw new Error(remaining.join(', '))
   })
 }
@@ -212,27 +267,31 @@ async function assertIdle(host: LabHost): Promise<void> {
 
 function keepLab(lab: Lab, steps: Steps): void {
   lab.keepAfterExit()
-  const { namespace, folder } = lab.host('chicago')
-  const violin = `ip netns exec ${namespace} ${violinCommand()} --dir ${folder}`
-  steps.print(`\nThe VIOLIN keeps running. Commands to explore it (as root):`)
+  const asRoot = lab.plan.user === 0 ? ' (as root)' : ''
+  steps.print(`\nThe VIOLIN keeps running. Commands to explore it${asRoot}:`)
+  // The commands stay outside of the host's network namespace, where no browser would reach the dashboard.
   steps.show(
     [
-      `alias v='${violin}'`,
-      'v hosts',
-      'v show figure2',
-      'v console figure2/vhost1          # Ctrl-] leaves',
-      'v exec figure2/vhost4 -- ip route',
-      'v delete figure2 --yes',
-      `${violinCommand()} lab down ${lab.plan.name}   # removes the lab`
+      `export PATH=${quote(dirname(violinCommand()))}:"$PATH"`,
+      `export VIOLIN_DIR=${quote(lab.host(owner).folder)}`,
+      'violin ui &                     # prints the address of the dashboard',
+      'violin show figure2',
+      'violin console figure2/vhost1   # Ctrl-] leaves',
+      'violin lab off purdue           # `violin lab on purdue` undoes it',
+      `violin lab down ${lab.plan.name}          # removes the lab`
     ].join('\n')
   )
 }
 
 function printSummary(steps: Steps, { hops, failoverMs }: Results, json: boolean): void {
   const succeeded = steps.done.filter(({ ok }) => ok).length
+  const skipped = steps.skipped.length === 0 ? '' : `, ${steps.skipped.length} skipped`
   const failover = failoverMs === null ? '' : `, vSwitch replaced in ${failoverMs} ms`
   steps.print(
-    `\n${succeeded} of ${steps.done.length} steps succeeded${failover}, in ${(steps.elapsedMs / 1000).toFixed(1)} s`
+    `\n${succeeded} of ${steps.done.length} steps succeeded${skipped}${failover}, in ${(steps.elapsedMs / 1000).toFixed(1)} s`
   )
-  if (json) process.stdout.write(`${JSON.stringify({ ok: steps.ok, steps: steps.done, hops, failoverMs })}\n`)
+  if (json)
+    process.stdout.write(
+      `${JSON.stringify({ ok: steps.ok, steps: steps.done, skipped: steps.skipped, hops, failoverMs })}\n`
+    )
 }

@@ -1,6 +1,6 @@
-/** Controls one host of a lab: runs commands in its namespace, starts and kills its daemon. */
+/** Controls one host of a lab: runs commands on it, starts and kills its daemon. */
 import type { ChildProcess } from 'node:child_process'
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
@@ -9,8 +9,8 @@ import { errorData } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { runSync, spawn, systemEnvironment } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
-import { violinCommand } from '#process/violin-command.ts'
 import { controlGroupsOf, removeControlGroup } from './control-groups.ts'
+import { readJson } from './files.ts'
 import type { HostPlan, LabPlan } from './plan.ts'
 import { processScopeOf } from './plan.ts'
 import { argumentsOf, killAllIn, processesIn } from './processes.ts'
@@ -51,7 +51,6 @@ export class LabHost {
   readonly address: string
   /** The host's folder (VIOLIN_DIR). */
   readonly folder: string
-  readonly namespace: string
   /** The program of the `violin` command; tests of upgrades use an earlier release. */
   program: string = violinProgram()
   readonly #lab: LabPlan
@@ -61,9 +60,24 @@ export class LabHost {
     this.name = plan.name
     this.address = plan.address
     this.folder = plan.folder
-    this.namespace = plan.namespace
     this.#lab = lab
     this.#plan = plan
+  }
+
+  /** Name of the network namespace. Throws for a host on a loopback port. */
+  get namespace(): string {
+    if (this.#plan.namespace === null) throw new RangeError(`${this.name} has no network namespace`)
+    return this.#plan.namespace
+  }
+
+  /** The flags of `init` and `join` for this host. */
+  get identityFlags(): string[] {
+    const { port } = this.#plan
+    return [
+      '--name',
+      this.name,
+      ...(port === undefined ? [] : ['--listen', `/ip4/${this.address}/tcp/${port}`])
+    ]
   }
 
   /** Path of the API's socket. */
@@ -76,9 +90,9 @@ export class LabHost {
     return join(this.folder, '..', `${this.name}.log`)
   }
 
-  /** Starts a program in the host's namespace, in its own process group. The caller must end it. */
+  /** Starts a program on the host, in its own process group. The caller must end it. */
   spawn(argv: readonly string[], options: CommandOptions = {}): ChildProcess {
-    return spawn(programPath('nsenter'), [`--net=/run/netns/${this.namespace}`, '--', ...argv], {
+    return spawn(...this.#command(argv), {
       detached: true,
       stdio: ['pipe', 'pipe', 'pipe'],
       cwd: options.cwd ?? '/',
@@ -91,7 +105,7 @@ export class LabHost {
     })
   }
 
-  /** Runs a program in the host's namespace, and kills it after a time-out. */
+  /** Runs a program on the host, and kills it after a time-out. */
   async run(argv: readonly string[], options: CommandOptions = {}): Promise<Outcome> {
     const child = this.spawn(argv, options)
     // A command mostly waits for the daemons, slices and machines of the lab. A caller's own limit is not extended.
@@ -125,18 +139,21 @@ export class LabHost {
     return JSON.parse(await this.violin(...args, '--json'))
   }
 
+  /** Adds settings before the first start of the daemon. */
+  presetSettings(settings: Readonly<Record<string, unknown>>): void {
+    const path = join(this.folder, 'settings.json')
+    writeFileSync(path, JSON.stringify({ ...(readJson(path) as object | null), ...settings }), {
+      mode: 0o600
+    })
+  }
+
   /**
    * Starts `violin daemon`, which outlives this process, and waits until it serves. Throws an error with the last line
    * of its log.
    */
   async startDaemon(env: CommandOptions['env'] = {}): Promise<void> {
     const log = openSync(this.log, 'a', 0o600)
-    const argv = [
-      `--net=/run/netns/${this.namespace}`,
-      '--',
-      ...this.violinArgv('daemon', '--dir', this.folder)
-    ]
-    const child = spawn(programPath('nsenter'), argv, {
+    const child = spawn(...this.#command(this.violinArgv('daemon', '--dir', this.folder)), {
       detached: true,
       stdio: ['ignore', 'pipe', log],
       cwd: '/',
@@ -195,6 +212,12 @@ export class LabHost {
   reconnect(): void {
     this.#link('up')
     this.#ip('route', 'replace', '224.0.0.0/4', 'dev', 'eth0')
+  }
+
+  /** Returns the command that runs a program in the network of this host. Both forms search PATH for the program. */
+  #command(argv: readonly string[]): [string, string[]] {
+    if (this.#plan.namespace === null) return [programPath('sh'), ['-c', 'exec "$@"', 'sh', ...argv]]
+    return [programPath('nsenter'), [`--net=/run/netns/${this.namespace}`, '--', ...argv]]
   }
 
   async #signalDaemon(signal: NodeJS.Signals): Promise<void> {
@@ -281,9 +304,4 @@ async function waitUntilServing(child: ChildProcess, name: string): Promise<void
     child.removeAllListeners('exit')
     child.unref()
   }
-}
-
-/** Returns a `violin` command with sudo, for users to type. It has the full path, because sudo uses another PATH. */
-export function asRoot(command: string): string {
-  return `sudo ${violinCommand()} ${command}`
 }

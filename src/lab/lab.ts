@@ -1,6 +1,6 @@
 /**
- * Creates labs: hosts on one machine, each in its own network namespace, connected by this project's forwarder
- * with delays. Needs root. A lab is removed completely when it is disposed, or when the process that created it ends.
+ * Creates labs: hosts on one machine, either in network namespaces with delays between them, or on loopback ports. A lab
+ * is removed completely when it is disposed, or when the process that created it ends.
  */
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -8,13 +8,23 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { ViolinError } from '#core/base/errors.ts'
+import { type ErrorData, errorData, errorFrom, ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { controlGroupsOf } from './control-groups.ts'
-import { asRoot, LabHost, violinProgram } from './host.ts'
+import { LabHost, violinProgram } from './host.ts'
 import { removeLab } from './keeper.ts'
-import { type LabPlan, type LabState, type HostSite, planLab, readStates, processScopeOf } from './plan.ts'
+import { onLoopbackPorts } from './loopback-ports.ts'
+import {
+  hasNamespace,
+  isOnLoopback,
+  type LabPlan,
+  type LabState,
+  type HostSite,
+  planLab,
+  readStates,
+  processScopeOf
+} from './plan.ts'
 import { argumentsOf, processesIn } from './processes.ts'
 import { findProcess, isAlive, kill, type ProcessId, waitForExit } from '#process/process-id.ts'
 
@@ -22,6 +32,12 @@ import { findProcess, isAlive, kill, type ProcessId, waitForExit } from '#proces
 const shutdownTimeoutMs = 60_000
 /** Time until all hosts know each other: records usually spread in less than a second. */
 const convergenceTimeoutMs = 30_000
+
+export interface CreatedLab {
+  readonly lab: Lab
+  /** The reason why the hosts use loopback ports; null: they have network namespaces. */
+  readonly whyLoopback: string | null
+}
 
 export class Lab implements AsyncDisposable {
   readonly plan: LabPlan
@@ -37,14 +53,19 @@ export class Lab implements AsyncDisposable {
     this.#keeperId = keeperId
   }
 
-  /** Creates a lab. Throws ViolinError `needs-root`, `boot-failed`. */
+  /** Creates a lab with namespaces if that succeeds, and else on loopback ports. Throws ViolinError. */
+  static async createAnywhere(sites: readonly HostSite[]): Promise<CreatedLab> {
+    try {
+      return { lab: await Lab.create(sites), whyLoopback: null }
+    } catch (error: unknown) {
+      const lab = await Lab.create(await onLoopbackPorts(sites))
+      const cause = lab.plan.user === 0 ? errorData(error).message : 'they need root'
+      return { lab, whyLoopback: `cannot set up network namespaces: ${cause}` }
+    }
+  }
+
+  /** Creates a lab, on loopback ports if the sites have ports. Throws ViolinError. */
   static async create(sites: readonly HostSite[]): Promise<Lab> {
-    if (process.getuid?.() !== 0)
-      throw new ViolinError(
-        'needs-root',
-        'only root can create the network namespaces of a lab',
-        'run it as root, or with sudo'
-      )
     const plan = planLab(randomBytes(3).toString('hex'), sites)
     const keeper = spawn(process.execPath, [labProgram(), 'keep', plan.name], {
       detached: true,
@@ -58,12 +79,14 @@ export class Lab implements AsyncDisposable {
     input.write(`${JSON.stringify(plan)}\n`)
     await waitUntilReady(keeper)
     const id = findProcess(keeper.pid as number)
-    if (id === null) throw new ViolinError('boot-failed', 'the underlay process exited', 'try again')
+    if (id === null) throw keeperExited()
     // Neither the keeper nor the pipe to it may keep this process alive. When this process ends, the pipe closes, and
     // the keeper removes the lab.
     keeper.unref()
     ;(input as unknown as { unref(): void }).unref()
-    return new Lab(plan, keeper, id)
+    const lab = new Lab(plan, keeper, id)
+    if (isOnLoopback(plan)) for (const host of lab.hosts) host.presetSettings({ mdns: false })
+    return lab
   }
 
   /** Returns the host with a name. */
@@ -73,11 +96,17 @@ export class Lab implements AsyncDisposable {
     return found
   }
 
+  /** Lets all hosts run the machines of one host without a jail. Call it before that host joins the mesh. */
+  async permitWithoutJail(owner: LabHost): Promise<void> {
+    const { id } = (await owner.json('join', '--id')) as { id: string }
+    for (const host of this.hosts) host.presetSettings({ withoutJail: true, allow: [id] })
+  }
+
   /** Creates a mesh on the first host, and joins all others. Their daemons run afterwards. */
   async foundMesh(progress: (text: string) => void = () => undefined): Promise<void> {
     const [first, ...others] = this.hosts as [LabHost, ...LabHost[]]
     progress(`creating a mesh on ${first.name}`)
-    await first.violin('init', '--name', first.name)
+    await first.violin('init', ...first.identityFlags)
     await first.startDaemon()
     const token = await this.invite(others.length)
     let members = 1
@@ -131,7 +160,7 @@ export class Lab implements AsyncDisposable {
 
 /** Joins a host to the mesh of an invite, and starts its daemon. */
 export async function joinMesh(host: LabHost, token: string): Promise<void> {
-  const { status, stderr } = await host.runViolin(['join', '-', '--name', host.name], { input: token })
+  const { status, stderr } = await host.runViolin(['join', '-', ...host.identityFlags], { input: token })
   if (status !== 0) throw new Error(`${host.name} did not join: ${stderr.trim()}`)
   await host.startDaemon()
 }
@@ -141,12 +170,9 @@ export function isDetached(state: LabState): boolean {
   return state.lingers || !isAlive(state.keeper)
 }
 
-/** Removes the labs that match the filter, and returns their names. Throws ViolinError `needs-root`. */
+/** Removes this user's labs that match the filter, and returns their names. */
 export async function removeLabs(matches: (state: LabState) => boolean): Promise<string[]> {
   const states = readStates().filter(matches)
-  if (states.length > 0 && process.getuid?.() !== 0) {
-    throw new ViolinError('needs-root', 'only root can remove a lab', `type: ${asRoot('lab down')}`)
-  }
   for (const state of states) await shutDown(state)
   return states.map(({ name }) => name)
 }
@@ -156,7 +182,7 @@ export function leftoversOf(plan: LabPlan): string[] {
   const leftovers = plan.hosts.flatMap((host) => [
     ...processesIn(processScopeOf(plan, host)).map(({ pid }) => `process ${pid} of ${host.name}`),
     ...controlGroupsOf(host).map((group) => `control group ${group}`),
-    ...(existsSync(`/run/netns/${host.namespace}`) ? [`namespace ${host.namespace}`] : [])
+    ...(hasNamespace(host) ? [`namespace ${host.namespace}`] : [])
   ])
   return existsSync(plan.folder) ? [...leftovers, `folder ${plan.folder}`] : leftovers
 }
@@ -170,29 +196,42 @@ async function shutDown(state: LabPlan & { readonly keeper: ProcessId }): Promis
   if (leftoversOf(state).length > 0) await removeLab(state)
 }
 
+/** Throws ViolinError `refused` if a lab has lost its underlay. */
+export function assertUnderlay(lab: LabState): void {
+  if (isOnLoopback(lab) || isKeeper(lab)) return
+  throw new ViolinError('refused', `the underlay of the lab ${lab.name} has ended`, 'type: violin lab down')
+}
+
 /**
  * Returns whether the process in a lab's file is its keeper. Keepers of release 0.1.0 do not have the lab's name as
  * argument.
  */
-export function isKeeper({ name, keeper }: LabPlan & { readonly keeper: ProcessId }): boolean {
+function isKeeper({ name, keeper }: LabPlan & { readonly keeper: ProcessId }): boolean {
   const [, program = '', command, lab = name] = argumentsOf(keeper.pid)
   return /\/lab(\.js|\/main\.ts)$/.test(program) && command === 'keep' && lab === name
 }
 
 async function waitUntilReady(keeper: ChildProcess): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
-  const fail = (why: string): void =>
-    reject(new ViolinError('boot-failed', `cannot create a lab: ${why}`, 'run `violin doctor`'))
+  let failure = keeperExited()
   const lines = createInterface({ input: keeper.stdout as Readable })
-  lines.once('line', (line) => (line === 'ready' ? resolve() : fail(line.replace(/^failed /, ''))))
-  keeper.once('error', (error) => fail(error.message))
-  keeper.once('exit', () => fail('the underlay process exited'))
+  lines.once('line', (line) => {
+    if (line === 'ready') resolve()
+    else failure = errorFrom(JSON.parse(line) as ErrorData)
+  })
+  keeper.once('error', reject)
+  // After a failure, the keeper first removes what it has created.
+  keeper.once('close', () => reject(failure))
   try {
     await promise
   } finally {
     lines.close()
     ;(keeper.stdout as Readable).destroy()
   }
+}
+
+function keeperExited(): ViolinError {
+  return new ViolinError('boot-failed', 'the process that creates the lab exited', 'run `violin doctor`')
 }
 
 /** The keeper is part of the same bundle as the hosts' `violin`. */

@@ -1,22 +1,28 @@
 /**
  * The program of labs: `demo [--keep] [--json]`, `up [--hosts N] [--json]`, `link [--lab LAB] [--set SETTINGS] [--json]
- * [HOST]` with the settings as JSON, `down [--all] [--json] [LAB]`. `demo` and `up` start the program again as `keep`,
- * the keeper process of a lab (keeper.ts).
+ * [HOST]` with the settings as JSON, `off` and `on [--lab LAB] [--json] HOST`, `down [--all] [--json] [LAB]`. `demo` and
+ * `up` start the program again as `keep`, the keeper process of a lab (keeper.ts).
  */
 import { parseArgs } from 'node:util'
-import { errorCodes, errorData, ViolinError } from '#core/base/errors.ts'
+import { errorCodes, errorData, ignoring, ViolinError } from '#core/base/errors.ts'
 import { formatLinkSettings, joinLinkSettings } from '#core/spec/link.ts'
 import { runProgram } from '#process/program.ts'
-import { lines, print, printJson, printLine, reportLine } from '#terminal/print.ts'
+import { listeningProcess } from '#process/socket-owner.ts'
+import { lines, paragraph, print, printJson, printLine, report, reportLine } from '#terminal/print.ts'
 import { withProgressLine, ProgressLine } from '#terminal/progress-line.ts'
 import { table } from '#terminal/table.ts'
 import { demo } from './demo.ts'
 import { runKeeper } from './keeper.ts'
 import { violinCommand } from '#process/violin-command.ts'
-import { asRoot } from './host.ts'
-import { isDetached, Lab, removeLabs } from './lab.ts'
+import { LabHost } from './host.ts'
+import { assertUnderlay, isDetached, Lab, removeLabs } from './lab.ts'
 import { changeLink, linksOf } from './links.ts'
-import { type LabState, maxHosts, type HostSite, readStates, sites } from './plan.ts'
+import { hostNamed, type LabState, maxHosts, ownUser, type HostSite, readStates, sites } from './plan.ts'
+
+interface LabFlags {
+  readonly lab?: string
+  readonly json: boolean
+}
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -35,61 +41,60 @@ async function main(): Promise<number> {
       await runKeeper()
       return 0
     case 'demo':
-      requireRoot('demo')
       return demo({ keep: values.keep, json: values.json })
     case 'up':
-      requireRoot('lab up')
       return up(Number(values.hosts), values.json)
     case 'link':
       return link(positionals[1], values)
+    case 'off':
+    case 'on':
+      return switchHost(positionals[0], positionals[1] ?? '', values)
     case 'down':
       return down(values.all, positionals[1], values.json)
     default:
-      throw new ViolinError('usage', `no lab command ${positionals[0] ?? ''}`, 'demo, up, link or down')
+      throw new ViolinError(
+        'usage',
+        `no lab command ${positionals[0] ?? ''}`,
+        'demo, up, link, off, on or down'
+      )
   }
-}
-
-/** Throws ViolinError `needs-root` with the command to run instead. */
-function requireRoot(command: string): void {
-  if (process.getuid?.() === 0) return
-  throw new ViolinError(
-    'needs-root',
-    'only root can make the network namespaces of a lab',
-    `type: ${asRoot(command)}`
-  )
 }
 
 /** Creates a lab with a mesh, and leaves it running. */
 async function up(count: number, json: boolean): Promise<number> {
   if (!Number.isInteger(count) || count < 1 || count > maxHosts)
     throw new ViolinError('usage', `--hosts must be from 1 to ${maxHosts}`, 'violin lab up --hosts 5')
-  using progress = json ? null : new ProgressLine(`creating ${count} network namespaces`)
-  await using lab = await Lab.create(sitesOf(count))
+  using progress = json ? null : new ProgressLine(`creating ${count} hosts`)
+  const created = await Lab.createAnywhere(sitesOf(count))
+  await using lab = created.lab
   await lab.foundMesh((text) => progress?.show(text))
   lab.keepAfterExit()
   progress?.show('')
-  const hosts = lab.hosts.map(({ name, namespace, folder, address }) => ({
+  if (created.whyLoopback !== null)
+    report(paragraph(`the hosts use loopback ports, without delays (${created.whyLoopback})`, process.stderr))
+  const hosts = lab.plan.hosts.map(({ name, namespace, folder, address, port }) => ({
     name,
     namespace,
     folder,
-    address
+    address,
+    port
   }))
   if (json) printJson({ name: lab.plan.name, hosts })
   else
-    for (const { name, namespace, folder } of hosts)
-      print(lines(`${name}\tip netns exec ${namespace} ${violinCommand()} --dir ${folder}\n`))
+    for (const { name, namespace, folder } of hosts) {
+      const enter = namespace === null ? '' : `ip netns exec ${namespace} `
+      print(lines(`${name}\t${enter}${violinCommand()} --dir ${folder}\n`))
+    }
   return 0
 }
 
 /** Changes the link of a host if `set` is given, and prints the links. */
 function link(
   host: string | undefined,
-  { lab: name, set, json }: { readonly lab?: string; readonly set?: string; readonly json: boolean }
+  { lab: name, set, json }: LabFlags & { readonly set?: string }
 ): number {
-  if (set !== undefined) requireRoot('lab link')
-  const lab = findLab(name, 'violin lab link --lab LAB')
-  if (lab === null)
-    throw new ViolinError('usage', 'no lab runs on this computer', 'start one: violin lab up --hosts 5')
+  const lab = requireLab(name, 'violin lab link --lab LAB')
+  if (set !== undefined) assertOwn(lab, 'lab link')
   const links =
     set === undefined || host === undefined
       ? linksOf(lab, host)
@@ -106,13 +111,54 @@ function link(
   return 0
 }
 
+/** Kills all processes of a host, or starts its daemon. A host that is already in this state stays as it is. */
+async function switchHost(state: 'off' | 'on', name: string, flags: LabFlags): Promise<number> {
+  const lab = requireLab(flags.lab, `violin lab ${state} HOST --lab LAB`)
+  const host = new LabHost(lab, hostNamed(lab, name))
+  assertOwn(lab, `lab ${state} ${name}`)
+  if (state === 'off') await host.killAll()
+  else if (listeningProcess(host.api) === undefined) {
+    assertUnderlay(lab)
+    await withProgressLine(`starting the daemon of ${name}`, host.startDaemon()).catch((error: unknown) => {
+      throw new ViolinError('boot-failed', errorData(error).message, `read ${host.log}`)
+    })
+  }
+  if (flags.json) printJson({ name: lab.name, host: name, state })
+  else printLine(`${name} is ${state}`)
+  return 0
+}
+
 async function down(all: boolean, name: string | undefined, json: boolean): Promise<number> {
   const lab = all ? null : findLab(name, 'violin lab down LAB')
   const matches = (state: LabState): boolean => all || state.name === lab?.name
+  for (const state of visibleLabs().filter(matches)) assertOwn(state, 'lab down')
   const ended = await withProgressLine('stopping the hosts of the lab', removeLabs(matches))
   if (json) printJson({ ended })
   else for (const name of ended) printLine(`removed lab ${name}`)
   return 0
+}
+
+/** Returns this user's labs, or else those of root: the user has then probably left out sudo. */
+function visibleLabs(): LabState[] {
+  const own = readStates()
+  return own.length > 0 ? own : (ignoring(['EACCES'], () => readStates(0)) ?? [])
+}
+
+/** Throws ViolinError `needs-root` for a lab of root. The remedy has the full path, because sudo uses another PATH. */
+function assertOwn({ name, user }: LabState, command: string): void {
+  if (user === ownUser) return
+  throw new ViolinError(
+    'needs-root',
+    `the lab ${name} belongs to root`,
+    `type: sudo ${violinCommand()} ${command}`
+  )
+}
+
+/** As {@link findLab}, but throws ViolinError `usage` if there is no lab. */
+function requireLab(name: string | undefined, usage: string): LabState {
+  const lab = findLab(name, usage)
+  if (lab !== null) return lab
+  throw new ViolinError('usage', 'no lab runs on this computer', 'start one: violin lab up --hosts 5')
 }
 
 /**
@@ -120,7 +166,7 @@ async function down(all: boolean, name: string | undefined, json: boolean): Prom
  * machine may have labs, so the name is required if there are several. `usage`: the command with a name.
  */
 function findLab(name: string | undefined, usage: string): LabState | null {
-  const labs = readStates()
+  const labs = visibleLabs()
   if (name !== undefined) {
     const named = labs.find((lab) => lab.name === name)
     if (named !== undefined) return named

@@ -1,37 +1,45 @@
 /** The names, addresses and folders of a lab: all data that is needed to remove it. */
-import { lstatSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { linkParameters, type LinkSettings } from '#core/spec/link.ts'
-import type { ProcessScope } from './processes.ts'
+import { entries, readJson } from './files.ts'
+import { type ProcessScope, storedProcess } from './processes.ts'
 import type { ProcessId } from '#process/process-id.ts'
-import { labsFolder, labStateName } from '#process/labs-folder.ts'
+import { labsFolderOf, labStateName } from '#process/labs-folder.ts'
 
 /** A host and the one-way delay of its link to the underlay. */
 export interface HostSite {
   readonly name: string
   readonly delayMs: number
+  /** TCP port on the loopback interface, which the host then uses instead of a network namespace and a link. */
+  readonly port?: number
 }
 
 export interface HostPlan extends HostSite {
-  readonly namespace: string
+  /** Null: the host uses a loopback port. */
+  readonly namespace: string | null
   /** Address on the underlay. */
   readonly address: string
   /** The host's folder (VIOLIN_DIR). */
   readonly folder: string
 }
 
+export type HostInNamespace = HostPlan & { readonly namespace: string }
+
 export interface LabPlan {
   readonly name: string
+  /** Id of the user who created it. */
+  readonly user: number
   readonly folder: string
   readonly hosts: readonly HostPlan[]
 }
 
 /** The contents of `lab.json`. */
 export interface LabState extends LabPlan {
-  /** The process that runs the underlay. */
+  /** The process that runs the underlay, and removes the lab. */
   readonly keeper: ProcessId
   /** The lab stays until `violin lab down`; otherwise it ends with the process that created it. */
   readonly lingers: boolean
@@ -41,11 +49,15 @@ export interface LabState extends LabPlan {
 
 /** Maximum number of hosts in a lab: the underlay is one /24. */
 export const maxHosts = 200
+export const loopbackIp = '127.0.0.1'
+export const ownUser: number = process.getuid?.() ?? 0
 
 /** The fields read from `lab.json`; folders and namespaces are derived from the names. */
 const storedState = z.object({
-  hosts: z.array(z.object({ name: z.string().refine(isName), delayMs: z.number() })).max(maxHosts),
-  keeper: z.object({ pid: z.int().positive(), startTicks: z.number() }),
+  hosts: z
+    .array(z.object({ name: z.string().refine(isName), delayMs: z.number(), port: z.int().exactOptional() }))
+    .max(maxHosts),
+  keeper: storedProcess,
   lingers: z.boolean(),
   links: z
     .record(
@@ -68,21 +80,45 @@ export const sites: readonly HostSite[] = [
 ]
 
 /** Plans a lab. `name` must be unique, and short because it is part of sockets' paths. */
-export function planLab(name: string, sites: readonly HostSite[]): LabPlan {
+export function planLab(name: string, sites: readonly HostSite[], user: number = ownUser): LabPlan {
   if (sites.length > maxHosts) throw new RangeError(`at most ${maxHosts} hosts`)
-  const folder = join(labsFolder, name)
+  const folder = join(labsFolderOf(user), name)
   const hosts = sites.map((site, index) => ({
     ...site,
-    namespace: `vl-${name}-${site.name}`,
-    address: `10.77.0.${index + 1}`,
+    ...(site.port === undefined
+      ? { namespace: `vl-${name}-${site.name}`, address: `10.77.0.${index + 1}` }
+      : { namespace: null, address: loopbackIp }),
     folder: join(folder, site.name)
   }))
-  return { name, folder, hosts }
+  return { name, user, folder, hosts }
+}
+
+/** Returns whether the hosts of a lab use loopback ports, and so have no underlay. */
+export function isOnLoopback({ hosts }: LabPlan): boolean {
+  return hosts.some(({ namespace }) => namespace === null)
+}
+
+/** Returns the host that a user has named. Throws ViolinError `usage`. */
+export function hostNamed(lab: LabPlan, name: string): HostPlan {
+  const found = lab.hosts.find((host) => host.name === name)
+  if (found !== undefined) return found
+  const names = lab.hosts.map((host) => host.name).join(', ')
+  throw new ViolinError('usage', `the lab ${lab.name} has no host ${name}`, `choose one of ${names}`)
+}
+
+/** Returns whether the network namespace of a host exists. */
+export function hasNamespace(host: HostPlan): host is HostInNamespace {
+  return host.namespace !== null && existsSync(`/run/netns/${host.namespace}`)
 }
 
 /** Returns the properties by which the processes of a host are found. */
 export function processScopeOf(lab: LabPlan, host: HostPlan): ProcessScope {
-  return { namespacePath: `/run/netns/${host.namespace}`, mounted: `/${lab.name}/${host.name}/` }
+  if (host.namespace === null) return { kind: 'folder', folder: host.folder }
+  return {
+    kind: 'namespace',
+    namespacePath: `/run/netns/${host.namespace}`,
+    mounted: `/${lab.name}/${host.name}/`
+  }
 }
 
 /** Writes the state for the keeper and for later commands. */
@@ -92,57 +128,31 @@ export function writeState(state: LabState): void {
   renameSync(`${path}.new`, path)
 }
 
-/** Returns all labs on this machine, also those whose keeper has ended. Throws ViolinError `refused`. */
-export function readStates(): LabState[] {
-  checkLabsFolder()
-  return entries(labsFolder).flatMap((name) => readState(name) ?? [])
+/** Returns all labs of a user, also those whose keeper has ended. Throws ViolinError `refused`. */
+export function readStates(user: number = ownUser): LabState[] {
+  checkLabsFolder(user)
+  return entries(labsFolderOf(user)).flatMap((name) => readState(name, user) ?? [])
 }
 
-/** Returns a lab on this machine; null: there is none with this name. */
-export function readState(name: string): LabState | null {
-  const stored = storedState.safeParse(parsed(read(join(labsFolder, name, labStateName))))
+/** Returns a lab of a user; null: there is none with this name. */
+export function readState(name: string, user: number = ownUser): LabState | null {
+  const stored = storedState.safeParse(readJson(join(labsFolderOf(user), name, labStateName)))
   if (!stored.success || !isName(name)) return null
   const { hosts, ...state } = stored.data
-  return { ...planLab(name, hosts), ...state }
+  return { ...planLab(name, hosts, user), ...state }
 }
 
 /**
- * Throws ViolinError `refused` if other users can write to the folder: its files name the processes and folders that
- * root removes.
+ * Throws ViolinError `refused` if others can write to the folder of a user's labs: its files name the processes and
+ * folders that this user removes.
  */
-export function checkLabsFolder(): void {
-  const info = lstatSync(labsFolder, { throwIfNoEntry: false })
-  if (info === undefined || (info.isDirectory() && info.uid === 0 && (info.mode & 0o022) === 0)) return
+export function checkLabsFolder(user: number): void {
+  const folder = labsFolderOf(user)
+  const info = lstatSync(folder, { throwIfNoEntry: false })
+  if (info === undefined || (info.isDirectory() && info.uid === user && (info.mode & 0o022) === 0)) return
   throw new ViolinError(
     'refused',
-    `${labsFolder} is not a folder that only root can write`,
-    `remove it: sudo rm -r ${labsFolder}`
+    `${folder} is not a folder that only ${user === 0 ? 'root' : 'you'} can write`,
+    user === 0 ? `remove it: sudo rm -r ${folder}` : 'remove it, or set TMPDIR to another folder'
   )
-}
-
-function parsed(text: string | null): unknown {
-  try {
-    return text === null ? null : JSON.parse(text)
-  } catch {
-    return null
-  }
-}
-
-function entries(folder: string): string[] {
-  try {
-    return readdirSync(folder)
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-    throw error
-  }
-}
-
-function read(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error: unknown) {
-    // Another process is creating or removing this lab.
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
-    throw error
-  }
 }

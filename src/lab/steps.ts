@@ -1,6 +1,8 @@
 /** Runs and reports the steps of a demonstration, with their time or their error. */
-import { emphasis, line, lines, type Styled, styled } from '#terminal/print.ts'
+import { emphasis, line, lines, paragraph, type Styled, styled } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
+
+const indent = '      '
 
 export interface Step {
   readonly name: string
@@ -13,6 +15,7 @@ export class StepFailedError extends Error {}
 
 export class Steps {
   readonly done: Step[] = []
+  readonly skipped: { readonly name: string; readonly reason: string }[] = []
   readonly #out: NodeJS.WriteStream
   readonly #started = performance.now()
   #stopped = false
@@ -50,9 +53,23 @@ export class Steps {
     }
   }
 
+  /** As {@link step}, but only names the step if there is a reason why this computer cannot play it. */
+  async stepUnless(reason: string | null, name: string, work: () => Promise<string | void>): Promise<void> {
+    if (reason === null) return this.step(name, work)
+    if (this.#stopped) return
+    this.skipped.push({ name, reason })
+    this.#print(line(emphasis('yellow', '–', this.#out), ` skipped: ${name}`))
+    this.#print(styled(indent), paragraph(reason, this.#out, indent.length))
+  }
+
+  /** Prints a warning between steps. */
+  warn(text: string): void {
+    this.#print(paragraph(`warning: ${text}`, this.#out))
+  }
+
   /** Prints lines below the last step. */
   show(text: string): void {
-    this.#print(lines(text.trimEnd().replaceAll(/^/gm, '      ')), line())
+    this.#print(lines(text.trimEnd().replaceAll(/^/gm, indent)), line())
   }
 
   /** Prints a line. */

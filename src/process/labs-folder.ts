@@ -6,11 +6,13 @@ const labsName = 'violin-labs'
 /** The file that describes a lab, in its folder. */
 export const labStateName = 'lab.json'
 
-/** Folder of all labs on this machine; only root can write to it. */
-export const labsFolder: string = join(tmpdir(), labsName)
+/** Returns the folder of a user's labs; only that user can write to it. */
+export function labsFolderOf(user: number): string {
+  return join(tmpdir(), user === 0 ? labsName : `${labsName}-${user}`)
+}
 
 /** Returns whether a folder is that of a lab's host. Its daemon can have another TMPDIR than the creator of the lab. */
 export function isLabHost(dir: string): boolean {
-  const lab = new RegExp(`^.*/${labsName}/[^/]+/`).exec(resolve(dir))?.[0]
+  const lab = new RegExp(`^.*/${labsName}(-\\d+)?/[^/]+/`).exec(resolve(dir))?.[0]
   return lab !== undefined && existsSync(join(lab, labStateName))
 }

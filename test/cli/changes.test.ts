@@ -118,7 +118,7 @@ describe('completion', () => {
 
   it('proposes verbs, flags and values', async () => {
     assert.deepEqual(await complete('mi'), ['migrate'])
-    assert.deepEqual(await complete('lab', ''), ['up', 'link', 'down'])
+    assert.deepEqual(await complete('lab', ''), ['up', 'link', 'off', 'on', 'down'])
     assert.deepEqual(await complete('wait', '--f'), ['--for'])
     assert.deepEqual(await complete('wait', '--for', ''), ['running', 'gone'])
   })

@@ -1,29 +1,35 @@
-/** The interruption of the demo, and its JSON output. */
+/** The interruption of the demo, its errors, and its JSON output. */
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
-import { violinProgram } from '#lab/host.ts'
+import { LabHost, outcomeOf } from '#lab/host.ts'
 import { leftoversOf } from '#lab/lab.ts'
-import { planLab, sites } from '#lab/plan.ts'
+import { planLab, readState, sites } from '#lab/plan.ts'
+import { systemFolder } from '#process/guest-system.ts'
+import { isAlive, waitForExit } from '#process/process-id.ts'
+import { until } from '../until.ts'
+import { afterMounts, asOrdinaryUser, asRoot, ordinaryUser, startViolin } from './rights.ts'
 
 interface DemoResult {
   readonly ok: boolean
   readonly steps: readonly { readonly name: string; readonly ok: boolean; readonly ms: number }[]
+  readonly skipped: readonly unknown[]
   readonly hops: readonly string[]
   readonly failoverMs: number | null
 }
 
 /** Starts the demo; returns its output lines, and the name of its lab once known. */
-function start(...args: readonly string[]): {
-  child: ReturnType<typeof spawn>
+function start(
+  rights: readonly string[],
+  ...args: readonly string[]
+): {
+  child: ChildProcess
   lines: string[]
   lab: Promise<string>
 } {
-  const child = spawn(process.execPath, [violinProgram(), 'demo', ...args], {
-    stdio: ['ignore', 'pipe', 'pipe']
-  })
+  const child = startViolin(rights, ['demo', ...args])
   const lines: string[] = []
   const named = Promise.withResolvers<string>()
   const steps = args.includes('--json') ? child.stderr : child.stdout
@@ -38,7 +44,7 @@ function start(...args: readonly string[]): {
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   test(`${signal} ends the demo and removes all that it created`, async () => {
-    const { child, lab } = start()
+    const { child, lab } = start(asRoot)
     const plan = planLab(await lab, sites)
     // The demo is still founding its mesh or joining hosts.
     const ended = once(child, 'exit')
@@ -50,7 +56,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 }
 
 test('--json prints one document in which every step succeeded', async () => {
-  const { child, lines, lab } = start('--json')
+  const { child, lines, lab } = start(asRoot, '--json')
   const output: Buffer[] = []
   child.stdout?.on('data', (chunk: Buffer) => output.push(chunk))
   const [status] = (await once(child, 'close')) as [number]
@@ -58,7 +64,52 @@ test('--json prints one document in which every step succeeded', async () => {
   assert.equal(status, 0, lines.join('\n'))
   assert.equal(result.ok, true)
   assert.ok(result.steps.length >= 10 && result.steps.every(({ ok, ms }) => ok && ms >= 0))
+  assert.deepEqual(result.skipped, [])
   assert.deepEqual(result.hops, ['192.168.1.1', '192.168.2.3'])
   assert.ok((result.failoverMs as number) > 0)
   assert.deepEqual(leftoversOf(planLab(await lab, sites)), [])
+})
+
+for (const signal of ['SIGINT', 'SIGKILL'] as const)
+  test(`${signal} leaves nothing of a demo on loopback ports whose machines run`, async (t) => {
+    const { child, lines, lab } = start(asOrdinaryUser)
+    t.after(() => child.kill())
+    const state = readState(await lab, ordinaryUser) ?? assert.fail('no lab')
+    const output = (): Promise<string> => Promise.resolve(lines.join('\n'))
+    await until('machines', output, (text) => text.includes('✔ start figure2'), 180_000)
+    const processes = state.hosts.flatMap((host) => new LabHost(state, host).processes())
+    child.kill(signal)
+    assert.ok(await waitForExit([state.keeper], 60_000))
+    assert.deepEqual([...leftoversOf(state), ...processes.filter(isAlive)], [])
+  })
+
+for (const [what, mounts, cause] of [
+  ['`ip`', 'mount --bind /dev/null "$(command -v ip)"', /namespaces: ip is not installed\)$/m],
+  ['tun', 'mount -t tmpfs none /dev/net', /namespaces: open \/dev\/net\/tun/]
+] as const)
+  test(`root without ${what} gets a lab on loopback ports, and the reason`, async (t) => {
+    const violin = (...args: string[]) => outcomeOf(startViolin(afterMounts(mounts), args), '')
+    const { stdout, stderr } = await violin('lab', 'up', '--hosts', '1', '--json')
+    const { name, hosts } = JSON.parse(stdout) as { name: string; hosts: { namespace: string | null }[] }
+    t.after(() => violin('lab', 'down', name))
+    assert.match(stderr, cause)
+    assert.equal(hosts[0]?.namespace, null)
+    const link = await violin('lab', 'link', 'princeton', '--delay', '1ms', '--lab', name)
+    assert.match(link.stderr, /use loopback ports, and have no links/)
+  })
+
+test('a demo that cannot create its lab prints one cause and a remedy', async () => {
+  const { status, stdout } = await outcomeOf(
+    startViolin([...asOrdinaryUser, 'env', 'TMPDIR=/usr'], ['demo']),
+    ''
+  )
+  assert.equal(status, 1)
+  assert.match(stdout, /^✖ .*\n +cannot create \/usr\/\S+: EACCES; set TMPDIR to .*\n\n0 of 1 steps/)
+})
+
+test('without a guest system, the demo offers the simulator in one line', async () => {
+  const hide = `for folder in '${systemFolder}' /usr/lib/uml; do [ ! -e "$folder" ] || mount -t tmpfs none "$folder"; done`
+  const { status, stdout, stderr } = await outcomeOf(startViolin(afterMounts(hide), ['demo']), '')
+  assert.notEqual(status, 0)
+  assert.match(stdout + stderr, /^violin: the demo lacks the kernel .*npm run sim.*\n$/)
 })

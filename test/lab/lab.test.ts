@@ -16,12 +16,13 @@ import { hostIdOf } from '#core/admission/host-id.ts'
 import type { HostId, WallTime } from '#core/base/ids.ts'
 import { hostGroupName } from '#core/run/control-groups.ts'
 import { crypto, freshSeed, signerOf } from '#daemon/local/crypto.ts'
-import { violinProgram } from '#lab/host.ts'
+import { outcomeOf, violinProgram } from '#lab/host.ts'
 import { Lab, leftoversOf, removeLabs } from '#lab/lab.ts'
 import { type LabPlan, readStates } from '#lab/plan.ts'
 import { findProcess, isAlive, kill, waitForExit } from '#process/process-id.ts'
 import { longestGap } from '#lab/gap.ts'
 import { recordTime } from '../time-limits.ts'
+import { asOrdinaryUser, startViolin } from './rights.ts'
 
 const places = [
   { name: 'h1', delayMs: 5 },
@@ -233,14 +234,19 @@ test('`lab up` ends in a pipeline, while its hosts keep running', { timeout: 120
   assert.deepEqual(await down(name), { status: 0, stderr: '' })
 })
 
-test('an unprivileged user is told the sudo command', async () => {
-  const ordinary = 'data:text/javascript,process.getuid = () => 1000'
-  const program = fileURLToPath(new URL('../../src/lab/main.ts', import.meta.url))
-  for (const command of ['demo', 'up']) {
-    const child = spawn(process.execPath, ['--import', ordinary, program, command], { stdio: 'pipe' })
-    const [stderr, [status]] = await Promise.all([text(child.stderr), once(child, 'close')])
+test('an unprivileged user is told the sudo command for a lab of root', async () => {
+  await using lab = await Lab.create(places)
+  const { name } = lab.plan
+  for (const words of [
+    ['down', name],
+    ['off', 'h1', '--lab', name]
+  ]) {
+    const { status, stderr } = await outcomeOf(startViolin(asOrdinaryUser, ['lab', ...words]), '')
     assert.equal(status, 1)
-    assert.match(stderr, /^violin: only root .*; type: sudo \/\S+\/bin\/violin (demo|lab up)\n$/)
+    assert.match(
+      stderr,
+      /^violin: the lab \w+ belongs to root; type: sudo \/\S+\/bin\/violin lab (down|off h1)\n$/
+    )
   }
 })
 

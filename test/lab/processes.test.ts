@@ -14,7 +14,8 @@ test("a user's mount in the folder of a host does not make a process part of tha
   const [below, outside] = [join(lab, 'h1/disk'), join(lab, 'outside')]
   for (const folder of [below, outside]) mkdirSync(folder, { recursive: true })
   context.after(() => rmSync(lab, { recursive: true }))
-  const selected = () => processesIn({ namespacePath: '/none', mounted: `/${basename(lab)}/h1/` })
+  const selected = () =>
+    processesIn({ kind: 'namespace', namespacePath: '/none', mounted: `/${basename(lab)}/h1/` })
   const start = async (program: string, ...args: string[]) => {
     const child = spawn(program, args)
     context.after(() => void child.stdin.end())

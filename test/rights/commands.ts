@@ -159,7 +159,7 @@ export const roleCommands: readonly string[] = ['init', 'join', 'daemon', 'resto
 /** These write local files or start hosts of their own. They ask no member for anything. */
 export const localCommands: readonly string[] = [
   ...['import', 'image build', 'image import', 'kernel build'],
-  ...['demo', 'lab up', 'lab link', 'lab down']
+  ...['demo', 'lab up', 'lab link', 'lab off', 'lab on', 'lab down']
 ]
 
 /** Writes the files that the commands of the column `own VIOLINs` read. */

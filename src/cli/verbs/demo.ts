@@ -27,7 +27,11 @@ interface UpFlags extends JsonFlag {
 }
 
 const up: Command<Context> = buildCommand<UpFlags, [], Context>({
-  docs: { brief: 'Start hosts in network namespaces, as one mesh' },
+  docs: {
+    brief: 'Start several hosts as one mesh',
+    fullDescription:
+      'As root, the hosts get network namespaces with delays between them. Where that is not possible, they use loopback ports.'
+  },
   parameters: {
     flags: {
       hosts: { kind: 'parsed', parse: String, default: '5', placeholder: 'N', brief: 'Number of hosts' },
@@ -39,11 +43,13 @@ const up: Command<Context> = buildCommand<UpFlags, [], Context>({
   }
 })
 
-interface LinkOfHostFlags extends JsonFlag, LinkFlags {
+interface LabFlags extends JsonFlag {
   readonly lab?: string
 }
 
-const link: Command<Context> = buildCommand<LinkOfHostFlags, [string?], Context>({
+const labFlag = { lab: textFlag('LAB', 'Name of the lab, if there are several') }
+
+const link: Command<Context> = buildCommand<LabFlags & LinkFlags, [string?], Context>({
   docs: {
     brief: 'Show or change the delay, loss and rate between hosts of a lab',
     fullDescription:
@@ -56,7 +62,7 @@ const link: Command<Context> = buildCommand<LinkOfHostFlags, [string?], Context>
     },
     flags: {
       ...linkFlags,
-      lab: textFlag('LAB', 'Name of the lab, if there are several'),
+      ...labFlag,
       ...jsonFlag
     }
   },
@@ -75,6 +81,33 @@ const link: Command<Context> = buildCommand<LinkOfHostFlags, [string?], Context>
   }
 })
 
+const off = switchCommand('off', {
+  brief: 'Switch a host of a lab off',
+  fullDescription:
+    'Kills its daemon, vSwitches and machines without warning the other hosts. Its folder stays.'
+})
+const on = switchCommand('on', { brief: 'Switch a host of a lab on again' })
+
+function switchCommand(
+  state: 'off' | 'on',
+  docs: { readonly brief: string; readonly fullDescription?: string }
+): Command<Context> {
+  return buildCommand<LabFlags, [string], Context>({
+    docs,
+    parameters: {
+      positional: {
+        kind: 'tuple',
+        parameters: [{ parse: String, placeholder: 'HOST', brief: 'A host of the lab' }]
+      },
+      flags: { ...labFlag, ...jsonFlag }
+    },
+    func({ lab: name, json }, host) {
+      const chosen = name === undefined ? [] : [`--lab=${name}`]
+      replaceProcess('lab', [state, ...chosen, ...flag('--json', json), '--', host])
+    }
+  })
+}
+
 interface DownFlags extends JsonFlag {
   readonly all?: boolean
 }
@@ -89,7 +122,7 @@ const down: Command<Context> = buildCommand<DownFlags, [string?], Context>({
       ]
     },
     flags: {
-      all: switchFlag('Remove every lab of this computer'),
+      all: switchFlag('Remove all your labs'),
       ...jsonFlag
     }
   },
@@ -104,6 +137,6 @@ function flag(name: string, isSet: boolean | undefined): readonly string[] {
 }
 
 export const lab: RouteMap<Context> = buildRouteMap({
-  routes: { up, link, down },
+  routes: { up, link, off, on, down },
   docs: { brief: 'Run several hosts on this computer' }
 })

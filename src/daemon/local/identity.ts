@@ -20,6 +20,8 @@ import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { pendingJoinsName } from './pending-joins-file.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
+import type { UdpPorts } from '#syscalls/sockets/udp.ts'
+import { udpPortsOf } from './ports.ts'
 
 export const eventsFolderName = 'events'
 /** Unknown fields come from newer releases and are ignored. */
@@ -40,7 +42,7 @@ export interface Identity {
   readonly listen: readonly string[]
   /** Addresses at which others reach this host through a NAT. */
   readonly announce: readonly string[]
-  readonly ports: { readonly first: number; readonly last: number }
+  readonly ports: UdpPorts
   readonly id: HostId
   readonly hostSeed: Uint8Array
   readonly host: Signer
@@ -361,7 +363,7 @@ export async function loadIdentity(dir: string): Promise<Identity> {
     mesh: mesh as PublicKey,
     listen,
     announce: await loadAddresses(folder, announceName),
-    ports,
+    ports: udpPortsOf(dir, { listen, ports }),
     id: hostIdOf(host.publicKey),
     hostSeed,
     host,

@@ -1,9 +1,11 @@
 /** The ports of a host. */
 import { defaultPort } from '#core/admission/endpoint.ts'
+import { isLabHost } from '#process/labs-folder.ts'
+import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 
 interface HostPorts {
   readonly listen: readonly string[]
-  readonly ports: { readonly first: number; readonly last: number }
+  readonly ports: UdpPorts
 }
 
 /** Default UDP ports of trunks. */
@@ -20,6 +22,16 @@ export function listenAt(port: number): readonly string[] {
 export function listenPort({ listen }: Pick<HostPorts, 'listen'>): number | null {
   const port = /\/tcp\/([1-9]\d*)/.exec(listen.join(' '))?.[1]
   return port === undefined ? null : Number(port)
+}
+
+/**
+ * Returns the UDP ports of the host in a folder. A lab on loopback ports is closed to other computers. Any other host that
+ * listens only there can still dial members or have a tunnel, so its trunks need all addresses.
+ */
+export function udpPortsOf(dir: string, { listen, ports }: HostPorts): UdpPorts {
+  const ip = '127.0.0.1'
+  const isClosed = listen.every((address) => address.startsWith(`/ip4/${ip}/`)) && isLabHost(dir)
+  return isClosed ? { ...ports, ip } : ports
 }
 
 /** Returns the ports of a host's trunks and daemon, as nftables writes them. */

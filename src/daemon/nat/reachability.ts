@@ -50,6 +50,8 @@ const seen = z.object({
 const protocol = jsonProtocol('outside-view', question, z.union([opened, seen]))
 
 interface Parts {
+  /** The only address at which UDP ports are opened; absent: all addresses. */
+  readonly ip?: string | undefined
   readonly mesh: Mesh
   readonly peers: Pick<Peers, 'nameOf'>
 }
@@ -80,7 +82,7 @@ export class Reachability {
     const candidates = peersWithAddress.toSorted(
       (a, b) => Number(isPrivate(a.address)) - Number(isPrivate(b.address))
     )
-    const socket = await openPort(0)
+    const socket = await openPort(0, this.#parts.ip)
     if (socket === null) throw new ViolinError('refused', 'no UDP port could be opened', 'try again')
     try {
       const views = await Promise.all(
@@ -127,7 +129,7 @@ export class Reachability {
   async #open(key: string): Promise<z.infer<typeof opened>> {
     if (this.#waiting.size >= maxAnswered)
       throw new ViolinError('refused', 'this host answers other members', 'try again')
-    const socket = await openFreePort()
+    const socket = await openFreePort(this.#parts.ip)
     const secret = key.split(' ')[1]
     const result = new Promise<Endpoint | null>((resolve) => {
       const timer = setTimeout(() => resolve(null), probeMs)
@@ -158,21 +160,21 @@ export class Reachability {
   }
 }
 
-async function openFreePort(): Promise<Socket> {
+async function openFreePort(ip: string | undefined): Promise<Socket> {
   for (let port: number = defaultPorts.last; port >= defaultPorts.first; port--) {
-    const socket = await openPort(port)
+    const socket = await openPort(port, ip)
     if (socket !== null) return socket
   }
   throw new ViolinError('refused', 'all UDP ports of this host are in use', 'ask another member')
 }
 
-/** Opens a UDP port for IPv6 and IPv4, or only for IPv4 if this host has no IPv6; null: the port is in use. */
-async function openPort(port: number): Promise<Socket | null> {
+/** Opens a UDP port for IPv6 and IPv4, or only for IPv4 if this host or `ip` has no IPv6; null: the port is in use. */
+async function openPort(port: number, ip: string | undefined): Promise<Socket | null> {
   for (const family of ['udp6', 'udp4'] as const) {
     const socket = createSocket(family)
     const isOpen = await new Promise<boolean>((resolve) => {
       socket.on('error', () => resolve(false))
-      socket.bind(port, () => resolve(true))
+      socket.bind(port, ip, () => resolve(true))
     })
     if (isOpen) return socket
     socket.close()

@@ -15,7 +15,7 @@ import { EpollWorker } from '#syscalls/epoll-worker.ts'
 import { close, errno, SyscallError } from '#syscalls/libc.ts'
 import { formatIp, type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
 import { type TakenSocket, takeSocket } from '#syscalls/sockets/tcp.ts'
-import { openUdp, type UdpSocket } from '#syscalls/sockets/udp.ts'
+import { ipToBind, openUdp, type UdpPorts, type UdpSocket } from '#syscalls/sockets/udp.ts'
 import { concatBytes } from '#core/base/cbor.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
@@ -113,7 +113,7 @@ const protocol = jsonProtocol('trunk-relay', question, reply)
 export interface DatagramRelayOptions {
   readonly mesh: Mesh
   /** Ranges of UDP ports: the first free port is used. */
-  readonly ports: readonly { readonly first: number; readonly last: number }[]
+  readonly ports: readonly UdpPorts[]
   /** Returns whether the operator permits relaying for other members. */
   readonly isPermitted: () => boolean
   readonly log: Log
@@ -377,9 +377,9 @@ export class DatagramRelay {
 
 /** Opens the first free port in the ranges. Throws SyscallError if there is none. */
 function openFirst(ranges: DatagramRelayOptions['ports']): UdpSocket {
-  for (const [index, { first, last }] of ranges.entries()) {
+  for (const [index, { first, last, ip }] of ranges.entries()) {
     try {
-      return openUdp(first, last)
+      return openUdp(first, last, ipToBind(ip))
     } catch (error: unknown) {
       const isTaken = error instanceof SyscallError && error.errno === errno.EADDRINUSE
       if (!isTaken || index === ranges.length - 1) throw error

@@ -204,7 +204,7 @@ export class Slice {
   async createKeyShare(peer: HostId, answers: KeyShare | null): Promise<KeyShare> {
     const half = await this.call('trunkOffer', { peer, answers })
     // Peers send to these addresses, so a hijacked slice must not choose them.
-    return { ...half, candidates: localCandidates(this.hello.port) }
+    return { ...half, candidates: localCandidates(this.hello.port, this.#options.ports.ip) }
   }
 
   /** Opens a session; the stream carries session frames (core/base/session.ts). Throws ViolinError. */

@@ -25,6 +25,7 @@ import { closeKeptFolder, openKeptFolder } from './kept-folder.ts'
 import { Slice } from './slice.ts'
 import { readJail, type SliceOptions } from './start.ts'
 import type { TapDescriptors } from './taps.ts'
+import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 
 export interface SlicesOptions {
   /** Folder of the slices, `DIR/slices`; created if missing. */
@@ -33,7 +34,7 @@ export interface SlicesOptions {
   readonly kept?: string
   readonly self: HostId
   /** UDP ports for trunks: each slice takes the first free one. */
-  readonly ports: { readonly first: number; readonly last: number }
+  readonly ports: UdpPorts
   /** Guest images, read-only for slices. */
   readonly images: string
   /** Count of this daemon's starts: slices obey the daemon with the highest. */

@@ -18,6 +18,7 @@ import { findAcceleration } from '#process/qemu.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { close } from '#syscalls/libc.ts'
+import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 import { sliceFiles, type SliceStart, type ThreadSockets } from '#slice/contract.ts'
 import type { SliceEvent } from '#slice/status.ts'
 import { type ControlGroups, unbounded } from './control-groups.ts'
@@ -68,7 +69,7 @@ export interface SliceOptions {
   readonly kept?: string | undefined
   readonly self: HostId
   /** UDP ports for trunks: the slice gets the first free one. */
-  readonly ports: { readonly first: number; readonly last: number }
+  readonly ports: UdpPorts
   readonly images: string
   readonly generation: number
   /** Limits the resources of slices; null: no limits. */
@@ -197,7 +198,7 @@ async function launchCommand(
     folder: folders.folder,
     socket: inside.socket,
     ...(threads === 1 ? {} : { threadSockets: inheritedSockets(threads) }),
-    candidates: localCandidates(port),
+    candidates: localCandidates(port, options.ports.ip),
     images: folders.images,
     acceleration: findAcceleration(),
     hasFlowCache: process.env['VIOLIN_FLOW_CACHE'] !== 'off',

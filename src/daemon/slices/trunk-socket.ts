@@ -9,7 +9,14 @@ import { localIps } from '#mesh/interfaces.ts'
 import type { ThreadSockets } from '#slice/contract.ts'
 import type { KeyShare } from '#slice/status.ts'
 import { close, errno, SyscallError } from '#syscalls/libc.ts'
-import { disableErrorQueue, openUdp, shareUdpPort, type UdpSocket } from '#syscalls/sockets/udp.ts'
+import {
+  disableErrorQueue,
+  ipToBind,
+  openUdp,
+  shareUdpPort,
+  type UdpPorts,
+  type UdpSocket
+} from '#syscalls/sockets/udp.ts'
 
 /** Maximum number of UDP addresses sent to a peer. */
 const maxCandidates = 16
@@ -21,14 +28,14 @@ const rocePort = 4791
  * gets a port of its own. The caller closes them. Throws ViolinError `boot-failed`, SyscallError.
  */
 export function openTrunkSockets(
-  ports: { readonly first: number; readonly last: number },
+  ports: UdpPorts,
   threads: number
 ): { readonly port: number; readonly sockets: readonly [ThreadSockets, ...ThreadSockets[]] } {
   const { fd, port } = openTrunkSocket(ports)
   const opened = [fd]
   try {
     const selector = { at: phaseAt, shift: threadShift }
-    const shared = threads === 1 ? [] : shareUdpPort({ fd, port }, threads - 1, selector)
+    const shared = threads === 1 ? [] : shareUdpPort({ fd, port }, threads - 1, selector, ipToBind(ports.ip))
     opened.push(...shared)
     const others = shared.map((socket) => {
       const own = openTrunkSocket(ports).fd
@@ -48,11 +55,11 @@ export function descriptorsOf({ shared, own }: ThreadSockets): number[] {
   return own === undefined ? [shared] : [shared, own]
 }
 
-function openTrunkSocket({ first, last }: { readonly first: number; readonly last: number }): UdpSocket {
+function openTrunkSocket({ first, last, ip }: UdpPorts): UdpSocket {
   for (let port = first; port <= last; port++) {
     if (port === rocePort) continue
     try {
-      return openUdp(port, port)
+      return openUdp(port, port, ipToBind(ip))
     } catch (error: unknown) {
       if (!(error instanceof SyscallError && error.errno === errno.EADDRINUSE)) throw error
     }
@@ -65,7 +72,8 @@ function openTrunkSocket({ first, last }: { readonly first: number; readonly las
 }
 
 /** Returns the IPv4 addresses of this host with the trunk port; loopback addresses only if there are no others. */
-export function localCandidates(port: number): KeyShare['candidates'] {
+export function localCandidates(port: number, boundIp?: string): KeyShare['candidates'] {
+  if (boundIp !== undefined) return [{ ip: boundIp, port }]
   const usable = localIps().filter((ip) => isIPv4(ip))
   const outer = usable.filter((ip) => !ip.startsWith('127.'))
   return (outer.length > 0 ? outer : usable).slice(0, maxCandidates).map((ip) => ({ ip, port }))

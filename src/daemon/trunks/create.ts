@@ -2,6 +2,7 @@
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Identity } from '../local/identity.ts'
+import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 import { listenPort } from '../local/ports.ts'
 import type { Settings } from '../local/settings.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -62,8 +63,8 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
 }
 
 /** Returns the UDP ports for relaying: first the number of the daemon's TCP port, then the ports of trunks. */
-function relayPorts(identity: Identity): { readonly first: number; readonly last: number }[] {
+function relayPorts(identity: Identity): UdpPorts[] {
   const { ports } = identity
   const port = listenPort(identity) ?? ports.last
-  return [{ first: port, last: port }, ports]
+  return [{ ...ports, first: port, last: port }, ports]
 }

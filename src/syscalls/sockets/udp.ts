@@ -70,8 +70,21 @@ export interface UdpSocket {
   readonly port: number
 }
 
+/** A range of UDP ports. */
+export interface UdpPorts {
+  readonly first: number
+  readonly last: number
+  /** The only address at which they are opened; absent: all addresses. */
+  readonly ip?: string | undefined
+}
+
 /** All addresses of this host. */
 const anyIp = parseIp('::') as Ip
+
+/** Returns the argument `ip` of {@link openUdp} for a valid address, or for all addresses. */
+export function ipToBind(text: string | undefined): Ip {
+  return text === undefined ? anyIp : (parseIp(text) as Ip)
+}
 
 /**
  * Opens a non-blocking UDP socket on the first free port of `first`..`last` (0..0: any port). Without `ip`, it has all
@@ -106,20 +119,25 @@ export interface SocketSelector {
 }
 
 /**
- * Opens further sockets on the port of a socket that {@link openUdp} opened for all addresses. Each datagram goes to the
+ * Opens further sockets on the port of a socket that {@link openUdp} opened for the same `ip`. Each datagram goes to the
  * socket with the selected number; the given socket has number 0. Throws SyscallError. The caller closes the
  * descriptors.
  */
-export function shareUdpPort({ fd, port }: UdpSocket, count: number, selector: SocketSelector): number[] {
+export function shareUdpPort(
+  { fd, port }: UdpSocket,
+  count: number,
+  selector: SocketSelector,
+  ip: Ip = anyIp
+): number[] {
   const opened: number[] = []
   try {
     // Set this only after the port was bound: no other socket had it then, and none without this option can get it now.
     setOption(fd, SOL_SOCKET, SO_REUSEPORT, 1)
     for (let number = 1; number <= count; number++) {
-      const { fd: other, isIpv6 } = openSocket(anyIp)
+      const { fd: other, isIpv6 } = openSocket(ip)
       opened.push(other)
       setOption(other, SOL_SOCKET, SO_REUSEPORT, 1)
-      const length = writeSockaddr(scratch.view, 0, isIpv6 ? anyIp : 0, port)
+      const length = writeSockaddr(scratch.view, 0, ip === anyIp && !isIpv6 ? 0 : ip, port)
       check(bindCall(other, scratch.address, length) as number, 'bind')
       prepareTrunkSocket(other, isIpv6)
     }

@@ -1,0 +1,33 @@
+/** The starts of command lines with which root runs a program in a network of its own, and with fewer rights. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { resolve } from 'node:path'
+import { violinProgram } from '#lab/host.ts'
+
+export const ordinaryUser = 65_534
+
+/** The computer has an address besides 127.0.0.1, which a host would prefer. */
+const network =
+  'ip link set lo up && ip link add lan type veth && ip link set veth0 up && ip link set lan up && ip addr add 192.0.2.1/24 dev lan'
+
+export const asRoot: readonly string[] = ['unshare', '--net', 'sh', '-c', `${network} && exec "$@"`, 'sh']
+export const asOrdinaryUser: readonly string[] = [
+  ...asRoot,
+  'setpriv',
+  `--reuid=${ordinaryUser}`,
+  `--regid=${ordinaryUser}`,
+  '--clear-groups'
+]
+export const inPlainContainer: readonly string[] = [resolve(import.meta.dirname, '../../bin/plain-container')]
+
+/** Runs a program as root after a script, whose mounts only that program sees. */
+export function afterMounts(script: string): readonly string[] {
+  return [...asRoot, 'unshare', '--mount', 'sh', '-ec', `${script}\nexec "$@"`, 'sh']
+}
+
+export function startViolin(
+  rights: readonly string[],
+  args: readonly string[]
+): ChildProcessWithoutNullStreams {
+  const [program = '', ...rest] = [...rights, process.execPath, violinProgram(), ...args]
+  return spawn(program, rest)
+}
