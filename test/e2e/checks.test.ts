@@ -1,5 +1,6 @@
 /** Tests `violin check` across two hosts, with FRR, a firewall and a virtual machine. */
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { connectApi } from '#api/client.ts'
 import type { CheckReport } from '#core/spec/check.ts'
@@ -174,4 +175,11 @@ test('a daemon that stops ends its checks without a result, and keeps the stored
   await running
   await user.startDaemon()
   assert.equal((await service.topology({ name: 'net' })).checks?.length, converged.length)
+})
+
+test('the first example of the guide prints what the guide shows', async () => {
+  const guide = readFileSync(new URL('../../docs/guides/checks.md', import.meta.url), 'utf8')
+  const [, input = '', printed] = /```yaml\n(.*?)```.*?\$ violin check office\n(.*?)```/s.exec(guide) ?? []
+  succeeded(await user.runViolin(['up', '-'], { input }))
+  assert.equal((await user.runViolin(['check', 'office'])).stdout, printed)
 })
