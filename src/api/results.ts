@@ -372,6 +372,8 @@ export interface ShowEntity {
   readonly by: string | null
   readonly state: 'pending' | 'booting' | 'running' | 'stopped' | 'failed' | 'refused' | 'unreachable'
   readonly reason: string
+  /** Its script has failed, but its machine accepts `exec`, `console` and `cp`. */
+  readonly canEnter?: true
   readonly bootMs: number | null
   /** Problems of a running entity; absent in output of older daemons. */
   readonly warnings?: readonly string[]

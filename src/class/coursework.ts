@@ -96,11 +96,9 @@ export function courseworkOf(service: Service, dir: string, name: string): Cours
     },
     async restart(student, entity) {
       const { id } = await openCopy(service, student, entity)
-      await new Lifecycle({ service, isCopy: true }).restart({
-        violin: id,
-        entity,
-        timeoutMs: restartTimeoutMs
-      })
+      await new Lifecycle({ service, isCopy: true })
+        .restart({ violin: id, entity, timeoutMs: restartTimeoutMs })
+        .catch(discloseFailedStart)
     }
   }
 }
@@ -132,4 +130,9 @@ function discloseLimit(error: unknown): never {
   if (code === 'disk-full')
     throw new StudentError('not stored: the disk of the class is full', 'tell your teacher')
   throw code === 'too-large' ? new StudentError(`not stored: ${message}`, remedy) : error
+}
+
+function discloseFailedStart(error: unknown): never {
+  if (errorData(error).code !== 'boot-failed') throw error
+  throw new StudentError('the machine did not start', 'mend it in its console, or tell your teacher')
 }

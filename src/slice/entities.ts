@@ -24,14 +24,14 @@ import { type DriverName, isMachine } from '#core/spec/drivers.ts'
 import { keptName, type SharedFolder } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
 import { EntityPorts, type PortOptions } from './entity-ports.ts'
-import { scriptRemedy, type SliceEntity, type SliceSpec } from './contract.ts'
+import type { SliceEntity, SliceSpec } from './contract.ts'
+import { sessionOf } from './entity-session.ts'
 import type { EntityState, EntityStatus } from './status.ts'
-import { createEntry, type EntityEntry, type MachineRun, statusOf } from './entity-state.ts'
+import { createEntry, type EntityEntry, isAlive, type MachineRun, statusOf } from './entity-state.ts'
 import { inheritedUsers } from '#process/ids/user-namespace.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { overlayWork } from './machines/netns/kept-root.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
-import { failSession } from '#process/sessions/fail-session.ts'
 import { filesAtStart, hasMovedHere } from './copies/incoming.ts'
 import { OutgoingCopies } from './copies/outgoing.ts'
 import { Hold } from './machines/hold.ts'
@@ -131,8 +131,13 @@ export class Entities {
     for (const [name, spec] of desired) {
       const entry = this.#entries.get(name) ?? this.#add(name)
       const changed = entry.desired === null || !needsSameMachine(entry.desired, spec)
+      const asksForStart =
+        entry.desired?.claim !== spec.claim || (changed && !isLiveChange(entry.desired, spec))
       entry.desired = spec
-      if (changed || entry.failedVersion !== version) this.#resetRetries(entry, changed)
+      if (entry.canEnter) {
+        // Changes of other entities must not end a machine that its user is mending.
+        if (asksForStart) this.#resetRetries(entry, true)
+      } else if (changed || entry.failedVersion !== version) this.#resetRetries(entry, changed)
       if (spec.claim > (entry.superseded?.claim ?? 0)) entry.superseded = null
       this.#ports.setLinks(entry)
       if (entry.run?.isNetworkUp === true) this.#ports.open(entry, entry.run)
@@ -165,27 +170,7 @@ export class Entities {
         `${request.entity} does not run on this host`,
         'find its host: violin show NAME'
       )
-    const run = entry.run
-    if (run === null || entry.state !== 'running')
-      throw new ViolinError(
-        'not-running-here',
-        `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
-        waitKind(entry.reason) === 'script' ? scriptRemedy : 'wait for it: violin wait'
-      )
-    const endOfPause = (): Promise<unknown> | undefined => this.hold.measurementOf(run) ?? run.freeze?.ended
-    if (this.hold.includes(entry) || (this.hold.isPaused(run) && endOfPause() === undefined))
-      throw new ViolinError('refused', `${entry.name} is held for a checkpoint or a rollback`, 'try again')
-    const serve = (stream: Duplex): void => {
-      const end = endOfPause()
-      if (end !== undefined) {
-        // The input waits, too.
-        stream.pause()
-        void end.then(() => serve(stream.resume()))
-      } else if (entry.run !== run || entry.state !== 'running')
-        failSession(stream, new ViolinError('not-running-here', `${entry.name} has ended here`, 'try again'))
-      else if (!stream.destroyed) run.machine.session(request, stream)
-    }
-    return serve
+    return sessionOf(entry, this.hold, request)
   }
 
   /** Handles that the machine of a port connected or disconnected. */
@@ -194,7 +179,7 @@ export class Entities {
     if (entry === undefined || entry.run === null || entry.run.removedPorts.has(port)) return
     this.#ports.isUp.set(port, up)
     // A machine that has lost a vNIC no longer works correctly, so restart it.
-    if (!up && entry.state === 'running') this.#handleFailure(entry, entry.run, `a vNIC was lost: ${reason}`)
+    if (!up && isAlive(entry)) this.#handleFailure(entry, entry.run, `a vNIC was lost: ${reason}`)
     else this.#options.onChange(this.#status(entry))
   }
 
@@ -268,8 +253,10 @@ export class Entities {
 
   /** Allows a failed entity to start again. If its spec has changed, also resets its failure count. */
   #resetRetries(entry: EntityEntry, changed: boolean): void {
+    if (entry.canEnter) entry.nextStart ??= Promise.withResolvers()
+    entry.canEnter = false
     // The daemon would take the former failure for that of the new start, and give the entity up.
-    if (entry.failedVersion !== null && entry.isReconciling)
+    if ((entry.failedVersion !== null && entry.isReconciling) || entry.run?.hasFailedScript === true)
       this.#setState(entry, 'pending', 'waits until its failed machine has shut down')
     entry.failedVersion = null
     if (changed) entry.failures = 0
@@ -299,6 +286,7 @@ export class Entities {
     // A paused machine would stop without a shutdown.
     if (run !== null && this.hold.measurementOf(run) !== null) return false
     const desired = this.#isUnguarded(entry) ? null : entry.desired
+    if (entry.canEnter && desired !== null) return false
     const isRunning = run !== null && !entry.hasFailed && run.runningSince !== null
     if (isRunning) this.#setChanging(entry, desired !== null && !needsSameMachine(run.spec, desired))
     if (isRunning && desired !== null && isLiveChange(run.spec, desired)) {
@@ -367,7 +355,7 @@ export class Entities {
       start({ ...setup, ...places, keptMiB: this.#keptMiB })
     )
     const stop = (problem: string | null): void => {
-      if (problem !== null && entry.run === run && !entry.hasFailed)
+      if (problem !== null && entry.run === run && (!entry.hasFailed || entry.canEnter))
         this.#handleFailure(entry, run, problem, 'never')
     }
     for (const { problem } of folders) void problem.then(stop)
@@ -444,6 +432,7 @@ export class Entities {
           if (run === null) earlyReport = report
           else this.#handleState(entry, run, ...report)
         },
+        scriptFailed: (reason) => this.#handleScriptFailure(entry, run, reason),
         killed: (programs, limitMiB) => this.#handleKills(entry, run, { programs, limitMiB })
       }
     })
@@ -459,6 +448,8 @@ export class Entities {
       isRestored: saved !== undefined,
       isNetworkUp: up,
       runningSince: null,
+      hasFailedScript: false,
+      openSessions: 0,
       warnings: [],
       killed: null
     }
@@ -498,6 +489,7 @@ export class Entities {
 
   async #stopMachine(entry: EntityEntry, run: MachineRun): Promise<void> {
     if (!entry.hasFailed) this.#setState(entry, 'stopped', 'stopping')
+    this.#refuseSessions(entry)
     this.#options.cancelTaps(entry.name)
     run.freeze?.cancel()
     run.copy?.stream.destroy()
@@ -525,7 +517,8 @@ export class Entities {
     run: MachineRun,
     ...[state, reason, warnings = []]: Parameters<MachineEvents['state']>
   ): void {
-    if (entry.run !== run || entry.hasFailed) return
+    if (entry.run !== run) return
+    if (entry.hasFailed && !(entry.canEnter && state === 'failed')) return
     switch (state) {
       case 'failed':
         return this.#handleFailure(entry, run, reason)
@@ -546,12 +539,32 @@ export class Entities {
     }
   }
 
+  #handleScriptFailure(entry: EntityEntry, run: MachineRun | null, reason: string): void {
+    if (run === null || entry.run !== run || entry.hasFailed) return
+    run.hasFailedScript = true
+    this.#ports.setLinks(entry)
+    this.#handleFailure(entry, run, reason)
+    this.#reconcilePending(entry)
+  }
+
+  /** Gives up a machine that stayed up after its script had failed. */
+  #refuseSessions(entry: EntityEntry): void {
+    if (!entry.canEnter) return
+    entry.canEnter = false
+    this.#options.onChange(this.#status(entry))
+  }
+
   #handleFailure(
     entry: EntityEntry,
     run: MachineRun,
     reason: string,
     restart: RestartPolicy = entry.desired?.restart ?? 'never'
   ): void {
+    if (entry.canEnter) {
+      // This start has already counted as a failure.
+      this.#refuseSessions(entry)
+      return void this.#reconcile(entry)
+    }
     entry.hasFailed = true
     // Doors are meant to close without a daemon. The next daemon would not restart one that it finds failed.
     if (run.spec.driver === 'tap' && !this.#isDaemonConnected) {
@@ -567,13 +580,18 @@ export class Entities {
       else entry.failedVersion = this.#version
     }
     const again = entry.retryTimer === null ? '' : retryNotice
+    // Commands wait for the first retry, so no session may delay it.
+    const isFirstRetry = restarts && failures === 1
+    entry.canEnter = run.hasFailedScript && !isFirstRetry
     this.#setState(entry, 'failed', `${reason}${again}`)
+    if (run.hasFailedScript && isFirstRetry) entry.nextStart ??= Promise.withResolvers()
     void this.#reconcile(entry)
   }
 
   #retryLater(entry: EntityEntry): void {
     entry.retryTimer = setTimeout(() => {
-      entry.retryTimer = null
+      if (entry.canEnter && entry.run?.openSessions !== 0) return this.#retryLater(entry)
+      this.#resetRetries(entry, false)
       void this.#reconcile(entry)
     }, restartDelayMs(entry.failures))
   }
@@ -606,8 +624,14 @@ export class Entities {
 
   #remove(entry: EntityEntry): void {
     if (entry.retryTimer !== null) clearTimeout(entry.retryTimer)
+    this.#endSessionWait(entry)
     this.#entries.delete(entry.name)
     if (this.#entries.size === 0) this.#onEmpty?.()
+  }
+
+  #endSessionWait(entry: EntityEntry): void {
+    entry.nextStart?.resolve()
+    entry.nextStart = null
   }
 
   #setState(entry: EntityEntry, state: EntityState, reason: string): void {
@@ -616,6 +640,8 @@ export class Entities {
     entry.reason = reason
     if (state === 'booting') entry.bootMs = null
     if (state === 'running' || state === 'failed') entry.isChanging = false
+    if (state === 'running' || state === 'failed' || waitKind(reason) === 'script')
+      this.#endSessionWait(entry)
     this.#options.onChange(this.#status(entry))
   }
 

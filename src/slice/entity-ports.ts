@@ -108,7 +108,9 @@ export class EntityPorts {
 
   #impairmentOf(entry: EntityEntry, nic: string): PortImpairment | null {
     const link = entry.desired?.nics.find(({ name }) => name === nic)?.link ?? null
-    return toPortImpairment(this.#hold.linkOf(entry, link), `${entry.name}:${nic}`)
+    // The failed script may be the one that loads a firewall.
+    const own = entry.run?.hasFailedScript === true ? { ...link, down: true as const } : link
+    return toPortImpairment(this.#hold.linkOf(entry, own), `${entry.name}:${nic}`)
   }
 
   open(entry: EntityEntry, run: MachineRun): void {

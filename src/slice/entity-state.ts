@@ -30,6 +30,8 @@ export interface MachineRun {
   /** Whether the machine's network is configured, so that its ports may open. */
   isNetworkUp: boolean
   runningSince: number | null
+  hasFailedScript: boolean
+  openSessions: number
   warnings: readonly string[]
   /** Programs that the kernel killed for lack of memory, and the machine's own limit; null: none were killed. */
   killed: { readonly programs: number; readonly limitMiB: number | null } | null
@@ -44,6 +46,10 @@ export interface EntityEntry {
   run: MachineRun | null
   /** Whether the machine in `run` has failed. */
   hasFailed: boolean
+  /** Whether that machine stays up, so that its user can mend its script. */
+  canEnter: boolean
+  /** Ends with the start that follows a failed script. Sessions wait for it. */
+  nextStart: PromiseWithResolvers<void> | null
   isReconciling: boolean
   /** Whether a running machine got a new spec, and neither runs with it yet nor has failed. */
   isChanging: boolean
@@ -68,6 +74,8 @@ export function createEntry(name: string): EntityEntry {
     failedVersion: null,
     run: null,
     hasFailed: false,
+    canEnter: false,
+    nextStart: null,
     isReconciling: false,
     isChanging: false,
     failedChange: null,
@@ -79,6 +87,11 @@ export function createEntry(name: string): EntityEntry {
     retryTimer: null,
     wait: 'ahead'
   }
+}
+
+/** Returns whether the machine of an entity has booted and still works. */
+export function isAlive({ state, canEnter }: EntityEntry): boolean {
+  return state === 'running' || canEnter
 }
 
 /** Returns the status of an entity for the daemon. `isUp` returns whether a machine is connected to a port. */
@@ -93,7 +106,8 @@ export function statusOf(
   const spec = run?.spec ?? desired
   const nics = (spec?.nics ?? []).map((nic) => {
     const port = run?.ports.get(nic.name)
-    return { name: nic.name, lan: nic.lan, mac: macOf(name, nic.name), up: port !== undefined && isUp(port) }
+    const up = port !== undefined && isUp(port) && !entry.canEnter
+    return { name: nic.name, lan: nic.lan, mac: macOf(name, nic.name), up }
   })
   const claim = desired?.claim ?? run?.spec.claim ?? 0
   const restart = entry.failedChange === null ? [] : [entry.failedChange]
@@ -102,6 +116,7 @@ export function statusOf(
   const firstProcess = run?.machine.firstProcess ?? null
   return {
     ...{ name, state, reason, claim, superseded, again: entry.retryTimer !== null, bootMs, nics },
+    ...(entry.canEnter ? { canEnter: true } : {}),
     ...(firstProcess === null ? {} : { firstProcess }),
     ...(run === null ? {} : { run: reportedRun(run) }),
     ...(run?.isRestored === true ? { isRestored: true } : {}),

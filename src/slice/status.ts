@@ -73,6 +73,8 @@ export const entityStatus = z.object({
   superseded: z.object({ claim: count, by: hostId }).nullable(),
   /** Whether this host will restart the entity after a pause. */
   again: z.boolean(),
+  /** Its script has failed, and its machine stays up for sessions, with its links down. */
+  canEnter: z.literal(true).exactOptional(),
   /** Its first process, in the slice's PID namespace; absent: its memory cannot be saved. */
   firstProcess: z.int().positive().exactOptional(),
   /** Absent: it has no machine now, or the slice is of an older release. Other hosts do not get it. */

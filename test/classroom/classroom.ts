@@ -40,8 +40,11 @@ export function classOf(names: readonly string[]): Class {
   }
 }
 
+/** Fields that replace those of the named machines. */
+type EntityChanges = Readonly<Record<string, Partial<Show['entities'][number]>>>
+
 /** Every text of a copy that is about the mesh contains `secret`. */
-function copyOf({ copy }: Student): Show {
+function copyOf({ copy }: Student, changes: EntityChanges): Show {
   const host = 'secret-host'
   const lans = ['left', 'west', 'east', 'north', 'right']
   const show = showOf(
@@ -63,7 +66,8 @@ function copyOf({ copy }: Student): Show {
     ...one,
     image: 'secret',
     warnings: ['secret'],
-    ...foreign[one.name]
+    ...foreign[one.name],
+    ...changes[one.name]
   }))
   const mesh = {
     owner: 'secret',
@@ -128,7 +132,11 @@ export interface Room extends Exercise {
   open(request: object): Promise<TestSocket>
 }
 
-export async function openRoom(stack: AsyncDisposableStack, names: readonly string[]): Promise<Room> {
+export async function openRoom(
+  stack: AsyncDisposableStack,
+  names: readonly string[],
+  changes: EntityChanges = {}
+): Promise<Room> {
   const dir = await mkdtemp(join(tmpdir(), 'violin-classroom-'))
   stack.defer(() => rm(dir, { recursive: true, force: true }))
   const content = classOf(names)
@@ -137,7 +145,12 @@ export async function openRoom(stack: AsyncDisposableStack, names: readonly stri
   const [calls, sessions]: [string[], Duplex[]] = [[], []]
   const options: ClassServerOptions = {
     ...{ dir, name: content.name, certificate, listen: { host: '127.0.0.1', port: 0 } },
-    service: recordedDaemon(content, calls, sessions, () => room.trace()),
+    service: recordedDaemon(
+      content.students.map((one) => copyOf(one, changes)),
+      calls,
+      sessions,
+      () => room.trace()
+    ),
     coursework: memoryCoursework(() => room, calls),
     now: () => room.nowMs
   }
@@ -166,12 +179,12 @@ export async function openRoom(stack: AsyncDisposableStack, names: readonly stri
 
 /** Records the calls of all methods, also of those that the server should not know. */
 function recordedDaemon(
-  content: Class,
+  copies: Show[],
   calls: string[],
   sessions: Duplex[],
   trace: Room['trace']
 ): ClassServerOptions['service'] {
-  const daemon = scriptedDaemon(content.students.map(copyOf))
+  const daemon = scriptedDaemon(copies)
   daemon.trace = trace
   daemon.captureHosts = async function* () {
     yield { hosts: [{ id: 'secret-id', name: 'secret-host' }] }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { publishHostRecord } from '#daemon/peers/host.ts'
-import { findRunningHost } from '#daemon/status/running-host.ts'
+import { findRunningHost } from '#daemon/violins/running-host.ts'
 import { collect, unpinned, meshOf, type TestHost, until } from './hosts.ts'
 
 /** Returns the names of the hosts whose slices run vhost1. */

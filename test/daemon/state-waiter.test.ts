@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Peers } from '#daemon/peers/peers.ts'
@@ -147,7 +148,12 @@ async function applyWhileFollowing(...actives: (HostId | null)[]) {
   const parts = { records: { view: { violins: new Map() } }, peers: { nameOf: String }, statuses: { follow } }
   const deadline = new AbortController().signal
   const progress = await collect(
-    new StateWaiter(parts as never).waitUntilRunning(net as never, new Map(), deadline, 1_000)
+    new StateWaiter(parts as never).waitUntilRunning(
+      net as never,
+      { kind: 'all', away: new Map() },
+      deadline,
+      1_000
+    )
   )
   return { texts: progress.map((one) => ('text' in one ? one.text : '')), taken }
 }
@@ -159,4 +165,37 @@ test('`apply` waits until the host of each machine follows the vSwitch', async (
 test('`apply` warns of a host that does not reach the vSwitch', async () => {
   const { texts } = await applyWhileFollowing(null, null)
   assert.equal(texts.at(-1), 'two does not reach the vSwitch of lan1; check its paths: violin ping two')
+})
+
+const noSlice = (): Promise<never> => Promise.reject(new ViolinError('boot-failed', 'no jail', 'permit it'))
+
+for (const [index, name] of ['one', 'two'].entries())
+  test(`\`apply\` and \`start\` end with one cause while the host ${name} cannot start a slice`, async (t) => {
+    await using stack = new AsyncDisposableStack()
+    const hosts = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
+    const ensure = t.mock.method((hosts[index] as TestHost).slices, 'ensure', noSlice)
+    const apply = () => collect(hosts[0].topologies.apply(oneLan('net', [name, name]), true, 20_000))
+    const power = (on: boolean) =>
+      hosts[0].entityChanges.power({ violin: 'net', entity: 'vhost1', on, timeoutMs: 20_000 })
+    const error = {
+      code: 'boot-failed',
+      message: `net cannot start on ${name}: no jail`,
+      remedy: `on ${name}: permit it`
+    }
+    await assert.rejects(apply(), error)
+    await power(false)
+    await assert.rejects(power(true), error)
+    ensure.mock.restore()
+    assert.equal((await apply()).at(-1)?.kind, 'done')
+  })
+
+test('`apply` outlasts one failed start of a slice, and names a common delay once', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const [host] = (await meshOf(['one'], stack)) as [TestHost]
+  t.mock.method(host.slices, 'ensure', noSlice, { times: 1 })
+  await collect(host.topologies.apply(oneLan('net', ['one']), true, 20_000))
+  host.slices.booting.add('vhost1').add('vhost2')
+  for await (const row of host.topologies.apply(oneLan('slow', ['one', 'one']), true, 20_000))
+    if (row.kind === 'waiting' && row.text.endsWith('vhost1, vhost2 are booting'))
+      for (const name of ['vhost1', 'vhost2']) host.slices.boot(name)
 })

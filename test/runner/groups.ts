@@ -45,7 +45,7 @@ export const groups: Readonly<Record<string, Group>> = {
     sources: src('slice/ guest/ images/ process/ archive/ daemon/slices/ daemon/images/ daemon/doctor/'),
     tests: [
       ...tests('e2e', 'cleanup daemon disks doctor hosts-file images init nics power restart sessions users'),
-      ...tests('e2e', 'programs stock-programs warnings without-root'),
+      ...tests('e2e', 'failed-script programs stock-programs warnings without-root'),
       ...tests('daemon', 'control-groups slice-users slices'),
       ...tests('slice/machines', 'netns qemu qemu-saved image-disk'),
       ...tests('images', 'disk kernel registry'),

@@ -81,6 +81,20 @@ describe('the pages of a class', { timeout: 120_000 }, () => {
     assert.deepEqual(errors, [])
   })
 
+  it('show why a script has failed, but no reason of a host', async () => {
+    await using own = new AsyncDisposableStack()
+    const reason = 'run ended with status 2: <b>File exists'
+    const room = await openRoom(own, ['Alice'], {
+      pc1: { state: 'failed' },
+      r1: { state: 'failed', reason, canEnter: true }
+    })
+    const { page } = await openPage(browser, `${room.origin}/#${await room.tokenOf('alice')}`, desktop, own)
+    await page.getByText(`r1 failed: ${reason}`).waitFor()
+    assert.doesNotMatch(await page.innerText('body'), /secret/)
+    await page.click('.node[data-entity="r1"]')
+    await page.frameLocator('.console').getByText('r1:~#').waitFor()
+  })
+
   it('explain a refused WebSocket', async () => {
     await using own = new AsyncDisposableStack()
     const room = await openRoom(own, ['Alice'])

@@ -22,6 +22,8 @@ export interface LedgerEntry extends LocalEntity {
   state: RunState
   /** Why it does not run; empty where nothing is wrong. */
   reason: string
+  /** Its script has failed, and its machine stays up for sessions. */
+  canEnter?: boolean
   superseded: number
   supersededBy: { readonly by: HostId; readonly at: number } | null
 }

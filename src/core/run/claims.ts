@@ -145,6 +145,19 @@ export function decide(input: ClaimInput, hostView: HostView): Decision {
 }
 
 /**
+ * Returns whether this host leaves a machine up whose script has failed for good, so that its user can mend it. Of several
+ * such hosts only the first one does.
+ */
+export function keepsFailedMachine(input: ClaimInput, view: HostView): boolean {
+  const { hosts, claims, generation } = input
+  if (view.isDraining(view.self) || claimHolder(input, view, 'running') !== null) return false
+  return !hosts.slice(0, hosts.indexOf(view.self)).some((host) => {
+    const published = claims.get(host)
+    return published?.state === 'failed' && generationOf(published.claim) === generation
+  })
+}
+
+/**
  * Returns whether the target of a move still has to claim the entity in this generation. Its earlier claim may remain from
  * a time when no version listed it.
  */

@@ -48,6 +48,16 @@ export function namesRunningScript(reasons: string): boolean {
   return reasons.includes(scriptNotice)
 }
 
+/** Returns whether only `run:` or the start of the services has failed, so that the machine itself works. */
+export function isScriptFailure(reason: string): boolean {
+  return /^(?:start|run) (?:ended with|did not end)/.test(reason)
+}
+
+/** Returns whether the trouble of a host before release 0.5.0 is a slice that exits at its start. */
+export function namesExitedSlice(trouble: string): boolean {
+  return /^a slice failed to start: it exited \(\d/.test(trouble)
+}
+
 export function hasFailedChange(warnings: readonly string[], version: number): boolean {
   return warnings.some((text) => text.startsWith(failedChangeNotice(version)))
 }

@@ -189,7 +189,7 @@ export class Checkpoints {
     const stopped = violin.spec.entities.flatMap((one) =>
       one.stopped === true ? [[one.name, ''] as const] : []
     )
-    yield* waiting.waitUntilRunning(violin, new Map(stopped), deadline, timeoutMs)
+    yield* waiting.waitUntilRunning(violin, { kind: 'all', away: new Map(stopped) }, deadline, timeoutMs)
   }
 
   async *#waitFor(

@@ -17,7 +17,8 @@ import {
   decideAll,
   type Decision,
   hostLossTimeoutMs,
-  type HostView
+  type HostView,
+  keepsFailedMachine
 } from '#core/run/claims.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { EntityStatus } from '#slice/status.ts'
@@ -103,13 +104,12 @@ export class Claims {
     )
     const refused = this.#refusals(pending, decisions)
     const revoked = this.#isRevoked ? 'this host was revoked' : undefined
-    for (const [index, { violin, entity }] of pending.entries())
-      this.#apply(
-        violin.id,
-        entity,
-        decisions[index] as Decision,
-        revoked ?? refused.get(violin.id)?.get(entity.name)
-      )
+    for (const [index, { violin, entity, input }] of pending.entries()) {
+      const refusal = revoked ?? refused.get(violin.id)?.get(entity.name)
+      this.#apply(violin.id, entity, decisions[index] as Decision, refusal)
+      const entry = this.#ledger.entity(violin.id, entity.name)
+      if (entry?.canEnter === true) entry.canEnter = refusal === undefined && keepsFailedMachine(input, view)
+    }
     for (const violin of this.#ledger.violins()) if (!this.#mayHaveSpec(violin)) this.#ledger.forget(violin)
     const retries = decisions.flatMap(({ retryInMs }) => (retryInMs === null ? [] : [retryInMs]))
     return {
@@ -156,6 +156,7 @@ export class Claims {
     for (const [peer, { up }] of this.#trunks) if (up.has(violin)) this.trunkChanged(violin, peer, false)
     const spec = this.#records.view.violins.get(violin)?.spec
     for (const [name, entry] of this.#ledger.entities(violin)) {
+      entry.canEnter = false
       if (entry.state !== 'running' && entry.state !== 'booting') continue
       const isOver = findByName(spec?.entities ?? [], name)?.restart === 'never'
       Object.assign(entry, isOver ? { state: 'failed', reason: neverRestartsReason } : { state: 'pending' })
@@ -278,8 +279,9 @@ export class Claims {
   ): ReturnType<typeof refusals> {
     const toRun = pending.flatMap(({ violin, entity }, index) => {
       const decision = decisions[index] as Decision
-      if (decision.kind !== 'run') return []
       const entry = this.#ledger.entity(violin.id, entity.name)
+      if (decision.kind !== 'run')
+        return entry?.canEnter === true ? [{ violin, entity, isRunning: true }] : []
       // A running machine can get a new claim without a restart.
       const isRunning = !decision.isNew || (entry !== null && shouldRun(entry))
       return [{ violin, entity, isRunning }]
@@ -325,7 +327,9 @@ export class Claims {
   }
 
   #claimsToRun(violin: ViolinId): ReadonlyMap<string, number> {
-    const entries = [...this.entities(violin)].filter(([, entry]) => shouldRun(entry))
+    const entries = [...this.entities(violin)].filter(
+      ([, entry]) => shouldRun(entry) || entry.canEnter === true
+    )
     return new Map(entries.map(([name, { claim }]) => [name, claim]))
   }
 }
@@ -338,6 +342,7 @@ function entryOf(status: EntityStatus, formerEntry: LedgerEntry | null): LedgerE
     claim,
     state: state === 'failed' && again ? 'pending' : state,
     reason,
+    canEnter: status.canEnter === true,
     superseded: superseded?.claim ?? 0,
     supersededBy:
       superseded === null

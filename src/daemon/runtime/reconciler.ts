@@ -35,6 +35,8 @@ import { Readiness } from './readiness.ts'
 import { RunStatePublisher } from './run-state-publisher.ts'
 import { describeSliceGap } from '../slices/legacy-spec.ts'
 import type { SliceMessage } from '../slices/connection.ts'
+import { localJailRemedy } from '#process/confinement/jail-gap.ts'
+import type { Slice } from '../slices/slice.ts'
 import { RunningViolins } from './running-violins.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
@@ -383,6 +385,13 @@ export class Reconciler {
 
   #startStep(step: ReconcileStep): void {
     const { violin } = step
+    const running = this.violins.get(violin)
+    const version = step.kind === 'run' ? step.part.version : null
+    // A command waits for each new version, and its user may have removed the cause.
+    if (running?.startFailure !== undefined && running.startFailure.version !== version) {
+      delete running.startFailure
+      this.#loop.succeeded(violin)
+    }
     if (!this.#loop.isDue(violin)) return
     if (step.kind === 'run') this.#configuring.set(violin, step.part)
     const run = (): Promise<void> => this.#runStep(step).finally(() => this.#configuring.delete(violin))
@@ -405,6 +414,22 @@ export class Reconciler {
     const reason = 'an older release started it, which cannot enforce access rules; it starts again'
     this.#parts.eventLog.add('slice-ended', this.violins.subject(violin), reason)
     this.violins.get(violin)?.entities.clear()
+  }
+
+  async #ensureSlice(violin: ViolinId, { threads, name, version }: LocalPart): Promise<Slice> {
+    const running = this.violins.getOrAdd(violin)
+    try {
+      const slice = await this.#parts.slices.ensure(violin, threads, name)
+      running.hasFailedStart = false
+      delete running.startFailure
+      return slice
+    } catch (error: unknown) {
+      const { message, remedy } = errorData(error)
+      if (running.hasFailedStart === true)
+        running.startFailure = { version, message, remedy: localJailRemedy(message) ?? remedy }
+      running.hasFailedStart = true
+      throw error
+    }
   }
 
   async #runStep(step: ReconcileStep): Promise<void> {
@@ -438,7 +463,7 @@ export class Reconciler {
     }
     await this.#replaceUnfilteredSlice(violin, part)
     await this.#parts.sharedFiles.prune(violin)
-    const slice = await this.#parts.slices.ensure(violin, part.threads, part.name)
+    const slice = await this.#ensureSlice(violin, part)
     this.#publisher.signClaims(violin, part.entities)
     this.#parts.movedFiles.provide(violin, part.entities)
     const record = this.#parts.records.view.violins.get(violin)?.spec ?? null

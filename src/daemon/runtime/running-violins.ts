@@ -11,6 +11,14 @@ import type { Claims } from './claims.ts'
 
 const notStarted = { superseded: null, again: false, bootMs: null, nics: [] }
 
+/** Why the slice of a VIOLIN does not start. */
+export interface StartFailure {
+  /** The version of the last attempt. */
+  readonly version: number
+  readonly message: string
+  readonly remedy: string
+}
+
 /** State of one VIOLIN on this host. */
 export interface Running {
   /** The last configuration that this daemon sent to the slice; null: none yet. */
@@ -19,6 +27,10 @@ export interface Running {
   readonly switches: Map<string, SwitchStatus>
   /** Reason why the slice does not run; empty: the slice runs. */
   error: string
+  /** Whether the last start of the slice has failed. */
+  hasFailedStart?: boolean
+  /** Set from the second failed start in a row. */
+  startFailure?: StartFailure
   /** Describes a setting that the slice's older release ignores; absent or empty: there is none. */
   gap?: string
   /** Reason why the slice keeps a former version; absent or empty: it does not. */
@@ -110,10 +122,10 @@ export class RunningViolins {
     return findByName(this.get(violin)?.part?.entities ?? [], name)
   }
 
-  /** Returns whether an entity runs or boots. */
+  /** Returns whether the machine of an entity runs or boots, even if its script has failed. */
   isRunning(violin: ViolinId, entity: string): boolean {
-    const state = this.#running.get(violin)?.entities.get(entity)?.state
-    return state === 'running' || state === 'booting'
+    const { state, canEnter = false } = this.#running.get(violin)?.entities.get(entity) ?? {}
+    return state === 'running' || state === 'booting' || canEnter
   }
 
   updateSwitch(violin: ViolinId, status: SwitchStatus): void {
@@ -158,7 +170,10 @@ export class RunningViolins {
         this.subject(violin),
         `blocked the ports of ${name}: ${this.#hostName(newerClaim.by)} runs it with claim ${newerClaim.claim}`
       )
-    return { changed: previous?.state !== state, supersededBy: newerClaim?.by ?? null }
+    return {
+      changed: previous?.state !== state || previous.canEnter !== entity.canEnter,
+      supersededBy: newerClaim?.by ?? null
+    }
   }
 
   /** Sets why the slice of a VIOLIN cannot get the current version; empty: it can. */

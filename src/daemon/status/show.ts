@@ -210,7 +210,7 @@ export function lansWithoutUplink(violin: ViolinView, statuses: StatusMap): Map<
 }
 
 /** State of an entity on the host that runs it or will run it. */
-export interface EntityState extends Pick<ShowEntity, 'state' | 'reason' | 'bootMs'> {
+export interface EntityState extends Pick<ShowEntity, 'state' | 'reason' | 'bootMs' | 'canEnter'> {
   readonly host: HostId | null
   /** Statuses of the entity's vNICs, by name. */
   readonly nics: ReadonlyMap<string, EntityStatus['nics'][number]>
@@ -268,12 +268,18 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   const runner = hosts.find(
     (host) => findByName(statuses.get(host)?.entities ?? [], entity.name)?.state === 'running'
   )
-  const failure = runner === undefined ? reports[0] : undefined
+  const failure =
+    runner === undefined ? (reports.find(({ report }) => report.canEnter) ?? reports[0]) : undefined
   const hasUntriedHost =
     reports.every(({ report }) => passesToNextHost(readFailure(report.reason).state, entity.restart)) &&
     hosts.some((host) => statuses.get(host) !== null && !reports.some((one) => one.host === host))
   if (failure !== undefined && !hasUntriedHost)
-    return { host: failure.host, ...readFailure(failure.report.reason), ...none }
+    return {
+      host: failure.host,
+      ...readFailure(failure.report.reason),
+      ...none,
+      ...(failure.report.canEnter && { canEnter: true })
+    }
   const closedReason = closedDoorReason(entity)
   if (closedReason !== null) return { host: first, state: 'stopped', reason: closedReason, ...none }
   // An entity that does not fail over may still run on a host that does not answer.
@@ -292,7 +298,17 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
 function reportedState(host: HostId, report: EntityStatus): EntityState {
   const { state, reason, bootMs, again, isChanging = false, warnings = [] } = report
   const nics = new Map(report.nics.map((nic) => [nic.name, nic]))
-  return { host, state, reason, bootMs, nics, again: state === 'failed' && again, isChanging, warnings }
+  return {
+    host,
+    state,
+    reason,
+    bootMs,
+    nics,
+    again: state === 'failed' && again,
+    isChanging,
+    warnings,
+    ...(report.canEnter && { canEnter: true })
+  }
 }
 
 /** Returns the entities that do not run yet, of those for which an entity waits. */
@@ -360,7 +376,7 @@ function showEntity(
   statuses: StatusMap,
   nameOf: (host: HostId) => string
 ): ShowEntity {
-  const { state, reason, bootMs, nics, host, warnings } = entityState(violin, entity, statuses)
+  const { state, reason, bootMs, nics, host, warnings, canEnter } = entityState(violin, entity, statuses)
   return {
     name: entity.name,
     kind: entity.kind === 'router' ? 'router' : 'host',
@@ -374,6 +390,7 @@ function showEntity(
     by: entity.by === undefined ? null : nameOf(entity.by),
     state,
     reason,
+    ...(canEnter && { canEnter }),
     bootMs,
     warnings: [...(state === 'running' ? moveWarnings(entity, host, statuses, nameOf) : []), ...warnings],
     nics: entity.nics.map((nic) => ({

@@ -14,14 +14,15 @@ import { scriptRemedy } from '#slice/contract.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import {
+  type EntityState,
   entityState,
   isReady,
-  jetwayRemedy,
   lansWithoutUplink,
   stateOf,
   switchOf,
   type StatusMap
 } from './show.ts'
+import { bootError, refusalError, sliceFailureOf } from './start-errors.ts'
 import type { Statuses } from './statuses.ts'
 import { hostsOf, type Violins } from './violins.ts'
 
@@ -39,6 +40,19 @@ export interface WaitingParts {
   readonly statuses: Statuses
 }
 
+/** The entities for which a start waits. */
+export type StartGoal =
+  /** The whole VIOLIN with its vSwitches, except the entities on unavailable hosts. */
+  | { readonly kind: 'all'; readonly away: ReadonlyMap<string, string> }
+  | { readonly kind: 'named'; readonly names: readonly string[] }
+
+/** What a start has reported so far. */
+interface Reported {
+  readonly running: Set<string>
+  /** Entities that failed once. True: they were started again since. */
+  readonly failed: Map<string, boolean>
+}
+
 export class StateWaiter {
   readonly #parts: WaitingParts
 
@@ -47,77 +61,91 @@ export class StateWaiter {
   }
 
   /**
-   * Reports the progress until this version runs. Does not wait for entities on unavailable hosts (`away`).
-   * Throws ViolinError `boot-failed`, `refused`, `timeout`.
+   * Reports the progress until the entities of a version run, and ends as soon as one of them cannot. Throws ViolinError
+   * `boot-failed`, `refused`, `timeout`.
    */
   async *waitUntilRunning(
     original: ViolinView,
-    away: ReadonlyMap<string, string>,
+    goal: StartGoal,
     deadline: AbortSignal,
     timeoutMs: number
   ): AsyncGenerator<Progress, void, void> {
-    let violin = withoutUnavailable(original, away)
-    const expected = inStartOrder(violin)
-    const reported = new Set<string>()
-    const hosts = hostsOf(original)
-    /** Entities that failed once. True: they were started again since. */
-    const failed = new Map<string, boolean>()
+    let violin = awaitedPart(original, goal)
+    const expected = inStartOrder(violin).map(({ name }) => name)
+    const reported: Reported = { running: new Set(), failed: new Map() }
+    const hosts = hostsOf(goal.kind === 'all' ? original : violin)
     const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
     let missing = describeMissing(violin, 'running', new Map(), nameOf)
     for await (const statuses of this.#parts.statuses.follow(hosts, violin.id, deadline)) {
       const now = this.#parts.records.view.violins.get(violin.id) ?? violin
-      if (now.hash !== violin.hash && continuesStart(now, original)) violin = withoutUnavailable(now, away)
+      if (now.hash === violin.hash) violin = { ...violin, runs: now.runs }
+      else if (continuesStart(now, original, goal)) violin = awaitedPart(now, goal)
       let running = 0
       let isStarting = false
-      for (const { name, waitsFor = [] } of expected) {
+      for (const name of expected) {
         const entity = findByName(violin.spec?.entities ?? [], name) as SpecEntity
         const current = entityState(violin, entity, statuses)
-        const { state, reason, bootMs, host, again, warnings } = current
-        if (isReady(current)) running++
-        isStarting ||= state === 'booting'
-        // Hosts answer in any order, which need not be the order of the starts.
-        const isNext = waitsFor.every((one) => reported.has(one) || findByName(expected, one) === undefined)
-        if (isReady(current) && isNext && !reported.has(entity.name)) {
-          reported.add(entity.name)
-          const where = this.#parts.peers.nameOf(host as HostId)
-          yield {
-            kind: 'step',
-            text: `${entity.name} runs on ${where}${bootMs === null ? '' : ` (${(bootMs / 1000).toFixed(1)} s)`}`
-          }
-          for (const warning of warnings) yield { kind: 'warning', text: `${entity.name}: ${warning}` }
-        }
-        if (state !== 'failed') {
-          if (failed.has(entity.name)) failed.set(entity.name, true)
-        } else if (again && failed.get(entity.name) !== true) {
-          // The host may be the cause of a first failure. After a second one, the cause is probably the topology.
-          if (!failed.has(entity.name))
-            yield { kind: 'warning', text: `${entity.name} did not start: ${reason}` }
-          failed.set(entity.name, false)
-        } else {
+        isStarting ||= current.state === 'booting'
+        const error = this.#lastingError(violin, entity, current, statuses, reported)
+        if (error !== null) {
           yield* notStarted(violin)
-          throw new ViolinError(
-            'boot-failed',
-            `${entity.name} did not start: ${reason}`,
-            `change the file and run \`violin up FILE\` again, or remove it: violin down ${violin.name}`
-          )
+          throw error
         }
-        if (state !== 'refused') continue
-        yield* notStarted(violin)
-        throw refusalError(nameOf(host as HostId), entity, reason, violin)
+        if (isReady(current)) running++
+        // Hosts answer in any order, which need not be the order of the starts.
+        const { waitsFor = [] } = findByName(original.spec?.entities ?? [], name) as SpecEntity
+        const isNext = waitsFor.every((one) => reported.running.has(one) || !expected.includes(one))
+        if (isNext || !isReady(current)) yield* this.#reportChange(name, current, reported)
       }
+      if (goal.kind === 'named' && reported.running.size === expected.length) return
       const warnings = isStarting ? null : await this.#waitForUplinks(violin, statuses, deadline)
       if (warnings !== null) return yield* warnings.map((text) => ({ kind: 'warning', text }) as const)
       missing = describeMissing(violin, 'running', statuses, nameOf)
       yield { kind: 'waiting', text: `${running} of ${expected.length} are running; ${missing}` }
       if (now.hash !== violin.hash) throw conflictError(now)
     }
+    const late = goal.kind === 'all' ? [violin.name] : expected.filter((name) => !reported.running.has(name))
     throw new ViolinError(
       'timeout',
-      `${violin.name} is not running after ${formatSeconds(timeoutMs)}${missing && `: ${missing}`}`,
+      `${namesAre(late)} not running after ${formatSeconds(timeoutMs)}${missing && `: ${missing}`}`,
       namesRunningScript(missing)
         ? `${scriptRemedy}; for a slow script: violin wait ${violin.name}`
         : `it continues to start in the background; see \`violin show ${violin.name}\``
     )
+  }
+
+  /** Returns why an entity will not run; null: it still can. */
+  #lastingError(
+    violin: ViolinView,
+    entity: SpecEntity,
+    current: EntityState,
+    statuses: StatusMap,
+    { failed }: Reported
+  ): ViolinError | null {
+    const { peers } = this.#parts
+    const { state, reason, host, again } = current
+    if (state === 'refused') return refusalError(peers.nameOf(host as HostId), entity, reason, violin)
+    // The host may be the cause of a first failure. After a second one, the cause is probably the topology.
+    if (state === 'failed')
+      return again && failed.get(entity.name) !== true ? null : bootError(violin.name, entity, current)
+    const failure = state === 'pending' ? sliceFailureOf(violin, entity, statuses) : null
+    if (failure === null) return null
+    const where = peers.nameOf(failure.host)
+    const message = `${violin.name} cannot start on ${where}: ${failure.message}`
+    return new ViolinError('boot-failed', message, `on ${where}: ${failure.remedy}`)
+  }
+
+  *#reportChange(name: string, current: EntityState, { running, failed }: Reported): Generator<Progress> {
+    const { state, reason, bootMs, host, warnings } = current
+    if (state === 'failed') {
+      if (!failed.has(name)) yield { kind: 'warning', text: `${name} did not start: ${reason}` }
+      failed.set(name, false)
+    } else if (failed.has(name)) failed.set(name, true)
+    if (!isReady(current) || running.has(name)) return
+    running.add(name)
+    const time = bootMs === null ? '' : ` (${(bootMs / 1000).toFixed(1)} s)`
+    yield { kind: 'step', text: `${name} runs on ${this.#parts.peers.nameOf(host as HostId)}${time}` }
+    for (const warning of warnings) yield { kind: 'warning', text: `${name}: ${warning}` }
   }
 
   /** Reports on how many hosts the access rules of a version are in force, and names the others. */
@@ -245,22 +273,6 @@ export class StateWaiter {
   }
 }
 
-/** Returns the error for an entity that a host refused or would refuse. */
-export function refusalError(
-  host: string,
-  { name, jetway }: Pick<SpecEntity, 'name' | 'jetway'>,
-  reason: string,
-  violin: Pick<ViolinView, 'owner' | 'sharing'>
-): ViolinError {
-  return new ViolinError(
-    'refused',
-    `${name} was refused by ${host}: ${reason}`,
-    jetway === undefined
-      ? 'place it on another host with `on:`, or reduce its memory'
-      : jetwayRemedy(violin, jetway, host)
-  )
-}
-
 /**
  * Returns the error for a change that another version has replaced. That version was signed on this host, or on another
  * host with the same owner key.
@@ -281,9 +293,21 @@ function inStartOrder({ spec }: ViolinView): SpecEntity[] {
   return names.map((name) => findByName(entities, name) as SpecEntity)
 }
 
-/** Returns whether a later version differs only in the entities that wait because of `after:`. In a shared VIOLIN it is enough that all entities still exist. */
-function continuesStart({ spec: later, sharing }: ViolinView, { spec }: ViolinView): boolean {
+/**
+ * Returns whether a later version still starts the named entities, or else differs only in the entities that wait because
+ * of `after:`. In a shared VIOLIN it is enough that all entities still exist.
+ */
+function continuesStart(
+  { spec: later, sharing }: ViolinView,
+  { spec }: ViolinView,
+  goal: StartGoal
+): boolean {
   if (later === null || spec === null) return false
+  if (goal.kind === 'named')
+    return goal.names.every((name) => {
+      const entity = findByName(later.entities, name)
+      return entity !== undefined && entity.stopped !== true
+    })
   return sharing === null
     ? differsOnlyInWaiting(later, spec)
     : spec.entities.every(({ name }) => findByName(later.entities, name) !== undefined)
@@ -296,11 +320,16 @@ function notStarted({ spec }: ViolinView): Progress[] {
     : [{ kind: 'warning', text: `${names.join(', ')}: not started, because of \`after:\`` }]
 }
 
-/**
- * Returns the VIOLIN without entities on unavailable hosts (`away`), and without vLANs that only those entities use.
- */
-function withoutUnavailable(violin: ViolinView, away: ReadonlyMap<string, string>): ViolinView {
-  if (violin.spec === null || away.size === 0) return violin
+/** Returns the VIOLIN with only the entities and vLANs for which a start waits. */
+function awaitedPart(violin: ViolinView, goal: StartGoal): ViolinView {
+  if (violin.spec === null) return violin
+  if (goal.kind === 'named') {
+    const names = new Set(goal.names)
+    const named = violin.spec.entities.filter(({ name }) => names.has(name))
+    return { ...violin, spec: { ...violin.spec, entities: named, lans: [] } }
+  }
+  const { away } = goal
+  if (away.size === 0) return violin
   const entities = violin.spec.entities.filter(({ name }) => !away.has(name))
   const used = new Set(entities.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
   const lans = violin.spec.lans.filter(({ name }) => used.has(name))
@@ -320,14 +349,15 @@ function describeMissing(
 }
 
 function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
-  const notRunning: string[] = []
-  for (const entity of violin.spec === null ? [] : expectedEntities(violin.spec)) {
+  const waiting = (violin.spec === null ? [] : expectedEntities(violin.spec)).flatMap((entity) => {
     const { state, reason, isChanging } = entityState(violin, entity, statuses)
-    if (state !== 'running')
-      notRunning.push(`${entity.name} is ${state}${reason === '' ? '' : ` (${reason})`}`)
-    else if (isChanging) notRunning.push(`${entity.name} is changing`)
-    if (notRunning.length === maxNamed) return notRunning
-  }
+    if (state === 'running') return isChanging ? [{ name: entity.name, cause: 'changing' }] : []
+    return [{ name: entity.name, cause: reason === '' ? state : `${state} (${reason})` }]
+  })
+  const notRunning = Array.from(
+    Map.groupBy(waiting, ({ cause }) => cause),
+    ([cause, entities]) => `${namesAre(entities.map(({ name }) => name))} ${cause}`
+  )
   const unswitched = (violin.spec?.lans ?? []).flatMap((lan) =>
     lan.hosts.length > 0 && switchOf(lan.name, statuses).active === null ? [`${lan.name} has no vSwitch`] : []
   )
@@ -346,6 +376,11 @@ function deletionBlockers(
     if (status === undefined) return [`${nameOf(host)} has not answered yet`]
     return status === null || status.runs === null ? [] : [`${nameOf(host)} has not stopped it`]
   })
+}
+
+/** Returns the start of a sentence, such as `a is` or `a, b are`. */
+export function namesAre(names: readonly string[]): string {
+  return `${listFirst(names, maxNamed)} ${names.length === 1 ? 'is' : 'are'}`
 }
 
 /** Formats a duration in seconds. */

@@ -8,6 +8,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
 import { type EntityStatus, type SwitchStatus, entityStatus, switchStatus, text } from '#slice/status.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
+import type { StartFailure } from '../runtime/running-violins.ts'
 import type { Records } from '../records/records.ts'
 import { encodeJson, jsonProtocol } from '../local/wire.ts'
 
@@ -27,6 +28,8 @@ export interface HostStatus {
   /** Version with which the host configured its slice; 0: not configured yet, null: no slice runs. */
   readonly runs: number | null
   readonly trouble: string
+  /** Absent: a daemon before release 0.5.0. */
+  readonly startFailure?: StartFailure | null
   readonly entities: readonly EntityStatus[]
   readonly switches: readonly SwitchStatus[]
   /** Whether its slice has the capability `hotplugMtu`; absent: a daemon of an older release. */
@@ -39,6 +42,7 @@ const status: z.ZodType<HostStatus> = z.object({
   holds: z.number(),
   runs: z.number().nullable(),
   trouble: text,
+  startFailure: z.object({ version: z.number(), message: text, remedy: text }).nullable().exactOptional(),
   entities: z.array(entityStatus).max(specLimits.entities),
   switches: z.array(switchStatus).max(specLimits.lans),
   hotplugsMtu: z.boolean().exactOptional(),
@@ -179,6 +183,7 @@ export class Statuses {
       holds: this.#records.view.violins.get(violin)?.version ?? 0,
       runs: running === null ? null : (running.part?.version ?? 0),
       trouble: this.#records.clockIsWrong ? clockIsWrong : running?.error || (running?.delay ?? ''),
+      startFailure: running?.startFailure ?? null,
       entities: this.#reconciler.violins
         .entities(violin)
         .map((entity) => withWarning(entity, running?.gap ?? '')),

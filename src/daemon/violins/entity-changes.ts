@@ -17,7 +17,8 @@ import type { Progress } from '#api/results.ts'
 import type { OpenedTopology, TopologyFiles } from '../images/topology-files.ts'
 import type { ViolinEditor } from './editor.ts'
 import { failedChanges, hasConfigured, hostsBehind } from '../status/applied-version.ts'
-import { conflictError, formatSeconds } from '../status/state-waiter.ts'
+import { bootError, withRetry } from '../status/start-errors.ts'
+import { conflictError, formatSeconds, namesAre, type StateWaiter } from '../status/state-waiter.ts'
 import { entityState, type StatusMap } from '../status/show.ts'
 import type { Violins } from '../status/violins.ts'
 import { machinesInOlderSlices, type OlderSlicesParts } from './outdated-hosts.ts'
@@ -28,6 +29,7 @@ const maxNamed = 3
 export interface EntityChangesParts extends OlderSlicesParts {
   readonly changes: ViolinEditor
   readonly violins: Violins
+  readonly waiting: StateWaiter
   readonly images: { readonly topologyFiles: Pick<TopologyFiles, 'open'> }
 }
 
@@ -72,40 +74,63 @@ export class EntityChanges {
 
   /** Stops or starts entities with one version. Throws ViolinError. */
   async power(request: Parameters<Service['power']>[0]): ReturnType<Service['power']> {
-    const { changes, statuses } = this.#parts
+    const { changes, waiting } = this.#parts
     const { on, reset = false, timeoutMs } = request
     const names = [request.entity].flat()
     const deadline = AbortSignal.timeout(timeoutMs)
     const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
-    const violin = await changes.change(request.violin, (former, { runs }) => {
+    const violin = await changes.change(request.violin, async (former, current) => {
       let spec = opened === undefined ? former : withFilesOf(former, names, opened)
+      if (on) spec = await this.#withRetries(current, spec, names)
       for (const name of names) {
-        const ranOn = expectedRunner(runs, entityOf(spec, name))
+        const ranOn = expectedRunner(current.runs, entityOf(spec, name))
         spec = withPower(reset ? withReset(spec, name) : spec, name, on, ranOn)
       }
       return spec
     })
-    let awaited = names.map((name) => entityOf(violin.spec as Spec, name))
-    const warnings: string[] = []
-    const hosts = [...new Set(awaited.flatMap((entity) => entity.hosts))]
     void changes.distributeInBackground(violin)
+    const warnings: string[] = []
+    if (on) {
+      for await (const row of waiting.waitUntilRunning(violin, { kind: 'named', names }, deadline, timeoutMs))
+        if (row.kind === 'warning') warnings.push(row.text)
+    } else await this.#waitUntilStopped(violin, names, deadline, timeoutMs)
+    return { version: violin.version, ...(warnings.length === 0 ? {} : { warnings }) }
+  }
+
+  /** Lets those of the named entities start again that have failed. */
+  async #withRetries(violin: ViolinView, spec: Spec, names: readonly string[]): Promise<Spec> {
+    const started = new Set(
+      names.map((name) => entityOf(spec, name)).filter(({ stopped }) => stopped !== true)
+    )
+    const statuses = await this.#parts.statuses.ofAll(
+      new Set([...started].flatMap(({ hosts }) => hosts)),
+      violin.id
+    )
+    return {
+      ...spec,
+      entities: spec.entities.map((one) => (started.has(one) ? withRetry(violin, one, statuses) : one))
+    }
+  }
+
+  async #waitUntilStopped(
+    violin: ViolinView,
+    names: readonly string[],
+    deadline: AbortSignal,
+    timeoutMs: number
+  ): Promise<void> {
+    const { changes, statuses } = this.#parts
+    let awaited = names.map((name) => entityOf(violin.spec as Spec, name))
+    const hosts = [...new Set(awaited.flatMap((entity) => entity.hosts))]
     for await (const latest of statuses.follow(hosts, violin.id, deadline)) {
       const now = changes.latest(violin)
-      const done = new Set(
-        awaited.filter((one) => (on ? hasStarted(now, one, latest) : isStopped(violin, one, latest)))
-      )
-      for (const one of done)
-        warnings.push(...entityState(now, one, latest).warnings.map((text) => `${one.name}: ${text}`))
-      awaited = awaited.filter((one) => !done.has(one))
-      if (awaited.length === 0)
-        return { version: violin.version, ...(warnings.length === 0 ? {} : { warnings }) }
-      if (awaited.some(({ name, stopped }) => entityOf(now.spec as Spec, name).stopped !== stopped))
+      awaited = awaited.filter((one) => !isStopped(violin, one, latest))
+      if (awaited.length === 0) return
+      if (awaited.some(({ name }) => entityOf(now.spec as Spec, name).stopped !== true))
         throw conflictError(now)
     }
-    const late = awaited.map(({ name }) => name)
     throw new ViolinError(
       'timeout',
-      `${listFirst(late, maxNamed)} ${late.length === 1 ? 'is' : 'are'} not ${on ? 'running' : 'stopped'} after ${formatSeconds(timeoutMs)}`,
+      `${namesAre(awaited.map(({ name }) => name))} not stopped after ${formatSeconds(timeoutMs)}`,
       `it will be once its hosts are reachable: violin show ${violin.name}`
     )
   }
@@ -181,18 +206,6 @@ function isApplied(version: number, entity: SpecEntity, statuses: StatusMap): bo
   )
 }
 
-/** Returns whether the entity runs. Throws ViolinError `boot-failed` if it will not. */
-function hasStarted(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): boolean {
-  const { state, reason, again } = entityState(violin, entity, statuses)
-  if ((state === 'failed' && !again) || state === 'refused')
-    throw new ViolinError(
-      'boot-failed',
-      `${entity.name} did not start: ${reason}`,
-      `see \`violin show ${violin.name}\``
-    )
-  return state === 'running'
-}
-
 /**
  * Returns whether all reachable hosts of the entity have this version and none of them runs the entity. The host that ran it
  * must answer: a machine outlives the daemon of its host, which would miss a stop that a start follows.
@@ -207,15 +220,19 @@ function isStopped({ version, runs }: ViolinView, entity: SpecEntity, statuses: 
     const entityStatus = status.entities.find((one) => one.name === name)
     return (
       status.holds >= version &&
+      entityStatus?.canEnter !== true &&
       (entityStatus === undefined || entityStatus.state === 'stopped' || entityStatus.state === 'failed')
     )
   })
 }
 
-/** Returns whether a machine is stopped, or runs with a vNIC as its spec says: up or absent. Throws as {@link hasStarted}. */
+/** Returns whether a machine is stopped, or runs with a vNIC as its spec says: up or absent. Throws ViolinError `boot-failed`. */
 function hasNicChange(violin: ViolinView, machine: SpecEntity, nic: string, statuses: StatusMap): boolean {
   if (machine.stopped === true) return true
-  if (!hasStarted(violin, machine, statuses)) return false
-  const reported = entityState(violin, machine, statuses).nics.get(nic)
+  const current = entityState(violin, machine, statuses)
+  const { state, again, nics } = current
+  if ((state === 'failed' && !again) || state === 'refused') throw bootError(violin.name, machine, current)
+  if (state !== 'running') return false
+  const reported = nics.get(nic)
   return findByName(machine.nics, nic) === undefined ? reported === undefined : reported?.up === true
 }

@@ -6,7 +6,7 @@ import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import { findRunningHost } from '../status/running-host.ts'
+import { findRunningHost } from './running-host.ts'
 import type { Violins } from '../status/violins.ts'
 import type { Sessions } from './sessions.ts'
 

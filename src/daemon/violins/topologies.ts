@@ -16,7 +16,8 @@ import type { OpenedTopology } from '../images/topology-files.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import { entityState } from '../status/show.ts'
-import { refusalError, type StateWaiter } from '../status/state-waiter.ts'
+import { refusalError, withRetry } from '../status/start-errors.ts'
+import type { StateWaiter } from '../status/state-waiter.ts'
 import { AppliedLabs } from './applied-labs.ts'
 import { DefinedMachines } from './defined-machines.ts'
 import type { ViolinEditor } from './editor.ts'
@@ -162,7 +163,7 @@ export class Topologies {
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
-    if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
+    if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, { kind: 'all', away }, deadline, timeoutMs)
     if (wait && planned.spec.access !== undefined)
       yield* this.#parts.waiting.waitUntilEnforced(violin, deadline)
     if (wait) yield* untilFilesArrive(this.#parts, violin, deadline)
@@ -225,10 +226,9 @@ export class Topologies {
     )
     const starting = new Set(startedBy(changes))
     const entities = spec.entities.map((entity): SpecEntity => {
-      const state = states.get(entity.name)
-      if (state !== 'failed' && state !== 'refused') return entity
-      starting.add(entity.name)
-      return { ...entity, generation: entity.generation + 1 }
+      const next = existing === null ? entity : withRetry(existing, entity, statuses)
+      if (next !== entity) starting.add(entity.name)
+      return next
     })
     const isRunning = (name: string): boolean => states.get(name) === 'running'
     return withStartOrder({ ...spec, entities }, topology, {

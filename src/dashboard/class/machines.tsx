@@ -37,6 +37,7 @@ export function MachineDock({ student, entities, dock }: DockProps): VNode {
         <Tabs dock={dock} first="Machines" label="Machines, consoles and captures" />
         {entered !== undefined && actionsOf(entered)}
       </div>
+      <Failures entities={entered === undefined ? entities : [entered]} />
       {dock.shown === null && (
         <ul class="strip machines">
           {entities.map((entity) => (
@@ -60,6 +61,20 @@ export function MachineDock({ student, entities, dock }: DockProps): VNode {
         <RestartDialog student={student} entity={restarting} closed={() => setRestarting(null)} />
       )}
     </footer>
+  )
+}
+
+function Failures({ entities }: Pick<Show, 'entities'>): VNode {
+  const failed = entities.filter(({ state, reason }) => state === 'failed' && reason !== '')
+  return (
+    <ul class="failures" hidden={failed.length === 0}>
+      {failed.map(({ name, reason, canEnter }) => (
+        <li key={name}>
+          <span class="broken">{`${name} failed: ${reason}`}</span>
+          {canEnter && <div>Its links are down. Mend it in its console, then restart it.</div>}
+        </li>
+      ))}
+    </ul>
   )
 }
 

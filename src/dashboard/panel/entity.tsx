@@ -7,12 +7,14 @@ import { Icon, stateIcon } from '../base/icons.tsx'
 import { NicSummary } from './link.tsx'
 import { Go, MoveTo, type PanelProps } from './parts.tsx'
 
+export function hasConsole({ state, canEnter }: ShowEntity): boolean {
+  return state === 'running' || canEnter === true
+}
+
 /** Returns why no console can be opened; empty: one can. */
 export function consoleObstacle(entity: ShowEntity | undefined): string {
   if (entity === undefined) return 'Select a machine to open its console'
-  return entity.state === 'running'
-    ? ''
-    : `${entity.name} is ${entity.state}; only a running machine has a console`
+  return hasConsole(entity) ? '' : `${entity.name} is ${entity.state}; only a running machine has a console`
 }
 
 export function EntityPanel(props: PanelProps & { readonly entity: ShowEntity }): VNode {

@@ -107,6 +107,8 @@ export interface MachineEvents {
    * printed. `failed`: the reason includes the console's last lines.
    */
   state(state: EntityState, reason: string, warnings?: readonly string[]): void
+  /** Replaces `running` if `run:` or the start of the services has failed. The machine stays up, and serves sessions. */
+  scriptFailed(reason: string): void
   /** The kernel has killed this many of its programs for lack of memory. `limitMiB` is its own limit; null: none. */
   killed(programs: number, limitMiB: number | null): void
 }

@@ -14,7 +14,7 @@ import type { LinkSettings } from '#core/spec/link.ts'
 import { renameDurably } from '#process/durable.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { HoldStep, SliceEntity } from '../contract.ts'
-import type { EntityEntry, MachineRun } from '../entity-state.ts'
+import { type EntityEntry, isAlive, type MachineRun } from '../entity-state.ts'
 
 /** Longest time before an answer. The daemon repeats a step that takes longer. */
 const answerWithinMs = 2_000
@@ -85,7 +85,7 @@ export class Hold {
     const chosen = [...this.#options.entries()].flatMap((entry) => {
       const { run, state } = entry
       // A machine that loads its memory starts paused.
-      const isActive = state === 'running' || (state === 'booting' && run?.isRestored === false)
+      const isActive = isAlive(entry) || (state === 'booting' && run?.isRestored === false)
       return run !== null && isActive && !this.isPaused(run) && isChosen(run) ? [{ entry, run }] : []
     })
     const runs = chosen.map(({ run }) => run)
@@ -209,7 +209,7 @@ export class Hold {
     try {
       await run.machine.resume?.()
     } catch (error: unknown) {
-      if (entry.run === run && entry.state === 'running')
+      if (entry.run === run && isAlive(entry))
         this.#options.onFailure(entry, run, `it did not resume after a pause: ${errorData(error).message}`)
     }
     this.#paused.delete(run)

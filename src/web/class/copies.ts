@@ -5,6 +5,7 @@ import type { Show, ShowEntity, Stats } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
 import type { Result } from '#core/class/results.ts'
+import { isScriptFailure } from '#core/status/reasons.ts'
 import type { Coursework } from '#class/coursework.ts'
 import { ownMachines } from '#client/input/names.ts'
 import { Refusal } from './guard.ts'
@@ -137,11 +138,23 @@ function publicShow(show: Show): Show {
   }
 }
 
-function publicEntity({ name, kind, driver, restart, state, nics }: ShowEntity): ShowEntity {
+function publicEntity({
+  name,
+  kind,
+  driver,
+  restart,
+  state,
+  nics,
+  reason,
+  canEnter
+}: ShowEntity): ShowEntity {
   return {
     ...{ name, kind, driver, restart, state },
     nics: nics.map(({ name, lan, mac, ips, up, link }) => ({ name, lan, mac, ips, up, link })),
-    ...{ image: '', host: null, hostId: null, hosts: [], by: null, reason: '', bootMs: null }
+    ...{ image: '', host: null, hostId: null, hosts: [], by: null, bootMs: null },
+    // Other reasons can name hosts and their paths.
+    reason: canEnter || isScriptFailure(reason) ? reason : '',
+    ...(canEnter && { canEnter })
   }
 }
 

@@ -81,6 +81,10 @@ async function start(
     events: {
       up: () => void reported.push('up'),
       killed: () => undefined,
+      scriptFailed: (reason) => {
+        reported.push('failed')
+        resolve({ state: 'failed', reason })
+      },
       state: (state, reason, warnings = []) => {
         reported.push(state, ...warnings)
         if (state === 'running' || state === 'failed') resolve({ state, reason })
@@ -513,7 +517,7 @@ test('an entity fails with the last output of its failed `run` script', options,
   assert.match(reason, /status 3: the reason/)
   const caller = await Caller.open(machine, { argv: ['id'] })
   await caller.end()
-  assert.match(caller.failure ?? '', /not-running-here/)
+  assert.equal(caller.status, 0, 'it still serves sessions')
 })
 
 test(

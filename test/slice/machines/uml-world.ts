@@ -104,6 +104,10 @@ function startGuest(
     tap: () => Promise.reject(new Error('a virtual machine has no TAP')),
     events: {
       up: () => undefined,
+      scriptFailed: (reason) => {
+        states.push(['failed', reason])
+        for (const check of [...waiting]) check()
+      },
       killed: (programs, limitMiB) => void warnings.push(`killed ${programs} at ${limitMiB}`),
       state: (state, reason, more = []) => {
         states.push([state, reason])

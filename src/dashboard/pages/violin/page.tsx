@@ -9,7 +9,7 @@ import { Help } from './help.tsx'
 import type { Moment } from '../../state/history.ts'
 import { useKeys } from '../../state/keys.ts'
 import type { Live } from '../../state/live.ts'
-import { consoleObstacle } from '../../panel/entity.tsx'
+import { consoleObstacle, hasConsole } from '../../panel/entity.tsx'
 import { Panel } from './panel.tsx'
 import { Picture } from './picture.tsx'
 import { usePast } from '../../state/replay.ts'
@@ -47,7 +47,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
     ...view.keys,
     ...shown.keys,
     '/': () => findField.current?.focus(),
-    c: () => (actOn?.state === 'running' ? dock.openConsole(actOn.name) : report(consoleObstacle(actOn))),
+    c: () => (actOn && hasConsole(actOn) ? dock.openConsole(actOn.name) : report(consoleObstacle(actOn))),
     Escape: () => (view.isHelp ? view.setHelp(false) : select(null))
   })
   useEffect(() => void (document.title = `${show.name} · VIOLIN`), [show.name])

@@ -11,6 +11,7 @@ import { firewallPath, runLogPath, startedPath } from '#core/routing/config-path
 import type { SessionRequest } from '#core/base/session.ts'
 import { programFailures } from '#core/routing/program-failure.ts'
 import { listsRawReader } from '#core/run/offload.ts'
+import { isScriptFailure } from '#core/status/reasons.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
 import type { ImageProgram } from '#images/container/program.ts'
@@ -333,6 +334,10 @@ class NetnsMachine implements Machine {
 
   #fail(reason: string): void {
     if (this.#stopping || this.#failed) return
+    if (isScriptFailure(reason)) {
+      this.#running = true
+      return this.#setup.events.scriptFailed(reason)
+    }
     this.#failed = true
     this.#running = false
     this.#jail?.kill()

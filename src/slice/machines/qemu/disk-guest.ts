@@ -194,7 +194,8 @@ export class DiskGuest implements Guest {
         lifecycle.up()
       },
       ready: (warnings) => once(() => this.#report(warnings)),
-      failed: (reason) => once(() => (lifecycle.isRunning ? this.#warn(reason) : lifecycle.fail(reason))),
+      failed: (reason) =>
+        once(() => (lifecycle.isRunning ? this.#warn(reason) : lifecycle.agentEvents().failed(reason))),
       started: (id) => this.sessions.started(id),
       exit: (id, status) => this.sessions.exited(id, status),
       disconnected: () => void (this.#hasAgent = false)

@@ -222,7 +222,14 @@ class QemuMachine implements Machine {
   }
 
   #newLifecycle(): Lifecycle {
-    const events: MachineEvents = { ...this.#setup.events, state: (...report) => this.#report(...report) }
+    const events: MachineEvents = {
+      ...this.#setup.events,
+      state: (...report) => this.#report(...report),
+      scriptFailed: (reason) => {
+        this.#hasRun = true
+        this.#setup.events.scriptFailed(reason)
+      }
+    }
     const kill = (reason: string): void => {
       if (this.#running === null) return
       killJail(this.#running.child)

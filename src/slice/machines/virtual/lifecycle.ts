@@ -1,5 +1,6 @@
 /** The phases of a virtual machine from its boot to its end, with their time-outs. Reports them to the slice. */
 import { ViolinError } from '#core/base/errors.ts'
+import { isScriptFailure } from '#core/status/reasons.ts'
 import { type StallTimer, stallTimer } from '#process/stall.ts'
 import type { MachineSetup } from '../contract.ts'
 import type { AgentEvents } from './agent.ts'
@@ -61,7 +62,7 @@ export class Lifecycle {
     return {
       up: () => this.up(),
       ready: (warnings) => this.ready(warnings),
-      failed: (reason) => this.fail(reason),
+      failed: (reason) => (isScriptFailure(reason) ? this.#failScript(reason) : this.fail(reason)),
       down: (nics) => this.#down(nics),
       rawReader: (isPresent) => this.#setup.rawReader?.(isPresent),
       disconnected: (reason) => this.failSoon(reason)
@@ -72,7 +73,14 @@ export class Lifecycle {
     if (this.#phase !== 'booting') return
     this.#phase = 'up'
     this.#setup.events.up()
-    this.failAfter(runTimeoutMs, (ms) => `its run script did not end in ${ms} ms`)
+    this.after(runTimeoutMs, (ms) => this.#failScript(`its run script did not end in ${ms} ms`))
+  }
+
+  #failScript(reason: string): void {
+    if (this.#phase !== 'up') return
+    this.#deadline?.cancel()
+    this.#phase = 'running'
+    this.#setup.events.scriptFailed(reason)
   }
 
   ready(warnings: readonly string[]): void {

@@ -7,8 +7,8 @@ import type { ViolinView } from '#core/records/view.ts'
 import { isHandedOver } from '#core/files/move-reports.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import { entityState } from './show.ts'
-import type { Statuses } from './statuses.ts'
+import { entityState } from '../status/show.ts'
+import type { Statuses } from '../status/statuses.ts'
 
 /** Time for which a session waits for a machine that moves. */
 const moveWaitMs = 60_000

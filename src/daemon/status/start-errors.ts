@@ -1,0 +1,74 @@
+/** Finds out from the statuses of its hosts why an entity does not start. All functions are pure. */
+import { ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { expectedRunner } from '#core/run/claims.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { namesExitedSlice } from '#core/status/reasons.ts'
+import { type EntityState, entityState, jetwayRemedy, type StatusMap } from './show.ts'
+
+interface SliceFailure {
+  readonly host: HostId
+  readonly message: string
+  readonly remedy: string
+}
+
+/** Returns why the host of an entity cannot start its slice for this version; null: no such failure is known. */
+export function sliceFailureOf(
+  violin: ViolinView,
+  entity: SpecEntity,
+  statuses: StatusMap
+): SliceFailure | null {
+  const host = expectedRunner(violin.runs, entity)
+  const status = host === null ? null : statuses.get(host)
+  if (host === null || status == null || status.holds < violin.version) return null
+  // A host that has refused the entity leaves it to the next one.
+  if (findByName(status.entities, entity.name)?.state === 'failed') return null
+  const { startFailure, trouble } = status
+  if (startFailure === undefined)
+    return namesExitedSlice(trouble) ? { host, message: trouble, remedy: 'run `violin doctor`' } : null
+  return startFailure !== null && startFailure.version >= violin.version ? { host, ...startFailure } : null
+}
+
+/** Returns an entity in a new generation if its start has failed. Its hosts then try again at once, from the first one. */
+export function withRetry(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): SpecEntity {
+  const { state } = entityState(violin, entity, statuses)
+  const hasFailed =
+    state === 'failed' ||
+    state === 'refused' ||
+    (state === 'pending' && sliceFailureOf(violin, entity, statuses) !== null)
+  return hasFailed ? { ...entity, generation: entity.generation + 1 } : entity
+}
+
+/** Returns the error for an entity that has failed. */
+export function bootError(
+  violin: string,
+  { name, keptSince }: SpecEntity,
+  { reason, canEnter }: EntityState
+): ViolinError {
+  const target = `${violin}/${name}`
+  const change = 'change the file and run `violin up FILE` again'
+  const mend =
+    keptSince === undefined
+      ? `look inside with \`violin console ${target}\`, then ${change}`
+      : `mend it with \`violin console ${target}\` and \`violin restart ${target}\`, or ${change}`
+  const remedy = canEnter ? mend : `${change}, or remove it: violin down ${violin}`
+  return new ViolinError('boot-failed', `${name} did not start: ${reason}`, remedy)
+}
+
+/** Returns the error for an entity that a host refused or would refuse. */
+export function refusalError(
+  host: string,
+  { name, jetway }: Pick<SpecEntity, 'name' | 'jetway'>,
+  reason: string,
+  violin: Pick<ViolinView, 'owner' | 'sharing'>
+): ViolinError {
+  return new ViolinError(
+    'refused',
+    `${name} was refused by ${host}: ${reason}`,
+    jetway === undefined
+      ? 'place it on another host with `on:`, or reduce its memory'
+      : jetwayRemedy(violin, jetway, host)
+  )
+}

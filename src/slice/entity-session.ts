@@ -1,0 +1,48 @@
+/** Passes a session to the machine of an entity, after a short pause or restart if necessary. */
+import type { Duplex } from 'node:stream'
+import { ViolinError } from '#core/base/errors.ts'
+import type { SessionRequest } from '#core/base/session.ts'
+import { waitKind } from '#core/status/reasons.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
+import { scriptRemedy } from './contract.ts'
+import { type EntityEntry, isAlive } from './entity-state.ts'
+import type { Hold } from './machines/hold.ts'
+
+/** Returns the function that serves a session over a stream. Throws ViolinError. */
+export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionRequest): (stream: Duplex) => void {
+  const { run, nextStart } = entry
+  if (nextStart !== null)
+    return (stream) => serveAfter(nextStart.promise, stream, () => sessionOf(entry, hold, request)(stream))
+  if (run === null || !isAlive(entry))
+    throw new ViolinError(
+      'not-running-here',
+      `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
+      waitKind(entry.reason) === 'script' ? scriptRemedy : 'wait for it: violin wait'
+    )
+  const endOfPause = (): Promise<unknown> | undefined => hold.measurementOf(run) ?? run.freeze?.ended
+  if (hold.includes(entry) || (hold.isPaused(run) && endOfPause() === undefined))
+    throw new ViolinError('refused', `${entry.name} is held for a checkpoint or a rollback`, 'try again')
+  const serve = (stream: Duplex): void => {
+    const end = endOfPause()
+    if (end !== undefined) serveAfter(end, stream, () => serve(stream))
+    else if (entry.run !== run || !isAlive(entry))
+      failSession(stream, new ViolinError('not-running-here', `${entry.name} has ended here`, 'try again'))
+    else if (!stream.destroyed) {
+      run.openSessions++
+      stream.once('close', () => run.openSessions--)
+      run.machine.session(request, stream)
+    }
+  }
+  return serve
+}
+
+function serveAfter(end: Promise<unknown>, stream: Duplex, serve: () => void): void {
+  // The input waits, too.
+  stream.pause()
+  end
+    .then(() => {
+      stream.resume()
+      serve()
+    })
+    .catch((error: unknown) => failSession(stream, error))
+}
