@@ -27,6 +27,8 @@ export interface HostRow {
    * host itself, which then does not know the states of other hosts.
    */
   readonly state: 'alive' | 'frames-only' | 'suspect' | 'dead' | 'left' | 'revoked' | 'displaced' | 'unknown'
+  /** It has joined, but its daemon has never reached the mesh. Its state is `unknown`. */
+  readonly hasNotStarted?: true
   readonly self: boolean
   readonly rttMs: number | null
   /**

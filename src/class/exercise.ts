@@ -91,7 +91,7 @@ export async function copyReader(
 export async function hostsOf(service: Service, { exercise, students }: Class): Promise<readonly string[]> {
   if (exercise.hosts !== undefined) return exercise.hosts
   const ofStudents = new Set(students.flatMap(({ host, hostId }) => [host, hostId]))
-  const hosts = await service.hosts({})
+  const hosts = (await service.hosts({})).filter(({ hasNotStarted }) => !hasNotStarted)
   return hosts.flatMap(({ id, name, self }) =>
     self || !(ofStudents.has(id) || ofStudents.has(name)) ? id : []
   )

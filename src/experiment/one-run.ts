@@ -245,7 +245,9 @@ async function environmentOf(
     startedAt,
     seed,
     env,
-    hosts: hosts.map((host) => ({ name: host.name, version: host.version })),
+    hosts: hosts
+      .filter((host) => !host.hasNotStarted)
+      .map((host) => ({ name: host.name, version: host.version })),
     entities: show.entities.map((entity) => ({
       name: entity.name,
       host: entity.host,

@@ -10,6 +10,7 @@ export interface Protocols {
   // Members
   join: 'redeems an invite, or renews a membership; the only protocol for strangers'
   'join-time': 'whether a host joined while its invite was valid'
+  admitted: 'the hosts that a member has admitted, and whose daemons have not started yet'
   leftovers: 'what a host leaves behind in shared VIOLINs, for the admin that revokes it'
   'role-handover': 'the grants of that host which stay in force'
   'clone-check': 'whether a second daemon is connected with the key of the asking host'

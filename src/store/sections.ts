@@ -15,6 +15,8 @@ const sections = {
   invites: { isInBackups: true },
   /** The chains that hosts received when they joined, by host key. */
   'known-joins': { isInBackups: true },
+  /** The hosts that this host admitted and that have published no record yet, by host key. */
+  admitted: { isInBackups: true },
   /** The hosts that joined late, by host key, and the latest connected period. */
   'late-joins': { isInBackups: true },
   /** The hosts that joined in time and await a renewal, by host key. */

@@ -104,12 +104,22 @@ export function hostProblems(hosts: readonly HostRow[]): Problem[] {
   const unjailed = hosts
     .filter(({ self, withoutJail }) => !self && withoutJail === true)
     .map(({ name }) => name)
+  const unstarted = hosts.filter(({ hasNotStarted }) => hasNotStarted).map(({ name }) => name)
   const names = (all: readonly string[]): string =>
     `${all.slice(0, maxNamed).join(', ')}${all.length > maxNamed ? ' and others' : ''}`
   return [
     ...(lost.length === 0
       ? []
       : [{ name: 'mesh', detail: `no contact with ${names(lost)}`, remedy: `violin ping ${lost[0]}` }]),
+    ...(unstarted.length === 0
+      ? []
+      : [
+          {
+            name: 'mesh',
+            detail: `${names(unstarted)} joined, but no daemon has connected`,
+            remedy: `run \`violin daemon --detach\` there, or \`violin revoke ${unstarted[0]}\``
+          }
+        ]),
     ...(framesOnly.length === 0
       ? []
       : [

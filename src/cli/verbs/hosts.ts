@@ -45,7 +45,8 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
   }
 })
 
-function stateText({ state, draining }: HostRow): string {
+function stateText({ state, draining, hasNotStarted }: HostRow): string {
+  if (hasNotStarted) return 'not started'
   const text = state === 'revoked' ? 'revoked' : state === 'displaced' ? 'no slot' : state
   return draining ? `${text}, draining` : text
 }

@@ -54,7 +54,7 @@ function printMesh({ hosts, violins, networks, exit }: Status): void {
 function meshText(members: readonly HostRow[]): string {
   if (members.length === 1) return 'only this host; `violin invite` adds another'
   const counts = Array.from(
-    Map.groupBy(members, ({ state }) => state),
+    Map.groupBy(members, ({ state, hasNotStarted }) => (hasNotStarted ? 'not started' : state)),
     ([state, rows]) => `${rows.length} ${state}`
   )
   return `${members.length} hosts: ${counts.join(', ')}`

@@ -23,7 +23,9 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
     }
   },
   async func({ json = false }) {
-    const rows = (await this.service.hosts({})).filter(({ state }) => state !== 'left' && state !== 'revoked')
+    const rows = (await this.service.hosts({})).filter(
+      ({ state, hasNotStarted }) => !hasNotStarted && state !== 'left' && state !== 'revoked'
+    )
     const newest = rows
       .map(({ version }) => version ?? '')
       .reduce((a, b) => (compareVersions(a, b) < 0 ? b : a), '')

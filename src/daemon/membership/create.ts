@@ -1,4 +1,5 @@
 /** Creates the parts that admit and revoke hosts. */
+import { AdmittedHosts } from '../peers/admitted-hosts.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { Admins } from './admins.ts'
 import { CloneCheck } from './clone-check.ts'
@@ -16,6 +17,7 @@ type Needs = HostParts<'dir' | 'host' | 'records' | 'store' | 'mesh' | 'peers' |
 
 export interface Membership {
   readonly admins: Admins
+  readonly admittedHosts: AdmittedHosts
   readonly invites: Invites
   readonly joinTimes: JoinTimes
   readonly revocations: Revocations
@@ -28,11 +30,13 @@ export function createMembership(needs: Needs): Membership {
   const knownJoins = new KnownJoins(store, records.set, host.identity.host.publicKey)
   const joinTimes = new JoinTimes(needs)
   const admins = new Admins(needs)
-  const joinServer = new JoinServer({ ...needs, admins, knownJoins, joinTimes })
-  const revocations = new Revocations({ ...needs, joinServer, knownJoins })
+  const admittedHosts = new AdmittedHosts(needs)
+  const joinServer = new JoinServer({ ...needs, admins, admittedHosts, knownJoins, joinTimes })
+  const revocations = new Revocations({ ...needs, admittedHosts, joinServer, knownJoins })
   const corrections = new Corrections()
   return {
     admins,
+    admittedHosts,
     joinTimes,
     corrections,
     cloneCheck: new CloneCheck({ ...needs, corrections }),

@@ -12,6 +12,7 @@ import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
+import type { AdmittedHosts } from '../peers/admitted-hosts.ts'
 import type { Host } from '../peers/host.ts'
 import type { Admins } from './admins.ts'
 import type { KnownJoins } from './known-joins.ts'
@@ -21,6 +22,7 @@ import { type RenewalClientParts, requestRenewal } from './renewal-client.ts'
 
 export interface JoinServerParts extends RenewalClientParts {
   readonly admins: Admins
+  readonly admittedHosts: AdmittedHosts
   readonly host: Host
   readonly eventLog: EventLog
   readonly knownJoins: KnownJoins
@@ -174,6 +176,7 @@ export class JoinServer {
     const chain = verifyChain(bytes, host.identity.mesh, crypto)
     if (isInvalidChain(chain)) return
     this.#grants.add(chain, name ?? null, records.now)
+    this.#parts.admittedHosts.add(chain, name ?? null)
     eventLog.add('admitted', null, `${from} joined with an invite`)
   }
 }

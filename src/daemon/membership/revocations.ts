@@ -3,6 +3,7 @@ import { type Chain, hasAncestor } from '#core/admission/chain.ts'
 import { hostIdOf, isHostId, publicKeyOf } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
+import { findHost } from '#core/layout/placement/placement.ts'
 import type { Revoked } from '#api/results.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { isPermanentAdmin } from '#core/admission/promotion.ts'
@@ -17,6 +18,7 @@ import type { RecordSet } from '#core/records/set.ts'
 import type { HostRecord } from '#core/records/record.ts'
 import { signerOf } from '../local/crypto.ts'
 import { loadRootSeed } from '../local/identity.ts'
+import type { AdmittedHost, AdmittedHosts } from '../peers/admitted-hosts.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { notAdminError } from './admins.ts'
 import { revocationWarnings } from './revocation-warnings.ts'
@@ -30,6 +32,7 @@ export interface RevocationsParts extends HostParts<
 > {
   readonly peers: Pick<Peers, 'nameOf'>
   readonly joinServer: Pick<JoinServer, 'grantedChain'>
+  readonly admittedHosts: AdmittedHosts
   readonly knownJoins: KnownJoins
 }
 
@@ -56,11 +59,12 @@ export class Revocations {
    */
   async revoke(nameOrId: string, andBelow = false, dryRun = false, undo = false): Promise<Revoked> {
     const { host, records, joinServer, eventLog } = this.#parts
-    const { id, name } = this.#find(nameOrId)
+    const admitted = await this.#findAdmitted(nameOrId)
+    const { id, name } = admitted ?? this.#find(nameOrId)
     if (id === host.identity.id)
       throw new ViolinError('refused', 'a host cannot revoke itself', 'use `violin leave`')
     const key = publicKeyOf(id) as PublicKey
-    const chain = records.membership.chainOf(key) ?? joinServer.grantedChain(key)
+    const chain = records.membership.chainOf(key) ?? joinServer.grantedChain(key) ?? admitted?.chain ?? null
     const revoker = await this.#revoker(chain, name)
     const drafts = draftHostRevocation({ key, chain, andBelow, undo }, revoker, this.#knownHosts())
     const next = afterDrafts(drafts, revoker)
@@ -107,6 +111,23 @@ export class Revocations {
     await prepare()
     const draft = draftRevocation({ key: invite.subject, chain: invite, andBelow: false }, revoker)
     await this.#parts.records.publish(draft, revoker.signer)
+  }
+
+  /** Returns a host whose daemon has not started yet; null: the name means no such host. */
+  async #findAdmitted(nameOrId: string): Promise<AdmittedHost | null> {
+    const { records, admittedHosts } = this.#parts
+    const revokedAdmins = records.former.revokedHosts.filter(({ chain }) => chain?.role === 'admin')
+    const listed = [...records.membership.hostRecords(), ...revokedAdmins]
+    // A signed name outranks one that a member only reports.
+    if (listed.some(({ body }) => body.host === nameOrId || (body.name === nameOrId && !body.left)))
+      return null
+    const hosts = (await admittedHosts.list()).filter(({ id, name }) => id === nameOrId || name === nameOrId)
+    return hosts.length === 0
+      ? null
+      : findHost(
+          nameOrId,
+          hosts.map((one) => ({ ...one, left: false }))
+        )
   }
 
   #find(nameOrId: string): { readonly id: HostId; readonly name: string } {

@@ -4,6 +4,7 @@ import type { Chain } from '#core/admission/chain.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import type { AdmittedHost, AdmittedHosts } from '../peers/admitted-hosts.ts'
 import { accelerationOf } from '../peers/drivers.ts'
 import { type Host, hostBody, type HostState, localMembership } from '../peers/host.ts'
 import type { Loads } from '../peers/loads.ts'
@@ -18,6 +19,7 @@ interface HostRowParts {
   readonly records: Records
   readonly peers: Peers
   readonly loads: Loads
+  readonly admittedHosts: AdmittedHosts
   readonly frameContacts: FrameContacts
 }
 
@@ -28,6 +30,7 @@ export async function hosts({
   records,
   peers,
   loads,
+  admittedHosts,
   frameContacts
 }: HostRowParts): Promise<HostRow[]> {
   const self = host.identity.id
@@ -38,9 +41,10 @@ export async function hosts({
   if (!records.view.members.has(self))
     listed.push({ id: self, body: hostBody(host, records, unknownState), chain: host.chain })
   const ids = listed.map(({ id }) => id)
-  const [live, framesOnly] = await Promise.all([
+  const [live, framesOnly, admitted] = await Promise.all([
     loads.ofAll(ids.filter((id) => peers.isConnected(id) && !frameContacts.isLost(id))),
-    frameContacts.amongLost(ids)
+    frameContacts.amongLost(ids),
+    admittedHosts.list()
   ])
   const visibleState = (id: HostId): HostRow['state'] => {
     if (id === self && membership !== 'member') return membership
@@ -76,9 +80,18 @@ export async function hosts({
       membershipEndsAt: new Date(chain.endsAt).toISOString()
     }
   })
-  return rows.toSorted(
+  return [...rows, ...admitted.filter(({ id }) => !ids.includes(id)).map(admittedRow)].toSorted(
     (a, b) => Number(b.self) - Number(a.self) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
   )
+}
+
+function admittedRow({ id, name, chain }: AdmittedHost): HostRow {
+  return {
+    ...{ id, name, state: 'unknown', hasNotStarted: true, self: false, role: chain.role },
+    ...{ rttMs: null, via: null, load: null, memoryMiB: null, entities: null, version: null },
+    ...{ architecture: null, acceleration: null, membershipEndsAt: null, clockAheadMs: 0 },
+    ...{ hasUsers: false, draining: false, isAbsent: false, hasBackup: false }
+  }
 }
 
 /** State of this host if it has no record. */

@@ -93,7 +93,9 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const former = classes.find((one) => one.name === name)
     const exercise = await exerciseOf(service, file, flags, former)
     const taken = new Set([...own, ...classes.flatMap(({ students }) => students.map(({ copy }) => copy))])
-    const members = (await service.hosts({})).filter(({ state }) => state !== 'left')
+    const members = (await service.hosts({})).filter(
+      ({ state, hasNotStarted }) => state !== 'left' && !hasNotStarted
+    )
     const before = await withFormerHostIds(service, former?.students ?? [])
     const enrolled = withRoster({ name, exercise, students: before }, roster, taken)
     const stored = { ...enrolled, students: withHostIds(enrolled.students, members) }

@@ -102,7 +102,8 @@ function Member({ host, revoke }: MemberProps): VNode {
   )
 }
 
-function stateOf({ state, draining }: HostRow): string {
+function stateOf({ state, draining, hasNotStarted }: HostRow): string {
+  if (hasNotStarted) return 'not started'
   return `${state === 'displaced' ? 'no slot' : state}${draining ? ', draining' : ''}`
 }
 
