@@ -7464,6 +7464,9 @@ components:
             - revoked
             - suspect
             - unknown
+        hasNotStarted:
+          description: It has joined, but its daemon has never reached the mesh. Its state is `unknown`.
+          const: true
         self:
           type: boolean
         rttMs:
@@ -8424,6 +8427,9 @@ components:
             - unreachable
         reason:
           type: string
+        canEnter:
+          description: Its script has failed, but its machine accepts `exec`, `console` and `cp`.
+          const: true
         bootMs:
           anyOf:
             - type: number

@@ -13,6 +13,10 @@ export interface Tasks {
   join: [JoinOptions & { readonly token: string }, Joined]
   /** Replaces the identity of a clone. */
   rejoin: [JoinOptions & { readonly token: string }, Rejoined]
+  /** Fails unless `replace-mesh` is possible. `state` is the answer of the daemon; null: none runs. */
+  'sole-mesh': [{ readonly token: string; readonly state: StoredState | null }, SoleMesh]
+  /** Joins, and gives up a mesh that has only this host. */
+  'replace-mesh': [JoinOptions & { readonly token: string }, Rejoined]
   build: [{ readonly image: string; readonly own: object | null }, BuiltImage]
   kernel: [object, BuiltKernel]
   /** `path: null`: the standard input of the caller. */
@@ -89,6 +93,13 @@ export interface BackupOptions {
 export interface RestoreOptions extends Pick<FoundOptions, 'listen' | 'announce'> {
   readonly file: string
   readonly content: Recovery
+}
+
+/** What ends with a mesh that has only this host. */
+export interface SoleMesh {
+  readonly violins: readonly string[]
+  /** Whether it has kept files, shared folders or checkpoints. */
+  readonly hasFiles: boolean
 }
 
 export interface Rejoined extends Joined {

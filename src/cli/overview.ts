@@ -1,7 +1,7 @@
-/** The lists of commands in `violin help`: those of daily work, of one topic, or all. */
+/** The lists of commands in `violin help`: the main ones, those of one topic, or all. */
 import { emphasis, line, lines, styled, type Styled } from '#terminal/print.ts'
 
-const dailyVerbs = 'up down status show exec console logs cp link capture ui doctor'
+const mainVerbs = 'up down status show exec console logs cp link capture ui doctor invite join demo'
 
 /** No topic has the name of a command, because `violin help` takes both. */
 const topics: ReadonlyMap<string, readonly [title: string, verbs: string]> = new Map([
@@ -31,16 +31,15 @@ const intro = 'violin: virtual internetworks on a mesh of ordinary hosts\n\n'
 const outro = `
 More: violin help COMMAND, violin help TOPIC, violin --help --all
 Topics: ${[...topics.keys()].join(' ')}
-
-Every command takes --help, --dir DIR (the host's folder; else $VIOLIN_DIR) and
---debug; most take --json.
+All take --dir DIR (the host's folder, or $VIOLIN_DIR) and --debug; most --json
 Start with: violin up FILE
 `
 
 /** Returns the list of commands that the arguments ask for; null: they ask for none. */
 export async function overview(args: readonly string[]): Promise<Styled | null> {
   const rest = args.filter((arg) => !['help', '--help', '-h'].includes(arg))
-  if (rest.length === 0) return styled(lines(intro), await section(['Daily work', dailyVerbs]), lines(outro))
+  if (rest.length === 0)
+    return styled(lines(intro), await section(['Main commands', mainVerbs]), lines(outro))
   if (['--all', '--help-all', '-H'].includes(rest.join(' ')))
     return styled(lines(intro), ...(await Promise.all(Array.from(topics.values(), section))), lines(outro))
   const topic = rest.length < args.length ? topics.get(rest.join(' ')) : undefined

@@ -18,7 +18,7 @@ import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { markMeshSockets } from './local/bypass.ts'
 import { folderState } from './doctor/folder.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
-import { replaceIdentity } from './membership/new-identity.ts'
+import { cloneOptions, replaceIdentity } from './recovery/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
 import { listFirst } from '#core/base/list-first.ts'
 
@@ -28,6 +28,7 @@ const noRestartStatus = 78
 const founding = z.strictObject({
   name: z.string().optional(),
   listen: z.array(z.string()).optional(),
+  anyPort: z.boolean().optional(),
   announce: z.array(z.string()).optional(),
   networkKey: z.string().max(4_096).optional()
 })
@@ -62,14 +63,27 @@ const restoring = founding.pick({ listen: true, announce: true }).extend({ file:
 
 /** Tasks import the API's schemas and the daemon's parts only if they need them, so that the others start quickly. */
 const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]> } = {
-  init: async (dir) => foundMesh(dir, await options(founding.extend({ anyPort: z.boolean().optional() }))),
+  init: async (dir) => foundMesh(dir, await options(founding)),
   id: prepareJoin,
   join: (dir) => options(joining).then(({ token, ...rest }) => joinMesh(dir, token, rest)),
   async rejoin(dir) {
     const { token, ...rest } = await options(joining)
     await resumeGuard(dir)
     const { trashCloneFiles } = await import('./recovery/clone-files.ts')
-    return replaceIdentity(dir, token, rest, () => trashCloneFiles(dir))
+    return replaceIdentity(dir, token, await cloneOptions(dir, rest), () => trashCloneFiles(dir))
+  },
+  async 'sole-mesh'(dir) {
+    const { storedState } = await import('#api/requests.ts')
+    const { describeSoleMesh } = await import('./recovery/sole-mesh.ts')
+    const { token, state } = await options(
+      joining.pick({ token: true }).extend({ state: storedState.nullable() })
+    )
+    return describeSoleMesh(dir, token, state)
+  },
+  async 'replace-mesh'(dir) {
+    const { token, ...rest } = await options(joining)
+    const { replaceSoleMesh } = await import('./recovery/sole-mesh.ts')
+    return replaceSoleMesh(dir, token, rest)
   },
   build: (dir) => options(building).then(({ image, own }) => buildImage(dir, image, own)),
   kernel: buildKernelImage,

@@ -76,7 +76,7 @@ describe('an invite', () => {
 
   it('has a QR code at a terminal', async () => {
     const { stdout } = await onTerminal(bench, ['invite'], '')
-    assert.match(stdout, /▄[\s\S]*\nviolin join token-1-member\r?\n$/)
+    assert.match(stdout, /▄[\s\S]*\nviolin join --start token-1-member\r?\n$/)
   })
 
   it('is read from an argument, a file, standard input or the environment', async () => {

@@ -167,7 +167,8 @@ describe('the output', () => {
   it('without arguments is an overview of the daily commands', async () => {
     const { stdout, status } = await runViolin([])
     assert.equal(status, 0)
-    for (const verb of ['up', 'down', 'exec']) assert.match(stdout, new RegExp(`^  ${verb} `, 'm'))
+    for (const verb of ['up', 'down', 'exec', 'invite', 'join', 'demo'])
+      assert.match(stdout, new RegExp(`^  ${verb} `, 'm'))
     assert.equal((await runViolin(['--help'])).stdout, stdout)
   })
 

@@ -293,7 +293,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await page.click('text=Copy token')
     await page.waitForSelector('text=Copied')
     const token = await page.evaluate<string>('navigator.clipboard.readText()')
-    assert.equal(await page.innerText('.token code'), `violin join ${token}`)
+    assert.equal(await page.innerText('.token code'), `violin join --start ${token}`)
     await service.cancelInvite({ token })
     assert.deepEqual(await openUses(), [])
     await page.click('[aria-label="Revoke s2"]')

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { isAbsence, isServing } from '#api/client.ts'
 import type { About } from '#api/results.ts'
-import type { JoinOptions } from '#api/tasks.ts'
+import type { JoinOptions, Rejoined } from '#api/tasks.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isNumbered } from '#core/base/name.ts'
 import { findProcess, kill, waitForExit } from '#process/process-id.ts'
@@ -72,6 +72,21 @@ export async function joinMesh(
   if (repeated !== true) reportLine(`${name} joined the mesh`)
   await ensureDaemon(context)
   await warnOfOtherName(context, options)
+}
+
+/** Stops the daemon, and joins as a new host. After a failure the former host runs as before. Throws ViolinError. */
+export async function replaceHost(
+  context: Context,
+  task: 'rejoin' | 'replace-mesh',
+  options: JoinOptions & { readonly token: string }
+): Promise<Rejoined> {
+  const wasRunning = await stopDaemon(context)
+  try {
+    return await withProgressLine('contacting members of the mesh', runDaemonTask(task, context.dir, options))
+  } catch (error: unknown) {
+    if (wasRunning) await startDaemon(context.dir)
+    throw error
+  }
 }
 
 /** Starts the service of a host that `init` or `join` has created, if it has one. Throws ViolinError `not-running`. */

@@ -86,7 +86,7 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
     })
     if (flags.json === true) return printJson(created)
     if (!process.stdout.isTTY) return printLine(created.token)
-    const command = `violin join ${created.token}`
+    const command = `violin join --start ${created.token}`
     qrcode.generate(created.token, { small: true }, (picture) => {
       const rows = picture.split('\n').length + Math.ceil(command.length / columnsOf(process.stdout)) + 3
       if (rows <= (process.stdout.rows || rows)) report(lines(`${picture}\n`))

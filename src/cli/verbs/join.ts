@@ -1,10 +1,12 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { isServing } from '#api/client.ts'
+import type { Joined, JoinOptions } from '#api/tasks.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
-import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { paragraph, printJson, printLine, report } from '#terminal/print.ts'
+import { confirm, type Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
-import { startNewHost } from '../base/setup.ts'
+import { ensureDaemon, replaceHost, startNewHost } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
 import {
   viaFlag,
@@ -14,9 +16,12 @@ import {
   newHostFlags,
   switchFlag
 } from '../base/flags.ts'
+import { typedCommand } from '../host/typed-command.ts'
 
 interface Flags extends NewHostFlags {
   readonly via?: readonly string[]
+  readonly start?: boolean
+  readonly yes?: boolean
   readonly id?: boolean
 }
 
@@ -24,13 +29,15 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
   docs: {
     brief: 'Join a mesh with an invite',
     fullDescription:
-      'If another host has the name, this host gets it with a number. Repeating the command with the same invite changes nothing.'
+      'If another host has the name, this host gets it with a number. Repeating the command with the same invite changes nothing. If this host is the only one of another mesh, the command offers to give that mesh up once the invite is accepted. Its VIOLINs then end, and their kept files go to the trash.'
   },
   parameters: {
     flags: {
+      start: switchFlag('Also choose a free port, and start the daemon'),
       ...newHostFlags,
       ...viaFlag,
       id: switchFlag('Only print the id of this host, for `violin invite --for`'),
+      yes: switchFlag('Give up a mesh that has only this host, without asking'),
       ...jsonFlag
     },
     positional: {
@@ -45,25 +52,59 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
       ]
     }
   },
-  async func({ json, id: onlyId, 'network-key': networkKey, ...options }, token) {
+  async func({ json, start = false, yes = false, id: onlyId, 'network-key': networkKey, ...options }, token) {
     if (onlyId === true) {
       const identity = await runDaemonTask('id', this.dir, {})
       if (json === true) printJson(identity)
       else printLine(identity.id)
       return
     }
-    const joinOptions = { token: await readToken(token), ...options, ...networkKeyOption(networkKey) }
+    const joinOptions = {
+      token: await readToken(token),
+      anyPort: start,
+      ...options,
+      ...networkKeyOption(networkKey)
+    }
     const joined = await withProgressLine(
       'contacting members of the mesh',
       runDaemonTask('join', this.dir, joinOptions)
-    )
-    await startNewHost(this.dir)
+    ).catch((error: unknown) => {
+      if (errorData(error).code !== 'already-initialised') throw error
+      return replaceMesh(this, joinOptions, yes)
+    })
+    await (start ? ensureDaemon(this) : startNewHost(this.dir))
     const isRunning = await isServing(this.dir)
     const { name } = isRunning
       ? await withProgressLine('fetching the records of the mesh', this.service.finishJoin({}))
       : joined
     if (json === true) return printJson({ ...joined, name })
     printLine(`${name} (${joined.id}) ${joined.repeated === true ? 'has already joined' : 'joined'} the mesh`)
-    if (!isRunning) printLine('next: run `violin daemon`')
+    const next = process.stdout.isTTY ? `${typedCommand(this.dir)} daemon --detach` : 'violin daemon'
+    if (!isRunning) printLine(`next: run \`${next}\``)
   }
 })
+
+/** Joins in place of a mesh that has only this host, if the user agrees. Throws ViolinError. */
+async function replaceMesh(
+  context: Context,
+  options: JoinOptions & { readonly token: string },
+  yes: boolean
+): Promise<Joined> {
+  const { dir, service } = context
+  const state = (await isServing(dir)) ? await service.storedState({}) : null
+  const { violins, hasFiles } = await runDaemonTask('sole-mesh', dir, { token: options.token, state })
+  const effect = `ends ${violins.join(', ') || 'no VIOLIN'}${hasFiles ? ', and moves kept files to the trash for up to 7 days' : ''}`
+  if (!yes && !process.stdin.isTTY)
+    throw new ViolinError(
+      'already-initialised',
+      `${dir} already contains a host`,
+      `use another folder (--dir), or give up its mesh with --yes, which ${effect}`
+    )
+  const notify = (text: string): void => report(paragraph(text, process.stderr))
+  notify(`This host has a mesh of its own, with no other host. Giving it up ${effect}.`)
+  await confirm('Give it up, and join?', yes)
+  const { trashed, formerKeys, ...joined } = await replaceHost(context, 'replace-mesh', options)
+  for (const text of [...trashed, `the keys of the former mesh are in ${formerKeys}`]) notify(text)
+  if (state !== null) await ensureDaemon(context)
+  return joined
+}

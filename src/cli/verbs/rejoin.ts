@@ -1,9 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { runDaemonTask } from '#client/base/program.ts'
-import { startDaemon, stopDaemon } from '../base/setup.ts'
+import { replaceHost, startDaemon } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
 import {
   viaFlag,
@@ -42,18 +40,7 @@ export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Con
   async func({ json, yes = false, 'network-key': networkKey, ...options }, text) {
     const token = await readToken(text)
     await confirm(`replace the host in ${this.dir}, and stop its machines?`, yes)
-    const wasRunning = await stopDaemon(this)
-    const rejoining = runDaemonTask('rejoin', this.dir, {
-      token,
-      ...options,
-      ...networkKeyOption(networkKey)
-    })
-    const joined = await withProgressLine('contacting members of the mesh', rejoining).catch(
-      async (error: unknown) => {
-        if (wasRunning) await startDaemon(this.dir)
-        throw error
-      }
-    )
+    const joined = await replaceHost(this, 'rejoin', { token, ...options, ...networkKeyOption(networkKey) })
     await startDaemon(this.dir)
     if (json === true) return printJson(joined)
     printLine(`${joined.name} (${joined.id}) joined the mesh as a new host`)

@@ -60,17 +60,27 @@ export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
 }
 
+interface Disk {
+  readonly freeBytes: number
+  readonly totalBytes: number
+}
+
+export function hasRoomForTrash({ freeBytes, totalBytes }: Disk): boolean {
+  return (
+    freeBytes - reservedDiskMiB * 2 ** 20 >= Math.min(totalBytes * headroom.share, headroom.maxMiB * 2 ** 20)
+  )
+}
+
 /** Returns the next item to delete for space, the oldest; undefined: none. `neededBytes`: a write that is about to begin. */
 export function nextEviction(
   items: readonly TrashItem[],
-  disk: { readonly freeBytes: number; readonly totalBytes: number },
+  disk: Disk,
   neededBytes: number
 ): TrashItem | undefined {
   const spare = disk.freeBytes - reservedDiskMiB * 2 ** 20
   // A write that fails anyway must not empty the trash.
   const canFit = items.reduce((sum, { bytes }) => sum + bytes, spare) >= neededBytes
-  const least = Math.min(disk.totalBytes * headroom.share, headroom.maxMiB * 2 ** 20)
-  return spare >= Math.max(least, canFit ? neededBytes : 0)
+  return hasRoomForTrash(disk) && spare >= (canFit ? neededBytes : 0)
     ? undefined
     : items.toSorted((a, b) => a.at - b.at)[0]
 }

@@ -40,8 +40,7 @@ const maxBusyPauseMs = 5_000
 export async function foundMesh(dir: string, options: FoundOptions): Promise<Founded> {
   await assertNotInitialised(dir)
   const name = nameOf(options.name)
-  const listen =
-    options.anyPort === true && options.listen === undefined ? await freeListen() : listenOf(options.listen)
+  const listen = await chooseListen(options)
   const announce = parseEndpoints(options.announce)
   const networkKey =
     options.networkKey === undefined
@@ -100,8 +99,8 @@ export async function joinMesh(dir: string, text: string, options: JoinOptions):
   }
 }
 
-async function createMember(dir: string, token: Token, text: string, options: JoinOptions): Promise<Joined> {
-  await assertNotInitialised(dir)
+/** Throws ViolinError `token-expired`. */
+export function assertNotExpired(token: Token): void {
   if (token.invite.redeemBy + clockToleranceMs < Date.now()) {
     throw new ViolinError(
       'token-expired',
@@ -109,11 +108,16 @@ async function createMember(dir: string, token: Token, text: string, options: Jo
       'ask an admin of the mesh for a new invite'
     )
   }
+}
+
+async function createMember(dir: string, token: Token, text: string, options: JoinOptions): Promise<Joined> {
+  await assertNotInitialised(dir)
+  assertNotExpired(token)
   const wanted = nameOf(options.name)
   const givenKey = options.networkKey === undefined ? null : await readNetworkKey(options.networkKey)
   const networkKey = resolveNetworkKey(token, givenKey, crypto)
   if (networkKey instanceof ViolinError) throw networkKey
-  const listen = listenOf(options.listen)
+  const listen = await chooseListen(options)
   const announce = parseEndpoints(options.announce)
   const addresses = [...parseEndpoints(options.via), ...token.addresses]
   const { hostSeed, answer, through, address } = await withJoinKey(dir, async (seed) => {
@@ -231,6 +235,10 @@ export function parseEndpoints(texts: readonly string[] = []): readonly string[]
       'write it as 203.0.113.5:4780, [2001:db8::5]:4780 or office.example.org'
     )
   })
+}
+
+async function chooseListen({ anyPort, listen }: FoundOptions): Promise<readonly string[]> {
+  return anyPort === true && listen === undefined ? freeListen() : listenOf(listen)
 }
 
 /** Returns the addresses of `--listen`, or the default ones. Throws ViolinError `usage`. */

@@ -65,7 +65,7 @@ async function checkTarget(file: string, force: boolean): Promise<string> {
 }
 
 /** Reads the store of a host whose daemon does not run. */
-async function readStore(dir: string, identity: Identity): Promise<StoredState> {
+export async function readStore(dir: string, identity: Identity): Promise<StoredState> {
   const folder = join(dir, 'store')
   if (!existsSync(folder) && !existsSync(join(dir, 'identity', restoredName)))
     return { entries: [], violins: [] }

@@ -1,15 +1,16 @@
-/** Moves the files of a clone's machines to the trash. They can be newer than those of the original. */
+/** Moves the files of a replaced host to the trash. Those of a clone can be newer than those of the original. */
 import { join } from 'node:path'
 import { silentLog } from '#core/base/log.ts'
 import type { TrashContent } from '#core/files/trash.ts'
+import type { MeshView } from '#core/records/view.ts'
 import { sharedNamePattern } from '#slice/shared-name.ts'
 import { namesIn, readManifest } from '../files/checkpoints/store.ts'
 import { storedViolins } from '../files/last-runs.ts'
 import { originOf, Trash } from '../files/trash.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 
-/** Returns the events of the trash. Its items have the id of their VIOLIN as its name. No daemon may run. */
-export async function trashCloneFiles(dir: string): Promise<string[]> {
+/** Returns the events of the trash. A VIOLIN that `violins` lacks is named by its id. No daemon may run. */
+export async function trashCloneFiles(dir: string, violins?: MeshView['violins']): Promise<string[]> {
   const events: string[] = []
   const [kept, checkpoints] = [join(dir, 'kept'), join(dir, 'checkpoints')]
   const trash = new Trash({
@@ -21,7 +22,7 @@ export async function trashCloneFiles(dir: string): Promise<string[]> {
   try {
     for (const violin of new Set([...storedViolins(kept), ...storedViolins(checkpoints)])) {
       const [files, parts] = [keptFilesFolder(kept, violin), join(checkpoints, violin)]
-      const origin = originOf(violin, undefined)
+      const origin = originOf(violin, violins?.get(violin))
       for (const name of namesIn(files)) {
         const content = contentOf(name)
         if (content !== null) await trash.put({ folder: files, name }, origin, content)

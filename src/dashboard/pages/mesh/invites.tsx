@@ -121,11 +121,11 @@ function Token({ token }: { readonly token: string }): VNode {
   return (
     <div class="token">
       <p>Run this on the joining host. The token is a secret, and is shown only now.</p>
-      <code class="command" ref={line}>{`violin join ${token}`}</code>
+      <code class="command" ref={line}>{`violin join --start ${token}`}</code>
       <div class="buttons">
         <span role="status">{result}</span>
         <button onClick={() => copy(token)}>Copy token</button>
-        <button onClick={() => copy(`violin join ${token}`)}>Copy command</button>
+        <button onClick={() => copy(`violin join --start ${token}`)}>Copy command</button>
       </div>
     </div>
   )

@@ -1,15 +1,20 @@
-/** Replaces the identity of a clone. Nothing is signed or sent with the copied keys, so the original is not affected. */
+/**
+ * Replaces the identity of a clone, or of the only host of a mesh. Nothing is signed or sent with the former keys, so the
+ * original of a clone is not affected.
+ */
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { JoinOptions, Rejoined } from '#api/tasks.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { renameDurably } from '#process/durable.ts'
+import { waitForExit } from '#process/process-id.ts'
 import { openOrRepair } from '#store/level.ts'
 import { eventsFolderName, loadIdentity } from '../local/identity.ts'
 import { pendingJoinsName } from '../local/pending-joins-file.ts'
-import { joinMesh, nameOf } from './founding.ts'
+import { readJail } from '../slices/start.ts'
+import { joinMesh, nameOf } from '../membership/founding.ts'
 
 /** The state of the former host. The next daemon ends the leases in `doors`, and removes the names from the hosts file. */
 const formerState = [
@@ -24,6 +29,18 @@ const formerState = [
   pendingJoinsName
 ]
 
+/** Time for machines to write their kept files and shut down. */
+const sliceEndMs = 30_000
+
+/** Returns the options with which a clone joins its mesh again. Throws ViolinError `name-taken`. */
+export async function cloneOptions(dir: string, options: JoinOptions): Promise<JoinOptions> {
+  const { name, listen } = await loadIdentity(dir)
+  if (nameOf(options.name) === name)
+    throw new ViolinError('name-taken', `the original is named ${name}`, 'choose another name with --name')
+  const networkKey = join(dir, 'identity', 'network.key')
+  return { listen, ...(existsSync(networkKey) && { networkKey }), ...options }
+}
+
 /** Joins with new keys, and changes the folder only if that succeeds. No daemon may run. Throws ViolinError. */
 export async function replaceIdentity(
   dir: string,
@@ -31,25 +48,14 @@ export async function replaceIdentity(
   options: JoinOptions,
   trashFiles: () => Promise<string[]>
 ): Promise<Rejoined> {
-  const former = await loadIdentity(dir)
-  const name = nameOf(options.name)
-  if (name === former.name)
-    throw new ViolinError('name-taken', `the original is named ${name}`, 'choose another name with --name')
   // Fails while a daemon has the store's lock.
   await (await openOrRepair(join(dir, 'store'))).store.close()
-  const networkKey = join(dir, 'identity', 'network.key')
   const staging = await mkdtemp(join(dir, 'identity.next-'))
-  const joined = await joinMesh(staging, token, {
-    ...options,
-    name,
-    listen: options.listen ?? former.listen,
-    networkKey: options.networkKey ?? (existsSync(networkKey) ? networkKey : undefined)
-  }).catch(async (error: unknown) => {
+  const joined = await joinMesh(staging, token, options).catch(async (error: unknown) => {
     await rm(staging, { recursive: true, force: true })
     throw error
   })
-  // A slice ends when its folder is removed.
-  await discardGuestFiles(join(dir, 'slices'))
+  await endSlices(join(dir, 'slices'))
   const trashed = await trashFiles()
   // First, so that an interruption never leaves the new keys with the records of the former host.
   for (const folder of formerState) await discardGuestFiles(join(dir, folder))
@@ -59,4 +65,15 @@ export async function replaceIdentity(
   await renameDurably(join(staging, 'identity'), join(dir, 'identity'))
   await rm(staging, { recursive: true, force: true })
   return { ...joined, formerKeys, trashed }
+}
+
+async function endSlices(folder: string): Promise<void> {
+  const homes = existsSync(folder) ? await readdir(folder) : []
+  const jails = await Promise.all(homes.map((home) => readJail(join(folder, home))))
+  // A slice ends when its folder is removed.
+  await discardGuestFiles(folder)
+  await waitForExit(
+    jails.filter((jail) => jail !== null),
+    sliceEndMs
+  )
 }
