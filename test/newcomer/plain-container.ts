@@ -3,10 +3,10 @@
  * calls itself, because a minimal system has neither `mount` nor `ip`.
  */
 import { existsSync } from 'node:fs'
-import { getSystemErrorName } from 'node:util'
 import koffi from 'koffi'
 import { encodeFilter, type Instruction } from '#process/confinement/seccomp.ts'
 import { programPath } from '#process/programs.ts'
+import { call } from './libc.ts'
 
 const capabilities = [
   ...['chown', 'dac_override', 'fowner', 'fsetid', 'kill', 'setgid', 'setuid', 'setpcap'],
@@ -17,24 +17,14 @@ const denied = {
   ...{ unshare: 272, setns: 308, mount: 165, umount2: 166, pivot_root: 155 },
   ...{ bpf: 321, io_uring_setup: 425, pidfd_getfd: 438, kcmp: 312 }
 }
-const libc = koffi.load(null)
 
-if (!process.env['KEEP_NET']) raiseLoopback()
+if (!process.env['KEEP_NET']) await import('./raise-loopback.ts')
 mountAsDocker()
 installFilter(encodeFilter(dockerFilter()))
 const bounds = ['-all', ...capabilities.map((name) => `+${name}`)].join()
 // The command would inherit that Node ignores these signals.
 const command = ['env', '--default-signal=PIPE,XFSZ', ...process.argv.slice(2)]
 process.execve?.(programPath('setpriv'), ['setpriv', '--bounding-set', bounds, '--inh-caps=-all', ...command])
-
-function raiseLoopback(): void {
-  const [AF_INET, SOCK_DGRAM, SOCK_CLOEXEC, SIOCSIFFLAGS, IFF_UP] = [2, 2, 0x80000, 0x8914, 1]
-  const ifreq = Buffer.alloc(40)
-  ifreq.write('lo')
-  ifreq.writeUInt16LE(IFF_UP, 16)
-  const socket = call('int socket(int, int, int)', AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)
-  call('int ioctl(int, long, void *)', socket, SIOCSIFFLAGS, ifreq)
-}
 
 function mountAsDocker(): void {
   const [MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND] = [1, 2, 4, 8, 32, 4096]
@@ -85,10 +75,4 @@ function installFilter(filter: Uint8Array): void {
   koffi.struct('sock_fprog', { length: 'ushort', filter: 'uint8_t *' })
   const program = { length: filter.length / 8, filter }
   call('int prctl(int, long, sock_fprog *)', PR_SET_SECCOMP, SECCOMP_MODE_FILTER, program)
-}
-
-function call(prototype: string, ...args: readonly unknown[]): number {
-  const result = libc.func(prototype)(...args) as number
-  if (result < 0) throw new Error(`${prototype} fails: ${getSystemErrorName(-koffi.errno())}`)
-  return result
 }

@@ -1,5 +1,8 @@
 /** Keeps tests away from the real network. */
 import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+
+const raiseLoopback = [process.execPath, join(import.meta.dirname, '../newcomer/raise-loopback.ts')]
 
 /**
  * Returns the start of a command line that runs a program in a new network namespace with only the loopback interface.
@@ -10,8 +13,8 @@ import { spawnSync } from 'node:child_process'
 export function offlineLauncher(user: readonly string[], ...namespaces: readonly string[]): string[] {
   const [keep, drop] =
     user.length > 0 ? [['--keep-caps'], 'setpriv --inh-caps=-all --ambient-caps=-all'] : [[], '']
-  const script = `ip link set lo up && exec ${drop} "$@"`
-  return ['unshare', ...user, ...keep, '--net', ...namespaces, 'sh', '-c', script, 'sh']
+  const script = `{ ip link set lo up 2>/dev/null || "$1" "$2"; } && shift 2 && exec ${drop} "$@"`
+  return ['unshare', ...user, ...keep, '--net', ...namespaces, 'sh', '-c', script, 'sh', ...raiseLoopback]
 }
 
 /** Returns the launcher for this user; empty: it cannot create namespaces, and the tests that need them are skipped. */
