@@ -6,8 +6,9 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { needs, program } from '../abilities.ts'
 import { findChange } from './change.ts'
-import { changeBudgetSeconds, choose } from './choice.ts'
+import { changeBudgetSeconds, choose, shareSeconds } from './choice.ts'
 import { durationOf, readDurations, Stopwatch } from './durations.ts'
+import { groups } from './groups.ts'
 import { type Job, listJobs, quickGroup } from './jobs.ts'
 
 const [jobs, durations] = [listJobs(), readDurations()]
@@ -18,6 +19,45 @@ const names = (some: readonly Job[]): string[] => some.map(({ name }) => name).t
 test('a changed source selects its whole group, and no other', () => {
   const { forChange } = chooseFor(['src/core/election/election.ts', 'docs/guides/links.md'])
   assert.deepEqual(names(forChange), names(jobs.filter(({ group }) => group === 'forwarding')))
+})
+
+const roleTests = 'e2e/sharing e2e/trust e2e/rights e2e/rights-own upgrade/roles upgrade/sharing'
+for (const [area, pattern, tests] of [
+  ['consent', 'src/**/*consent*', roleTests],
+  ['sharing', 'src/{core/records/sharing/*,daemon/share/*,cli/verbs/share.ts}', roleTests],
+  ['revocation', 'src/**/{revocation/*,*revo[ck]*.ts}', 'e2e/revocation daemon/revocation e2e/trust'],
+  ['checkpoints', 'src/**/{checkpoints/*,checkpoint*.ts}', 'e2e/checkpoint e2e/copies qemu/checkpoint'],
+  [
+    'the packet filter',
+    'src/{frame/filter/*,core/access/*,slice/**/lan-filter.ts}',
+    'e2e/access-rules e2e/access-devices e2e/site-to-site slice/forwarder/access net/devices'
+  ]
+] as const)
+  test(`a change of ${area} selects its slow tests, in one file and in all`, () => {
+    const sources = globSync(pattern)
+    for (const files of [...sources.map((source) => [source]), sources]) {
+      const chosen = names(chooseFor(files).forChange)
+      for (const name of tests.split(' '))
+        assert.ok(chosen.includes(`test/${name}.test.ts`), `${files.join()} misses ${name}`)
+    }
+  })
+
+test('no budget drops a test of the only group that changes, unless it emulates whole computers', () => {
+  for (const [name, { sources }] of Object.entries(groups)) {
+    if (sources.length === 0 || ['qemu', 'systems'].includes(name)) continue
+    assert.deepEqual(names(chooseFor([...sources]).leftOut.filter(({ group }) => group === name)), [])
+  }
+})
+
+test('a long job of the rotation does not prolong a change of everything', () => {
+  const files = Object.values(groups).flatMap(({ sources }) => sources.slice(0, 1))
+  const { shares } = chooseFor([]).rotation
+  for (let number = 0; number < shares; number++) {
+    const costs = chooseFor(files, number).rotation.jobs.map(
+      ({ name }) => durationOf(name, durations).costSeconds
+    )
+    assert.ok(costs.reduce((sum, cost) => sum + cost, 0) <= shareSeconds)
+  }
 })
 
 test('a changed test selects its group, and a shared part the groups of its folder', () => {

@@ -2,11 +2,14 @@
 import { dirname } from 'node:path'
 import { durationOf, type Durations } from './durations.ts'
 import { groupOfSource, type Job, quickGroup } from './jobs.ts'
+import { testsOfSubject } from './subjects.ts'
 
-/** Most time for the jobs of a change. With the other steps, a change of everything then stays below 70 minutes. */
-export const changeBudgetSeconds: number = 30 * 60
+/** Most time for the jobs of one area. Only the emulated machines of `qemu` and `systems` take longer. */
+const areaBudgetSeconds: number = 40 * 60
+/** Most time for the other jobs of a change. With the other steps, a change of everything stays below 40 minutes. */
+export const changeBudgetSeconds: number = 9 * 60
 /** Usual time of a share of the rotation. */
-export const shareSeconds: number = 7 * 60
+export const shareSeconds: number = 4 * 60
 
 export interface Change {
   /** Paths of the changed files. */
@@ -22,20 +25,34 @@ export interface Choice {
   readonly leftOut: readonly Job[]
 }
 
+/** The area of a change has the jobs that each of its sources selects, by its group or its subject. */
 export function choose(all: readonly Job[], durations: Durations, { files, number }: Change): Choice {
   const jobs = all.filter(({ group }) => group !== quickGroup)
   const cost = ({ name }: Job): number => durationOf(name, durations).costSeconds
   const touched = new Set(files.flatMap((file) => groupsOf(file, all)))
   touched.delete(quickGroup)
-  // Changed tests come first, then the cheapest: those give the most checks within the budget.
+  const sources = files
+    .map((file) => ({ group: groupOfSource(file), tests: testsOfSubject(file, jobs) }))
+    .filter(({ group }) => group !== null)
+  const ofSubjects = new Set(sources.flatMap(({ tests }) => tests))
+  const rank = (job: Job): number => (files.includes(job.name) ? 0 : ofSubjects.has(job) ? 1 : 2)
+  // The cheapest jobs give the most checks within a budget.
   const wanted = jobs
-    .filter(({ group }) => touched.has(group))
-    .toSorted((a, b) => Number(files.includes(b.name)) - Number(files.includes(a.name)) || cost(a) - cost(b))
-  let spentSeconds = 0
-  const forChange = wanted.filter((job) => (spentSeconds += cost(job)) <= changeBudgetSeconds)
+    .filter((job) => touched.has(job.group) || ofSubjects.has(job))
+    .toSorted((a, b) => rank(a) - rank(b) || cost(a) - cost(b))
+  const { ofArea = [], others = [] } = Object.groupBy(wanted, (job) =>
+    sources.length > 0 && sources.every(({ group, tests }) => group === job.group || tests.includes(job))
+      ? 'ofArea'
+      : 'others'
+  )
+  const forChange = [...within(areaBudgetSeconds, ofArea, cost), ...within(changeBudgetSeconds, others, cost)]
   const shares = divide(jobs, cost)
   const share = number % shares.length
-  const rotating = (shares[share] ?? []).filter((job) => !forChange.includes(job))
+  // A single job can take several times as long as a share. It waits for a change that leaves time.
+  const maxJobSeconds = forChange.length < wanted.length ? shareSeconds : Infinity
+  const rotating = (shares[share] ?? []).filter(
+    (job) => !forChange.includes(job) && cost(job) <= maxJobSeconds
+  )
   return {
     touchedGroups: [...touched].toSorted(),
     forChange,
@@ -53,6 +70,18 @@ function groupsOf(file: string, jobs: readonly Job[]): string[] {
     ? ({ name }: Job) => name === file
     : ({ name }: Job) => name.startsWith(`${dirname(file)}/`)
   return jobs.filter(isAffected).map(({ group }) => group)
+}
+
+/** Returns the jobs that fit into a time, in their order. */
+function within(seconds: number, jobs: readonly Job[], cost: (job: Job) => number): Job[] {
+  const taken: Job[] = []
+  let leftSeconds = seconds
+  for (const job of jobs) {
+    if (cost(job) > leftSeconds) continue
+    taken.push(job)
+    leftSeconds -= cost(job)
+  }
+  return taken
 }
 
 /** Divides jobs into shares of about the same cost. */
