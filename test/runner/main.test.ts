@@ -1,7 +1,7 @@
 /** Runs the runner in a checkout that has a single test file. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -24,6 +24,14 @@ test('the exit status is 1 if a test fails, and in CI also if one lacks an abili
   assert.equal(statusOf("test('a', () => { throw new Error() })"), 1)
   assert.equal(statusOf(lacking), 0)
   assert.equal(statusOf(lacking, { CI: 'true' }), 1)
+})
+
+test('a run lists the files that lacked an ability', () => {
+  const listed = ["test('a', { skip: 'needs wings (grow some)' })", "test('a')"].map((text) => {
+    statusOf(text)
+    return readFileSync(join(checkout, '.scratch/tests/incomplete.txt'), 'utf8')
+  })
+  assert.deepEqual(listed, ['test/core/some.test.ts', ''])
 })
 
 test('a path names tests in any spelling, and an unknown one is refused', () => {

@@ -6,14 +6,15 @@
  * Without names it runs the quick tests, or with `--all` every job. `--install` installs the packages that groups need.
  * `--record` stores how long the jobs took.
  */
+import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { readDurations, writeDurations } from './durations.ts'
 import { groups } from './groups.ts'
 import { type Job, jobsNamed, listJobs, quickGroup } from './jobs.ts'
 import { prepare } from './prepare.ts'
-import { runAll } from './run.ts'
-import { summarize } from './summary.ts'
+import { logFolder, runAll } from './run.ts'
+import { incompleteJobs, summarize } from './summary.ts'
 
 const flag = { type: 'boolean', default: false } as const
 const { values, positionals } = readArguments()
@@ -36,6 +37,8 @@ if (values.record) {
   const names = jobs.map(({ name }) => name)
   writeDurations(names, new Map([...durations, ...measured]))
 }
+// CI runs these again after it has installed their programs.
+writeFileSync(`${logFolder}/incomplete.txt`, incompleteJobs(results).join('\n'))
 const { lines, isPassed } = summarize(results, !['', 'false', '0'].includes(process.env['CI'] ?? ''))
 console.log(lines.join('\n'))
 process.exitCode = isPassed ? 0 : 1

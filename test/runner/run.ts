@@ -9,7 +9,7 @@ import { type Job, quickGroup, runsAlone } from './jobs.ts'
 import type { Meshes } from './meshes.ts'
 import { type Result, runJob } from './run-job.ts'
 
-const logFolder = '.scratch/tests'
+export const logFolder = '.scratch/tests'
 /** Tests that use nothing of Linux or x86-64. */
 const portable = /^test\/(core|frame|topology|picture|packet|plot|sim)\//
 const isSupported = process.platform === 'linux' && process.arch === 'x64'

@@ -29,6 +29,13 @@ export function summarize(results: ReadonlyMap<string, Result>, isStrict: boolea
   return { lines, isPassed: failed === 0 && passed + skips.length > 0 && !isRefused }
 }
 
+/** Returns the jobs that skipped a test for a missing ability. */
+export function incompleteJobs(results: ReadonlyMap<string, Result>): string[] {
+  return [...results].flatMap(([name, { skipped }]) =>
+    skipped.some((reason) => reason.startsWith(missingAbility)) ? [name] : []
+  )
+}
+
 function describe(skips: readonly { readonly name: string; readonly reason: string }[]): string {
   const parts = Array.from(
     Map.groupBy(skips, ({ reason }) => reason),
