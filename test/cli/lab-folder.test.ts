@@ -32,7 +32,9 @@ import {
 } from '#core/base/session.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
-import { needs } from '../abilities.ts'
+import { fileNeeds, needs } from '../abilities.ts'
+
+await fileNeeds('the guest system')
 
 type Texts = Readonly<Record<string, string>>
 

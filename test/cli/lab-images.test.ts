@@ -9,8 +9,11 @@ import { findImages, pullImages } from '#client/input/lab-images.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { ImageStore } from '#images/store.ts'
+import { needs } from '../abilities.ts'
 import { startRegistry } from '../images/registry.ts'
 import { layerOf } from '../images/saved-image.ts'
+
+const withBusybox = needs('the guest system')
 
 /** A daemon that has one image, and whose members have none. */
 function daemonWith(image: string): Service {
@@ -23,27 +26,34 @@ function daemonWith(image: string): Service {
   } as unknown as Service
 }
 
-test('images of a lab come from this host or their registry, and each other one has its reason', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'violin-lab-images-'))
-  t.after(() => rmSync(dir, { recursive: true, force: true }))
-  await using registry = await startRegistry({ layers: [await layerOf([['etc/motd', 'hello']])], config: {} })
-  const [own, remote, wrong] = [
-    'own:1',
-    `${registry.host}/lab/web:1.2`,
-    `${registry.host}/lab/web:9`
-  ] as const
-  const unreachable = ['127.0.0.1:1/a:1', '127.0.0.1:1/b:1']
-  const service = daemonWith(own)
-  const missing = await pullImages({ service, dir })([own, remote, wrong, ...unreachable])
-  assert.deepEqual([...missing.keys()].toSorted(), [wrong, ...unreachable].toSorted())
-  for (const image of unreachable)
-    assert.match(missing.get(image) ?? '', /127\.0\.0\.1:1 failed: .*; import it/)
-  assert.ok((await new ImageStore(join(dir, 'images')).find(imageNameOf(remote))) !== null)
-  assert.match(
-    (await findImages(service)([own, remote])).get(remote) ?? '',
-    /download it: violin image pull 127/
-  )
-})
+test(
+  'images of a lab come from this host or their registry, and each other one has its reason',
+  withBusybox,
+  async (t) => {
+    const dir = mkdtempSync(join(tmpdir(), 'violin-lab-images-'))
+    t.after(() => rmSync(dir, { recursive: true, force: true }))
+    await using registry = await startRegistry({
+      layers: [await layerOf([['etc/motd', 'hello']])],
+      config: {}
+    })
+    const [own, remote, wrong] = [
+      'own:1',
+      `${registry.host}/lab/web:1.2`,
+      `${registry.host}/lab/web:9`
+    ] as const
+    const unreachable = ['127.0.0.1:1/a:1', '127.0.0.1:1/b:1']
+    const service = daemonWith(own)
+    const missing = await pullImages({ service, dir })([own, remote, wrong, ...unreachable])
+    assert.deepEqual([...missing.keys()].toSorted(), [wrong, ...unreachable].toSorted())
+    for (const image of unreachable)
+      assert.match(missing.get(image) ?? '', /127\.0\.0\.1:1 failed: .*; import it/)
+    assert.ok((await new ImageStore(join(dir, 'images')).find(imageNameOf(remote))) !== null)
+    assert.match(
+      (await findImages(service)([own, remote])).get(remote) ?? '',
+      /download it: violin image pull 127/
+    )
+  }
+)
 
 test('without a daemon, no image of a lab is pulled', async () => {
   const service = {

@@ -10,7 +10,7 @@ import { loadIdentity, loadRootSeed } from '#daemon/local/identity.ts'
 import { foundMesh } from '#daemon/membership/founding.ts'
 import { ImageStore } from '#images/store.ts'
 import { run } from '#process/spawn.ts'
-import { needs } from '../abilities.ts'
+import { needs, program } from '../abilities.ts'
 
 function createFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'violin identity-'))
@@ -18,21 +18,25 @@ function createFolder(t: TestContext): string {
   return folder
 }
 
-test('identity, settings and images survive a power cut', needs('root', 'loop devices'), async (t) => {
-  const folder = createFolder(t)
-  const script = `set -e; cd "$1"; mkdir mounted; /sbin/mke2fs -q -t ext4 disk 8M
+test(
+  'identity, settings and images survive a power cut',
+  needs('root', program('mount'), program('mke2fs', 'e2fsprogs'), 'loop devices'),
+  async (t) => {
+    const folder = createFolder(t)
+    const script = `set -e; cd "$1"; mkdir mounted; /sbin/mke2fs -q -t ext4 disk 8M
     mount -o loop,commit=300,noauto_da_alloc disk mounted; "$2" "$3" disk mounted; umount mounted
     for step in init settings image; do mount -o loop disk.$step mounted; cp -a mounted/host $step; umount mounted; done`
-  const child = fileURLToPath(new URL('power-cut.ts', import.meta.url))
-  await run('/usr/bin/unshare', ['-m', 'sh', '-c', script, 'sh', folder, process.execPath, child])
-  assert.equal((await loadIdentity(join(folder, 'init'))).name, 'a')
-  assert.notEqual(await loadRootSeed(join(folder, 'init')), null)
-  assert.match(readFileSync(join(folder, 'settings/settings.json'), 'utf8'), /e{64}/)
-  const images = new ImageStore(join(folder, 'image/images'))
-  const image = await images.find('mine')
-  assert.ok(image !== null && (await images.manifest(image)) !== null)
-  assert.equal(readFileSync(join(images.rootOf(image), '49'), 'utf8'), 'file 49')
-})
+    const child = fileURLToPath(new URL('power-cut.ts', import.meta.url))
+    await run('/usr/bin/unshare', ['-m', 'sh', '-c', script, 'sh', folder, process.execPath, child])
+    assert.equal((await loadIdentity(join(folder, 'init'))).name, 'a')
+    assert.notEqual(await loadRootSeed(join(folder, 'init')), null)
+    assert.match(readFileSync(join(folder, 'settings/settings.json'), 'utf8'), /e{64}/)
+    const images = new ImageStore(join(folder, 'image/images'))
+    const image = await images.find('mine')
+    assert.ok(image !== null && (await images.manifest(image)) !== null)
+    assert.equal(readFileSync(join(images.rootOf(image), '49'), 'utf8'), 'file 49')
+  }
+)
 
 test('`init` replaces an identity whose files are all empty', async (t) => {
   const dir = createFolder(t)

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkNeighbourTables, judgeNeighbourTables } from '#daemon/doctor/neighbour-tables.ts'
+import { needs, program } from '../abilities.ts'
+
+const withIp = needs(program('ip', 'iproute2'))
 
 function table(title: string, limit: number, entries: number, overflows: number): string {
   return `${title} 
@@ -22,7 +25,7 @@ function judge(limit: number, entries: number, overflows: number) {
   )
 }
 
-test('reads the neighbour tables of this kernel', async () => {
+test('reads the neighbour tables of this kernel', withIp, async () => {
   assert.match((await checkNeighbourTables()).detail, /share \d+ entries/)
 })
 

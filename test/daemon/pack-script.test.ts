@@ -17,9 +17,9 @@ import { test, type TestContext } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { packScript } from '#daemon/files/release-0.3/pack-script.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { asNamespaceRoot, needs } from '../abilities.ts'
+import { asNamespaceRoot, needs, program } from '../abilities.ts'
 
-const withMounts = needs('namespaces', 'the guest system')
+const withMounts = needs('namespaces', 'the guest system', program('mount'))
 
 /** Packs a root with the files `names` in /root; `prelude` runs before the script. */
 function pack(t: TestContext, names: readonly string[], prelude = '') {

@@ -10,9 +10,13 @@ import { test } from 'node:test'
 import { createQemuView, qemuViewArguments } from '#daemon/slices/qemu-view.ts'
 import { hideView, showView } from '#daemon/slices/views.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { fileNeeds, forMachines } from '../abilities.ts'
+import { fileNeeds, forMachines, program } from '../abilities.ts'
 
-await fileNeeds(...forMachines)
+await fileNeeds(
+  ...forMachines,
+  program('qemu-img', 'qemu-utils'),
+  program('qemu-system-x86_64', 'qemu-system-x86')
+)
 
 test('a jail of the same user can open the device only after it was shown', async (context) => {
   const daemon = join(mkdtempSync(join(tmpdir(), 'violin-view-')), 'daemon')

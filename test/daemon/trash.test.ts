@@ -9,7 +9,7 @@ import { silentLog } from '#core/base/log.ts'
 import { nextEviction, type TrashItem } from '#core/files/trash.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
 import { originOf, Trash } from '#daemon/files/trash.ts'
-import { needs } from '../abilities.ts'
+import { needs, program } from '../abilities.ts'
 import { until } from '../until.ts'
 
 const violin = originOf('ab'.repeat(32) as ViolinId, undefined)
@@ -47,7 +47,7 @@ test('an item survives a restart and a wrong clock, and is deleted after seven d
 
 test(
   'a disk that fills up loses its oldest item, and a full one gets its space at once',
-  needs('root'),
+  needs('root', program('mount')),
   async (t) => {
     const dir = mkdtempSync(join(tmpdir(), 'violin-trash-'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=300m', 'tmpfs', dir])

@@ -22,6 +22,7 @@ import { type ImportedImage, importImage } from '#images/container/import.ts'
 import { FileTree, type FolderNode } from '#images/container/tree.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { ImageStore } from '#images/store.ts'
+import { fileNeeds } from '../abilities.ts'
 import {
   capabilities,
   capabilityRecord,
@@ -31,6 +32,8 @@ import {
   ociFiles,
   withCapabilities
 } from './saved-image.ts'
+
+await fileNeeds('the guest system')
 
 class World {
   readonly folder: string

@@ -8,8 +8,11 @@ import fc from 'fast-check'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import { busyboxPath } from '#process/guest-system.ts'
+import { needs } from '../abilities.ts'
 
-test('busybox unpacks an archive to the same files, modes and links', () => {
+const withBusybox = needs('the guest system')
+
+test('busybox unpacks an archive to the same files, modes and links', withBusybox, () => {
   const name = fc.string({
     unit: fc.constantFrom('a', 'Z', '0', '.', '_', '-', 'ü'),
     minLength: 1,

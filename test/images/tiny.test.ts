@@ -18,6 +18,9 @@ import { gunzipSync } from 'node:zlib'
 import { type GuestSystem, type KernelFiles, kernelFilesIn } from '#images/system.ts'
 import { buildTiny, linkQemuKernel, linkTiny } from '#images/tiny.ts'
 import { busyboxPath } from '#process/guest-system.ts'
+import { fileNeeds } from '../abilities.ts'
+
+await fileNeeds('the guest system')
 
 test('builds identical images with all tools of a guest, and only once', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))

@@ -18,7 +18,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { replaceFile } from '#process/durable.ts'
 import { run } from '#process/spawn.ts'
-import { needs } from '../abilities.ts'
+import { needs, program } from '../abilities.ts'
 
 const asRoot = needs('root')
 const nobody = 65_534
@@ -62,20 +62,24 @@ test('a pipe is written, not replaced', async (t) => {
   assert.ok(statSync(pipe).isFIFO())
 })
 
-test('a full disk leaves the former file and nothing else, also for a mount point', asRoot, async (t) => {
-  const setup = `mkdir small && mount -t tmpfs -o size=64k none small && echo old >small/file &&
+test(
+  'a full disk leaves the former file and nothing else, also for a mount point',
+  needs('root', program('mount')),
+  async (t) => {
+    const setup = `mkdir small && mount -t tmpfs -o size=64k none small && echo old >small/file &&
     touch mounted && mount --bind small/file mounted`
-  const output = await runIsolated(
-    createFolder(t),
-    setup,
-    `for (const path of ['small/file', 'small/new', 'mounted'])
+    const output = await runIsolated(
+      createFolder(t),
+      setup,
+      `for (const path of ['small/file', 'small/new', 'mounted'])
       await replaceFile(path, 'x'.repeat(100_000)).catch(({ code }) => console.log(code))
     console.log(fs.readFileSync('mounted', 'utf8') + fs.readdirSync('.', { recursive: true }))
     await replaceFile('mounted', 'n')
     console.log(fs.readFileSync('small/file', 'utf8'))`
-  )
-  assert.equal(output, 'ENOSPC\nENOSPC\nENOSPC\nold\nmounted,small,small/file\nn\n')
-})
+    )
+    assert.equal(output, 'ENOSPC\nENOSPC\nENOSPC\nold\nmounted,small,small/file\nn\n')
+  }
+)
 
 test("a user can write another's writable file, also in another's folder", asRoot, async (t) => {
   const folder = createFolder(t)

@@ -4,6 +4,9 @@ import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { run, runSync, spawn } from '#process/spawn.ts'
 import { check, close, libc } from '#syscalls/libc.ts'
+import { needs } from '../abilities.ts'
+
+const withBusybox = needs('the guest system')
 
 const openCall = libc.func('int open(const char *path, int flags)')
 const duplicateCall = libc.func('int dup2(int from, int to)')
@@ -18,7 +21,7 @@ function openInheritableFds(context: TestContext): void {
 const list = ['-c', 'ls /proc/$$/fd; exit 3'] as const
 const standard = ['0', '1', '2']
 
-test('a child process inherits only the descriptors of its stdio', async (context) => {
+test('a child process inherits only the descriptors of its stdio', withBusybox, async (context) => {
   openInheritableFds(context)
   const child = spawn('/bin/sh', list, { stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = new Promise((resolve) => child.once('exit', resolve))
@@ -32,7 +35,7 @@ test('a child process inherits only the descriptors of its stdio', async (contex
   ])
 })
 
-test('`run` and `runSync` pass no other descriptors either', async (context) => {
+test('`run` and `runSync` pass no other descriptors either', withBusybox, async (context) => {
   openInheritableFds(context)
   const script = ['-c', 'ls /proc/$$/fd; true'] as const
   assert.deepEqual((await run('/bin/sh', script)).trim().split('\n'), standard)
@@ -69,7 +72,7 @@ function canLowerOomScore(): boolean {
   }
 }
 
-const needsRight = { skip: canLowerOomScore() ? false : 'this process cannot lower its OOM score' }
+const needsRight = canLowerOomScore() ? withBusybox : { skip: 'this process cannot lower its OOM score' }
 
 test('a child process inherits a raised OOM score, but no protection', needsRight, async (context) => {
   const before = readFileSync(scorePath, 'utf8')

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { openOrRepair, openStore } from '#store/level.ts'
-import { asNamespaceRoot, needs } from '../abilities.ts'
+import { asNamespaceRoot, needs, program } from '../abilities.ts'
 
 const run = promisify(execFile)
 
@@ -20,31 +20,37 @@ async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
   }
 }
 
-test('keeps records in memory while the disk is full, and writes them later', needs('namespaces'), () =>
-  inFolder(async (folder) => {
-    const child = fileURLToPath(new URL('full-disk.ts', import.meta.url))
-    const script = 'mount -t tmpfs -o size=1m none "$1" && exec "$2" "$3" "$1"'
-    const { stdout } = await run('unshare', [
-      ...asNamespaceRoot,
-      '-m',
-      'sh',
-      '-c',
-      script,
-      'sh',
-      folder,
-      process.execPath,
-      child
-    ])
-    const seen = JSON.parse(stdout) as Record<string, unknown> & { loggedEvents: string[]; published: number }
-    assert.deepEqual(seen.loggedEvents, ['store-failed', 'store-well'])
-    assert.ok(seen.published < 100)
-    assert.equal(seen['own'], `full-${seen.published - 1}`, 'what it says of itself goes on')
-    assert.equal(seen['refused'], 'disk-full', 'an owner is not told that a version is kept')
-    assert.equal(seen['listed'], 0, 'and what was refused does not come about')
-    assert.equal(seen['readable'], 1, 'what was on the disk is read as ever')
-    assert.equal(seen['kept'], seen['own'])
-    assert.equal(seen['violins'], 0)
-  })
+test(
+  'keeps records in memory while the disk is full, and writes them later',
+  needs('namespaces', program('mount')),
+  () =>
+    inFolder(async (folder) => {
+      const child = fileURLToPath(new URL('full-disk.ts', import.meta.url))
+      const script = 'mount -t tmpfs -o size=1m none "$1" && exec "$2" "$3" "$1"'
+      const { stdout } = await run('unshare', [
+        ...asNamespaceRoot,
+        '-m',
+        'sh',
+        '-c',
+        script,
+        'sh',
+        folder,
+        process.execPath,
+        child
+      ])
+      const seen = JSON.parse(stdout) as Record<string, unknown> & {
+        loggedEvents: string[]
+        published: number
+      }
+      assert.deepEqual(seen.loggedEvents, ['store-failed', 'store-well'])
+      assert.ok(seen.published < 100)
+      assert.equal(seen['own'], `full-${seen.published - 1}`, 'what it says of itself goes on')
+      assert.equal(seen['refused'], 'disk-full', 'an owner is not told that a version is kept')
+      assert.equal(seen['listed'], 0, 'and what was refused does not come about')
+      assert.equal(seen['readable'], 1, 'what was on the disk is read as ever')
+      assert.equal(seen['kept'], seen['own'])
+      assert.equal(seen['violins'], 0)
+    })
 )
 
 /** Creates a database of two tables and a log, as after long use. */

@@ -8,6 +8,9 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { busyboxPath } from '#process/guest-system.ts'
 import { type Jail, runInside } from '#slice/machines/netns/inside.ts'
+import { fileNeeds } from '../../abilities.ts'
+
+await fileNeeds('the guest system')
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-inside-'))
 after(() => rmSync(folder, { recursive: true }))

@@ -9,7 +9,10 @@ import { Agent } from '#slice/machines/virtual/agent.ts'
 import { entityArchive } from '#slice/machines/virtual/archive.ts'
 import { encodeSize, encodeTelnet, TelnetDecoder } from '#slice/machines/virtual/telnet.ts'
 import { busyboxPath } from '#process/guest-system.ts'
+import { needs } from '../../abilities.ts'
 import { specEntity } from '../../core/topologies.ts'
+
+const withBusybox = needs('the guest system')
 
 function listing(change: Partial<SpecEntity>): string[] {
   const archive = entityArchive({
@@ -29,13 +32,17 @@ function file(path: string): EntityFile {
   return { path, mode: 0o640, data: Buffer.from('x') }
 }
 
-test('writes files with their modes, creates missing folders, and follows links of the image', () => {
-  const lines = listing({ files: [file('/opt/a/b'), file('/usr/sbin/tool'), file('/etc/motd')] })
-  assert.ok(lines.some((line) => /^-rw-r----- .* opt\/a\/b$/.test(line)))
-  assert.ok(lines.some((line) => /^drwxr-xr-x .* opt\/a$/.test(line)))
-  assert.ok(lines.some((line) => line.endsWith(' bin/tool')))
-  assert.ok(!lines.some((line) => / (etc|usr\/sbin|bin)$/.test(line)))
-})
+test(
+  'writes files with their modes, creates missing folders, and follows links of the image',
+  withBusybox,
+  () => {
+    const lines = listing({ files: [file('/opt/a/b'), file('/usr/sbin/tool'), file('/etc/motd')] })
+    assert.ok(lines.some((line) => /^-rw-r----- .* opt\/a\/b$/.test(line)))
+    assert.ok(lines.some((line) => /^drwxr-xr-x .* opt\/a$/.test(line)))
+    assert.ok(lines.some((line) => line.endsWith(' bin/tool')))
+    assert.ok(!lines.some((line) => / (etc|usr\/sbin|bin)$/.test(line)))
+  }
+)
 
 test('rejects files in hidden folders and with invalid paths', () => {
   for (const path of [
@@ -55,7 +62,7 @@ test('rejects files in hidden folders and with invalid paths', () => {
     )
 })
 
-test('rejects invalid names of environment variables, and accepts any value', () => {
+test('rejects invalid names of environment variables, and accepts any value', withBusybox, () => {
   assert.throws(() => listing({ env: { 'A;reboot': '1' } }), ViolinError)
   assert.ok(listing({ env: { A: `'"$(reboot)\n` } }).length > 0)
 })
