@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { resolve } from 'node:path'
 import { test } from 'node:test'
 import { needs } from '../abilities.ts'
 
@@ -15,7 +16,7 @@ test(
     grep CapEff /proc/self/status
     exit 7`
     const env = { ...process.env, KEEP_NET: '' }
-    const { status, stdout } = spawnSync('bin/plain-container', ['sh', '-c', script], {
+    const { status, stdout } = spawnSync(resolve('bin/plain-container'), ['sh', '-c', script], {
       encoding: 'utf8',
       env
     })
