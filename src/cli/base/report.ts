@@ -5,9 +5,11 @@ import type { EventRow } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
+import { logFile } from './log-file.ts'
 import { describeBuild } from './build.ts'
 import type { Context } from './context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
+import { isStartedBySystemd } from '#client/base/systemd.ts'
 import { version } from '#client/base/version.ts'
 
 /** Bytes from the end of each log. */
@@ -33,6 +35,7 @@ export async function collectReport(context: Context): Promise<ReadonlyMap<strin
     ['events.json', () => eventsOf(context)],
     ['images.json', () => service.images({})],
     ['journal.log', () => run(programPath('journalctl'), ['-u', 'violin', '-n', journalLines, '--no-pager'])],
+    ...(isStartedBySystemd(dir) ? [] : [['daemon.log', () => logFile(context).then(readEnd)] as const]),
     ...(await violinParts(context)),
     ...(await sliceLogs(dir))
   ]
