@@ -8,7 +8,10 @@ import { version } from '#client/base/version.ts'
 /** Returns the pages of section 1 by file name: one for each command, and one that lists them. */
 export async function manualPages(): Promise<ReadonlyMap<string, string>> {
   const app: Application<CommandContext> = (await buildApp(() => 1)) as never
-  const commands = generateHelpTextForAllCommands(app).map(([route, help]) => parseHelp(route, help))
+  const commands = generateHelpTextForAllCommands(app).map(([route, help]) => ({
+    ...parseHelp(route, help),
+    brief: briefOf(app, route)
+  }))
   return new Map([
     ['violin.1', overviewPage(commands)],
     ...commands.map((one): [string, string] => [`${pageName(one.route)}.1`, commandPage(one)])
@@ -17,6 +20,7 @@ export async function manualPages(): Promise<ReadonlyMap<string, string>> {
 
 interface CommandHelp {
   readonly route: string
+  readonly brief: string
   readonly usage: readonly string[]
   readonly description: string
   /** Title of a list → its rows, such as FLAGS. */
@@ -24,7 +28,7 @@ interface CommandHelp {
 }
 
 /** Reads the help text of a command: titles in capitals, their rows set in, and a description in between. */
-function parseHelp(route: string, help: string): CommandHelp {
+function parseHelp(route: string, help: string): Omit<CommandHelp, 'brief'> {
   const lists = new Map<string, string[]>()
   const description: string[] = []
   let rows: string[] | null = null
@@ -38,9 +42,9 @@ function parseHelp(route: string, help: string): CommandHelp {
   return { route, usage, description: description.join(' '), lists }
 }
 
-function commandPage({ route, usage, description, lists }: CommandHelp): string {
+function commandPage({ route, brief, usage, description, lists }: CommandHelp): string {
   return [
-    ...heading(pageName(route), summary(description)),
+    ...heading(pageName(route), brief),
     '.SH SYNOPSIS',
     '.nf',
     ...usage.map(escape),
@@ -61,11 +65,7 @@ function overviewPage(commands: readonly CommandHelp[]): string {
     '.B violin',
     '[\\-\\-dir DIR] [\\-\\-debug] COMMAND [ARGUMENTS]',
     '.SH COMMANDS',
-    ...commands.flatMap(({ route, description }) => [
-      '.TP',
-      `.BR ${escape(pageName(route))} (1)`,
-      escape(summary(description))
-    ]),
+    ...commands.flatMap(({ route, brief }) => ['.TP', `.BR ${escape(pageName(route))} (1)`, escape(brief)]),
     '.SH FILES',
     '.TP',
     '.I /var/lib/violin',
@@ -92,8 +92,12 @@ function pageName(route: string): string {
   return route.replaceAll(' ', '-')
 }
 
-function summary(description: string): string {
-  return /^.*?[^.](?=\.( |$)|$)/.exec(description)?.[0] ?? description
+/** Returns the line about a command, which its own help text lacks if it has a longer description. */
+function briefOf({ root }: Application<CommandContext>, route: string): string {
+  let target = root
+  for (const word of route.split(' ').slice(1))
+    if ('getRoutingTargetForInput' in target) target = target.getRoutingTargetForInput(word) ?? target
+  return target.brief
 }
 
 /** A text may not begin with a dot or quote, which start requests, and its hyphens and backslashes are typed. */

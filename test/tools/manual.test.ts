@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { status } from '#cli/verbs/status.ts'
 import { manualPages } from '../../tools/manual.ts'
 
 const pages = await manualPages()
@@ -16,4 +17,9 @@ test('begins no line of text with a request', () => {
   for (const [name, page] of pages)
     for (const line of page.split('\n'))
       assert.match(line, /^(\.(TH|SH|TP|nf|fi|B|BR|I)\b|[^.']|$)/, `${name}: ${line}`)
+})
+
+test('describes each command by its brief', () => {
+  assert.ok(pages.get('violin.1')?.includes(`status (1)\n${status.brief}\n`))
+  assert.match(pages.get('violin-lab-off.1') ?? '', /^violin\\-lab\\-off \\- Switch a host of a lab off$/m)
 })
