@@ -1,5 +1,5 @@
 /**
- * The daemon's program. `run --dir DIR [--listen MULTIADDR]...` runs the host in the foreground;
+ * The daemon's program. `run --dir DIR [--listen ADDRESS]...` runs the host in the foreground;
  * `TASK --dir DIR` does a task of api/tasks.ts: it reads options as JSON from standard input and prints one JSON line,
  * `{"ok":…}` or `{"error":…}`.
  */
@@ -17,7 +17,7 @@ import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { markMeshSockets } from './local/bypass.ts'
 import { folderState } from './doctor/folder.ts'
-import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
+import { foundMesh, parseEndpoints, parseListen, prepareJoin, joinMesh } from './membership/founding.ts'
 import { cloneOptions, replaceIdentity } from './recovery/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -124,7 +124,11 @@ async function run(
   const log = openDaemonLog(dir, debug)
   markMeshSockets()
   await resumeGuard(dir)
-  const daemon = await startDaemon(dir, { listen, announce: parseEndpoints(announce), log })
+  const daemon = await startDaemon(dir, {
+    listen: listen.map(parseListen),
+    announce: parseEndpoints(announce),
+    log
+  })
   const addresses = daemon.mesh.addresses().map((address) => address.replace(/\/p2p\/\w+$/, ''))
   process.stdout.write(`${daemon.identity.name} is up at ${listFirst(addresses, 2)}\n`)
   const stopRequested = new Promise<void>((resolve) => {

@@ -13,7 +13,7 @@ export function parseAddress(address: string): Multiaddr {
     throw new ViolinError(
       'usage',
       `${JSON.stringify(address.slice(0, 200))} is not a multiaddr`,
-      'write it as /ip4/192.0.2.1/tcp/4790',
+      'write it as /ip4/192.0.2.1/tcp/4780',
       {
         cause: error
       }

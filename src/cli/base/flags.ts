@@ -139,7 +139,7 @@ export interface NoTrashFlag {
   readonly 'no-trash'?: boolean
 }
 export const listenFlag: { listen: ListFlag } = {
-  listen: listFlag('MULTIADDR', 'Listen address, such as /ip4/0.0.0.0/tcp/4780')
+  listen: listFlag('ADDRESS', 'Listen address, as 0.0.0.0:4780 or a multiaddr')
 }
 export const announceFlag: { announce: ListFlag } = {
   announce: listFlag('ADDRESS', 'Address at which others reach this host through a NAT, as 203.0.113.5:4780')

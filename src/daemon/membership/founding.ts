@@ -244,14 +244,27 @@ async function chooseListen({ anyPort, listen }: FoundOptions): Promise<readonly
 /** Returns the addresses of `--listen`, or the default ones. Throws ViolinError `usage`. */
 export function listenOf(addresses: readonly string[] | undefined): readonly string[] {
   if (addresses === undefined || addresses.length === 0) return defaultListen
-  for (const address of addresses) {
-    parseAddress(address)
-    if (!/^\/ip[46]\/[^/]+\/tcp\/\d+$/.test(address))
-      throw new ViolinError(
-        'usage',
-        `${address} is not a valid listen address`,
-        'write it as /ip4/0.0.0.0/tcp/4780'
-      )
+  return addresses.map(parseListen).map((address) => {
+    if (/^\/ip[46]\/[^/]+\/tcp\/\d+$/.test(address)) return address
+    throw invalidListen(address)
+  })
+}
+
+/** Returns the multiaddr for one `--listen`, which can also be an IP address with a port. Throws ViolinError `usage`. */
+export function parseListen(text: string): string {
+  if (text.startsWith('/')) {
+    parseAddress(text)
+    return text
   }
-  return addresses
+  const address = parseEndpoint(text)
+  if (address === null || !address.startsWith('/ip')) throw invalidListen(text)
+  return address
+}
+
+function invalidListen(text: string): ViolinError {
+  return new ViolinError(
+    'usage',
+    `${JSON.stringify(text.slice(0, 200))} is not a valid listen address`,
+    'write it as 0.0.0.0:4780 or [::]:4780'
+  )
 }
