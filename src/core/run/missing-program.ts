@@ -1,4 +1,5 @@
 /** Explains "not found", which a shell also prints for a program that exists without its C library. */
+import { quote } from '../base/shell.ts'
 
 /** The exit status of a shell for such a program. */
 export const notFoundStatus = 127
@@ -15,6 +16,8 @@ loader=$(head -c 4096 "$path" | tr '\0' '\n' | grep -a -o -m 1 '/lib[a-z0-9/]*/l
 
 /** Returns the cause and the remedy for the output of {@link lackScript}; null: the status was the program's own. */
 export function describeMissing(output: string, program: string, entity: string): string | null {
+  if (output.trim() === 'program' && /[\s|&;<>]/.test(program))
+    return `${entity} has no program of this name; a command line needs a shell: -- sh -c ${quote(program)}`
   const further = 'docs/guides/images.md shows how to add'
   return (
     new Map([
