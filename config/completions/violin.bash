@@ -1,9 +1,12 @@
 # bash completion for violin: source it, or put it into /usr/share/bash-completion/completions/violin
 _violin() {
-  local cur=${COMP_WORDS[COMP_CWORD]} words
-  # Words are asked for as they stand; readline's own breaks at ':' and '=' are no words of ours.
-  mapfile -t words < <("${COMP_WORDS[0]}" __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
-  COMPREPLY=("${words[@]}")
+  local cur=$2 line=${COMP_LINE:0:COMP_POINT} words
+  # COMP_WORDS is also split at ':', which is part of the name of a vNIC. Readline replaces only the text after it.
+  read -ra words <<<"$line"
+  [[ $line != *[[:space:]] ]] || words+=('')
+  local before=${words[-1]%"$cur"}
+  mapfile -t COMPREPLY < <("$1" __complete "${words[@]:1}" 2>/dev/null)
+  COMPREPLY=("${COMPREPLY[@]#"$before"}")
   [ ${#COMPREPLY[@]} -gt 0 ] || mapfile -t COMPREPLY < <(compgen -f -- "$cur")
 }
 complete -o filenames -o nosort -F _violin violin

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { promisify } from 'node:util'
 import { type Bench, json, onTerminal, refused, runViolin, topology, startBench } from './violin.ts'
 
 let bench: Bench
@@ -126,6 +128,29 @@ describe('completion', () => {
   it('proposes names from the daemon', async () => {
     assert.deepEqual(await complete('show', 'n'), ['net'])
     assert.deepEqual(await complete('exec', 'net/'), ['net/a', 'net/b'])
+  })
+
+  it('proposes vNICs, settings and hosts', async () => {
+    assert.deepEqual(await complete('link', 'down', 'net/a'), ['net/a:eth0'])
+    assert.deepEqual(await complete('capture', 'net/b:'), ['net/b:eth0'])
+    assert.deepEqual(await complete('settings', 'set', 'md'), ['mdns'])
+    const hosts = await bench.service.hosts({})
+    assert.deepEqual(
+      await complete('migrate', 'net/a', '--to', ''),
+      hosts.map(({ name }) => name)
+    )
+    const other = hosts.find(({ self }) => !self)?.name ?? assert.fail('no other host')
+    for (const verb of ['ping', 'revoke']) assert.deepEqual(await complete(verb, other), [other])
+  })
+
+  it('completes the text after the colon of a vNIC in bash', async () => {
+    const script = `source config/completions/violin.bash
+      COMP_LINE='bin/violin link down net/a:e' COMP_POINT=99 _violin bin/violin e; echo "\${COMPREPLY[@]}"`
+    const options = {
+      cwd: join(import.meta.dirname, '../..'),
+      env: { ...process.env, VIOLIN_DIR: bench.dir }
+    }
+    assert.equal((await promisify(execFile)('bash', ['-c', script], options)).stdout, 'eth0\n')
   })
 
   it('prints nothing without a daemon', async () => {

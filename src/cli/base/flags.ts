@@ -219,6 +219,16 @@ export const memberArgument = {
   }
 } as const
 
+/** Proposes the names of all members, including this host. */
+export async function proposeHosts(this: Context): Promise<readonly string[]> {
+  return (await this.service.hosts({}).catch(noProposals)).map(({ name }) => name)
+}
+
+/** Returns an optional flag with the name of a host. */
+export function hostFlag(brief: string): TextFlag & { readonly proposeCompletions: typeof proposeHosts } {
+  return { ...textFlag('HOST', brief), proposeCompletions: proposeHosts }
+}
+
 interface PartArgument {
   readonly parse: (text: string) => string
   readonly placeholder: string
@@ -253,6 +263,11 @@ export const entityArgument: PartArgument = partArgument(
   'NAME/ENTITY',
   'An entity; NAME/ is optional if only one VIOLIN has it',
   ({ entities }) => entities
+)
+export const nicArgument: PartArgument = partArgument(
+  'NAME/ENTITY:NIC',
+  'A vNIC; :NIC is optional if the entity has only one',
+  ({ entities }) => entities.flatMap(({ name, nics }) => nics.map((nic) => ({ name: `${name}:${nic.name}` })))
 )
 export const lanArgument: PartArgument = partArgument('NAME/LAN', 'A vLAN of a VIOLIN', ({ lans }) => lans)
 export const jetwayArgument: PartArgument = partArgument(

@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, yesFlag, memberArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly yes?: boolean
@@ -18,9 +18,7 @@ export const admin: Command<Context> = buildCommand<Flags, [host?: string], Cont
     flags: { ...yesFlag, ...jsonFlag },
     positional: {
       kind: 'tuple',
-      parameters: [
-        { parse: String, placeholder: 'HOST', brief: 'Name or id of the new admin', optional: true }
-      ]
+      parameters: [{ ...memberArgument, brief: 'Name or id of the new admin', optional: true }]
     }
   },
   async func({ yes = false, json }, host) {

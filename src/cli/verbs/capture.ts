@@ -5,7 +5,7 @@ import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatCounts } from '#client/streams/capture.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { entityArgument, lanArgument, textFlag } from '../base/flags.ts'
+import { lanArgument, textFlag, nicArgument } from '../base/flags.ts'
 import { Violin } from '#library/violin.ts'
 
 interface Flags {
@@ -28,12 +28,11 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
       kind: 'tuple',
       parameters: [
         {
-          ...entityArgument,
-          placeholder: 'NAME/ENTITY:NIC',
+          ...nicArgument,
           brief: 'A vNIC, or a vLAN as NAME/LAN',
           async proposeCompletions() {
             const proposed = await Promise.all([
-              entityArgument.proposeCompletions.call(this),
+              nicArgument.proposeCompletions.call(this),
               lanArgument.proposeCompletions.call(this)
             ])
             return proposed.flat()

@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { pullImage } from '#client/input/pull-container.ts'
-import { type JsonFlag, jsonFlag, textFlag, listFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, textFlag, listFlag, hostFlag } from '../base/flags.ts'
 
 const builders = ['tiny', 'router', 'host'] as const
 
@@ -138,7 +138,7 @@ const pull: Command<Context> = buildCommand<PullFlags, [image: string], Context>
   },
   parameters: {
     flags: {
-      from: textFlag('HOST', 'The host whose image of that name to fetch'),
+      from: hostFlag('The host whose image of that name to fetch'),
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [imageArgument] }

@@ -17,7 +17,14 @@ import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { resolveNic, resolveViolinOrEntity } from '#client/input/names.ts'
 import { readLinkWord } from '#library/link.ts'
-import { durationFlag, entityArgument, type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
+import {
+  durationFlag,
+  entityArgument,
+  type JsonFlag,
+  jsonFlag,
+  switchFlag,
+  nicArgument
+} from '../base/flags.ts'
 
 interface ChangeFlags extends JsonFlag {
   readonly timeout: number
@@ -25,11 +32,6 @@ interface ChangeFlags extends JsonFlag {
 export type LinkFlags<Word extends string = LinkParameter> = Readonly<Partial<Record<Word, LinkChange>>>
 type SetFlags = ChangeFlags & LinkFlags<ConditionName | 'seed'> & { readonly direction?: LinkDirectionName }
 
-const nicArgument = {
-  ...entityArgument,
-  placeholder: 'NAME/ENTITY:NIC',
-  brief: 'A vNIC; :NIC is optional if the entity has only one'
-} as const
 const changeFlags = { timeout: durationFlag('Longest time to wait', '20s'), ...jsonFlag } as const
 
 interface ParameterFlag {

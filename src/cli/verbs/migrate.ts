@@ -3,7 +3,7 @@ import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, textFlag } from '../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, hostFlag } from '../base/flags.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
@@ -20,7 +20,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
   },
   parameters: {
     flags: {
-      to: textFlag('HOST', 'The new host (a vSwitch: default next candidate)'),
+      to: hostFlag('The new host (a vSwitch: default next candidate)'),
       timeout: durationFlag('Longest time to wait for an entity', '120s'),
       ...jsonFlag
     },

@@ -8,7 +8,7 @@ import { lines, print, printJson, printLine, report, reportLine, type Styled } f
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, proposeHosts } from '../base/flags.ts'
 
 /** Keeps the mapping of a NAT open, so that members can reach an idle device. */
 const keepaliveSeconds = 25
@@ -33,6 +33,7 @@ const optionFlags = {
     ...text,
     variadic: true,
     placeholder: 'HOST',
+    proposeCompletions: proposeHosts,
     brief: 'A host through which it can enter, and which sees its traffic (default: this host)'
   },
   exit: {

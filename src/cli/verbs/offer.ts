@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { type JsonFlag, jsonFlag, lanArgument, switchFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, lanArgument, switchFlag, memberArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly to: string
@@ -17,7 +17,7 @@ export const offer: Command<Context> = buildCommand<Flags, [target: string], Con
   },
   parameters: {
     flags: {
-      to: { kind: 'parsed', parse: String, placeholder: 'HOST', brief: 'The host of the other owner' },
+      to: { kind: 'parsed', ...memberArgument, brief: 'The host of the other owner' },
       withdraw: switchFlag('End the offer'),
       ...jsonFlag
     },

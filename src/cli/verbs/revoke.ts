@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { LeftBehind } from '#api/results.ts'
 import { paragraph, printJson, printLine, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag, switchFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, yesFlag, switchFlag, memberArgument } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly yes?: boolean
@@ -25,7 +25,7 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
       ...yesFlag,
       ...jsonFlag
     },
-    positional: { kind: 'tuple', parameters: [{ parse: String, placeholder: 'HOST', brief: 'Name or id' }] }
+    positional: { kind: 'tuple', parameters: [{ ...memberArgument, brief: 'Name or id' }] }
   },
   async func({ yes = false, json, 'and-below': andBelow = false, undo, purge = false }, host) {
     const request = { host, andBelow, ...(undo === true ? { undo } : {}), ...(purge && { purge }) }

@@ -17,7 +17,14 @@ interface ChangeFlags extends JsonFlag {
 /** Machines that a question names. */
 const maxNamed = 5
 
-const nameArgument = { parse: String, placeholder: 'NAME', brief: 'A setting, such as vms' }
+const nameArgument = {
+  parse: String,
+  placeholder: 'NAME',
+  brief: 'A setting, such as vms',
+  async proposeCompletions(this: Context): Promise<readonly string[]> {
+    return Object.keys((await runDaemonTask('settings', this.dir, {})).values)
+  }
+}
 
 /** Settings that the daemon applies at its next regular check, or for `mdns` at its next start. */
 const delayed: ReadonlySet<string> = new Set(['metrics', 'mapPorts', 'mdns', 'systemdResolved'])

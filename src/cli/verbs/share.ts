@@ -5,7 +5,7 @@ import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { type JsonFlag, jsonFlag, violinArgument, switchFlag, textFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, violinArgument, switchFlag, hostFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly with?: string
@@ -24,7 +24,7 @@ export const share: Command<Context> = buildCommand<Flags, [name: string], Conte
   },
   parameters: {
     flags: {
-      with: textFlag('HOST', 'The other host'),
+      with: hostFlag('The other host'),
       role: { kind: 'enum', values: shareRoles, optional: true, brief: 'Its new role' },
       withdraw: switchFlag('End its role'),
       purge: switchFlag('With --withdraw: also remove its devices, offers and routes'),

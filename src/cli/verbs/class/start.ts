@@ -24,14 +24,14 @@ import {
   jsonFlag,
   type LabRootFlag,
   labRootFlag,
-  listFlag,
   type LocalFlag,
   localFlag,
   pullFlag,
   type TopologyFlags,
   topologyFlags,
   type ViolinNameFlag,
-  violinNameFlag
+  violinNameFlag,
+  hostFlag
 } from '../../base/flags.ts'
 import { assertExists, checksFlag } from './arguments.ts'
 import { findCopy, stateOf, type Warn } from '#class/copies.ts'
@@ -61,7 +61,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
   parameters: {
     flags: {
       name: { ...violinNameFlag.name, brief: 'Name of the class (default: that of the file or lab)' },
-      on: listFlag('HOST', "A host for the copies (default: all but the students' own)"),
+      on: { ...hostFlag("A host for the copies (default: all but the students' own)"), variadic: true },
       ...localFlag,
       ...checksFlag,
       ...topologyFlags,
