@@ -36,6 +36,7 @@ import {
   yesFlag
 } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
+import { briefProgress } from '../host/brief-progress.ts'
 
 export interface ApplyFlags
   extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
@@ -89,8 +90,8 @@ export const apply: Command<Context> = buildCommand<ApplyFlags, [file?: string],
 })
 
 /**
- * Applies a file, and returns the name of its VIOLIN. With `setUp`, calls that once before it needs the daemon, and builds
- * missing images. A mistake in the file is reported before that. Throws ViolinError.
+ * Applies a file, and returns the name of its VIOLIN. With `setUp`, calls that once before it needs the daemon, builds
+ * missing images, and shortens long output. A mistake in the file is reported first. Throws ViolinError.
  */
 export async function applyFile(
   context: Context,
@@ -113,7 +114,12 @@ export async function applyFile(
     `watch it: violin wait ${topology.name}; remove it: violin down ${topology.name}`
   )
   const applying = await prepared.apply(lifecycleOf(context), wait, timeout)
-  await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
+  const rows = withKernelWarning(applying, topology)
+  await showProgress(
+    setUp === undefined || json ? rows : briefProgress(rows),
+    json,
+    `applying ${topology.name}`
+  )
   return topology.name
 }
 

@@ -4,13 +4,11 @@ import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
 import { emphasis, line, print, styled, type Styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { ensureHost } from '../base/setup.ts'
+import { maxListed } from '../host/brief-progress.ts'
 import { firstCommand } from '../host/first-command.ts'
 import { typedCommand } from '../host/typed-command.ts'
 import { applyFile, type ApplyFlags, applyParameters } from './apply.ts'
 import { entityTable } from './show.ts'
-
-/** More entities would scroll the rest of the output away. */
-const maxListed = 40
 
 export const up: Command<Context> = buildCommand<ApplyFlags, [file?: string], Context>({
   docs: {
