@@ -7,7 +7,7 @@ const maxPauseMs = 1_000
 /** Polls, ever less often, until the answer matches. Throws after `timeoutMs` with the last answer. */
 export async function until<T>(
   what: string,
-  ask: () => Promise<T>,
+  ask: () => T | Promise<T>,
   good: (answer: T) => boolean,
   timeoutMs = 60_000
 ): Promise<T> {

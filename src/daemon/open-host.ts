@@ -1,5 +1,6 @@
 /** Opens a host's folder: identity, store, settings, images and records. */
 import { existsSync } from 'node:fs'
+import { chmod } from 'node:fs/promises'
 import { join } from 'node:path'
 import { limitRepeats, type Log } from '#core/base/log.ts'
 import { ImageStore } from '#images/store.ts'
@@ -88,6 +89,8 @@ function openEventLog(dir: string, log: Log): EventLog {
 async function openImageStore(dir: string): Promise<ImageStore> {
   const imageStore = new ImageStore(imageFolder(dir))
   await makeFolder(imageStore.folder, 0o755)
+  // Under root, slices have users of their own. They must read the images, whatever the umask.
+  if (process.getuid?.() === 0) await chmod(imageStore.folder, 0o755)
   // A host without a guest system offers no driver, but is a member, and can start VIOLINs on others.
   if (existsSync(busyboxPath)) await buildTiny(join(imageStore.folder, 'tiny'))
   return imageStore

@@ -209,3 +209,31 @@ test('a host refuses the entities whose vNICs its forwarder could not hold', () 
     [['m256', '16448 vNICs of one VIOLIN exceed the limit of 16384 on one host']]
   )
 })
+
+test('without a jail, a host runs only its own VIOLINs and those of owners that `allow` names', () => {
+  const unjailed = (owner: string) => ({ ...claimOf('v', owner, []), unjailedOn: 'self' as HostId })
+  const limits = { allow: null, refuse: [], withoutJail: true }
+  assert.equal(ownerRefusal(unjailed('self'), limits), null)
+  assert.match(ownerRefusal(unjailed('other'), limits) ?? '', /`allow` does not name its owner/)
+  assert.match(
+    ownerRefusal({ ...unjailed('self'), others: [unjailed('other')] }, limits) ?? '',
+    /one of its owners/
+  )
+  for (const owner of ['self', 'other'])
+    assert.equal(ownerRefusal(unjailed(owner), { ...limits, allow: ['key of other'] }), null)
+  assert.match(ownerRefusal(unjailed('self'), { ...limits, withoutJail: false }) ?? '', /no machines without/)
+  assert.equal(ownerRefusal(claimOf('v', 'other', []), limits), null)
+})
+
+test('without a jail, a host refuses what needs one, whatever the owner has placed there', () => {
+  const plain = entity('plain', 64)
+  const entities = [
+    plain,
+    entity('netns', 64, 'netns'),
+    { ...plain, name: 'kept', keptSince: 1 },
+    { ...plain, name: 'router', image: { name: 'router', hash: 'f'.repeat(64) as ImageHash } }
+  ]
+  const claim = { ...claimOf('v', 'self', entities), unjailedOn: 'self' as HostId }
+  const refused = refusals([claim], { ...machine(4096), withoutJail: true }).get(claim.violin)
+  assert.deepEqual([...(refused?.keys() ?? [])], ['netns', 'kept', 'router'])
+})

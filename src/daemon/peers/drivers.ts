@@ -28,7 +28,7 @@ const findGap: Readonly<Record<DriverName, () => DriverGap | null>> = {
   uml: () => kernelGap() ?? findJailGap() ?? programGap('nice', 'setarch'),
   netns: () => (canEnter ? null : rootGap()) ?? findJailGap() ?? deviceGap() ?? programGap('nsenter'),
   qemu: () => qemuGap() ?? findJailGap() ?? programGap('nice'),
-  tap: () => rootGap() ?? deviceGap() ?? sliceJailGap() ?? programGap()
+  tap: () => rootGap() ?? sliceJailGap() ?? deviceGap() ?? programGap()
 }
 
 /** Returns the drivers that this process cannot use. */

@@ -25,7 +25,6 @@ import type { Host } from '../peers/host.ts'
 import { ownerKeyFor } from '../peers/owner-keys.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Leftovers } from './leftovers.ts'
@@ -49,7 +48,7 @@ export interface SharingParts {
   readonly changes: ViolinEditor
   readonly copies: SharedCopies
   readonly leftovers: Leftovers
-  readonly slices: Pick<Slices, 'isUnjailed'>
+  readonly slices: { isUnjailed(violin: ViolinId): boolean }
   readonly limits: () => Limits
 }
 

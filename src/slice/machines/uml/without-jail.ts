@@ -38,7 +38,7 @@ export function dropPrivileges(user: number | null): void {
   if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) !== 0) throw new Error('the kernel refuses PR_SET_NO_NEW_PRIVS')
 }
 
-/** Starts a machine in the folder of its sockets. All its paths are relative, because its user may reach no other. */
+/** Starts a machine in the folder of its sockets. All its paths begin there, because its user may reach no other. */
 export function startWithoutJail(options: KernelOptions): KernelProcess {
   const { kernel, initrd, sockets, folders = [] } = options
   const at = (path: string): string => relative(sockets, path)
@@ -46,7 +46,7 @@ export function startWithoutJail(options: KernelOptions): KernelProcess {
   const preload = [join(dirname(kernel.preload), tinyNames.unjailedPreload), kernel.preload]
   const command = [
     [at(kernel.loader), '--library-path', at(dirname(kernel.libc)), '--preload', preload.map(at).join(':')],
-    [at(kernel.kernel), `hostfs=${hostfsRoot}/`],
+    [at(kernel.kernel), `hostfs=/proc/self/cwd/${hostfsRoot}`],
     kernelArguments(options, { initrd: at(initrd), sockets: '.', runtime: '.' })
   ].flat()
   const child = spawn(busyboxPath, ['sh', '-c', runWithGuard, 'sh', sockets, ...command], {
