@@ -199,3 +199,25 @@ test('`apply` outlasts one failed start of a slice, and names a common delay onc
     if (row.kind === 'waiting' && row.text.endsWith('vhost1, vhost2 are booting'))
       for (const name of ['vhost1', 'vhost2']) host.slices.boot(name)
 })
+
+test('`apply` ends if a slice keeps ending while its machines boot', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [host] = (await meshOf(['one'], stack)) as [TestHost]
+  host.slices.booting.add('vhost1')
+  let ends = 0
+  const endSlices = (): void => {
+    for (const violin of host.slices.specs.keys()) {
+      ends++
+      host.slices.specs.delete(violin)
+      host.reconciler.handleSliceEnd(violin, 'its process exited')
+    }
+  }
+  const apply = async (): Promise<void> => {
+    for await (const row of host.topologies.apply(oneLan('net', ['one']), true, 20_000))
+      if (row.kind === 'waiting' && row.text.includes('vhost1 is booting')) endSlices()
+  }
+  await assert.rejects(apply(), {
+    message: 'net cannot start on one: its slice ended again (its process exited)'
+  })
+  assert.equal(ends, 2)
+})

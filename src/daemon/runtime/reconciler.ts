@@ -38,6 +38,7 @@ import type { SliceMessage } from '../slices/connection.ts'
 import { localJailRemedy } from '#process/confinement/jail-gap.ts'
 import type { Slice } from '../slices/slice.ts'
 import { RunningViolins } from './running-violins.ts'
+import { StartFailures } from './start-failures.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
 const reportsDelayMs = 20
@@ -60,6 +61,7 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
 export class Reconciler {
   readonly #parts: ReconcilerParts
   readonly violins: RunningViolins
+  readonly startFailures: StartFailures = new StartFailures()
   /** Configurations that are on their way to a slice. */
   readonly #configuring = new Map<ViolinId, LocalPart>()
   readonly #nextStatuses = new Map<ViolinId, Promise<SliceStatus | null>>()
@@ -292,7 +294,10 @@ export class Reconciler {
     )
       return
     const { changed, supersededBy } = this.violins.updateEntity(violin, entity)
-    if (entity.state === 'running') this.#handleRunning(violin, entity)
+    if (entity.state === 'running') {
+      this.startFailures.forget(violin)
+      this.#handleRunning(violin, entity)
+    }
     // Fetch the other host's records, because it may have given up that claim meanwhile.
     if (supersededBy !== null)
       void this.#parts.records.sync.runInBackground(supersededBy).then(() => this.reconcile())
@@ -325,6 +330,9 @@ export class Reconciler {
   /** Handles the unexpected end of a slice. */
   handleSliceEnd(violin: ViolinId, reason: string): void {
     this.#parts.eventLog.add('slice-ended', this.violins.subject(violin), reason)
+    const version = this.violins.get(violin)?.part?.version ?? 0
+    const message = `its slice ended again (${reason})`
+    this.startFailures.add(violin, { version, message, remedy: 'run `violin doctor`' })
     this.violins.delete(violin)
     this.#parts.claims.sliceEnded(violin)
     this.#closeUnusedDoors(violin, null)
@@ -385,11 +393,11 @@ export class Reconciler {
 
   #startStep(step: ReconcileStep): void {
     const { violin } = step
-    const running = this.violins.get(violin)
+    const failure = this.startFailures.of(violin)
     const version = step.kind === 'run' ? step.part.version : null
     // A command waits for each new version, and its user may have removed the cause.
-    if (running?.startFailure !== undefined && running.startFailure.version !== version) {
-      delete running.startFailure
+    if (failure !== null && failure.version !== version) {
+      this.startFailures.withhold(violin)
       this.#loop.succeeded(violin)
     }
     if (!this.#loop.isDue(violin)) return
@@ -417,17 +425,13 @@ export class Reconciler {
   }
 
   async #ensureSlice(violin: ViolinId, { threads, name, version }: LocalPart): Promise<Slice> {
-    const running = this.violins.getOrAdd(violin)
     try {
       const slice = await this.#parts.slices.ensure(violin, threads, name)
-      running.hasFailedStart = false
-      delete running.startFailure
+      this.startFailures.withhold(violin)
       return slice
     } catch (error: unknown) {
       const { message, remedy } = errorData(error)
-      if (running.hasFailedStart === true)
-        running.startFailure = { version, message, remedy: localJailRemedy(message) ?? remedy }
-      running.hasFailedStart = true
+      this.startFailures.add(violin, { version, message, remedy: localJailRemedy(message) ?? remedy })
       throw error
     }
   }
@@ -443,6 +447,7 @@ export class Reconciler {
       await this.#parts.sharedFiles.prune(violin)
       await this.#parts.keptFiles.prune(violin)
       this.violins.delete(violin)
+      this.startFailures.forget(violin)
       this.#parts.eventLog.add('stopped', this.violins.subject(violin), step.why)
       this.violins.changed(violin)
       if (!this.#parts.records.isHolder(violin, this.#parts.host.identity.id))

@@ -11,14 +11,6 @@ import type { Claims } from './claims.ts'
 
 const notStarted = { superseded: null, again: false, bootMs: null, nics: [] }
 
-/** Why the slice of a VIOLIN does not start. */
-export interface StartFailure {
-  /** The version of the last attempt. */
-  readonly version: number
-  readonly message: string
-  readonly remedy: string
-}
-
 /** State of one VIOLIN on this host. */
 export interface Running {
   /** The last configuration that this daemon sent to the slice; null: none yet. */
@@ -27,10 +19,6 @@ export interface Running {
   readonly switches: Map<string, SwitchStatus>
   /** Reason why the slice does not run; empty: the slice runs. */
   error: string
-  /** Whether the last start of the slice has failed. */
-  hasFailedStart?: boolean
-  /** Set from the second failed start in a row. */
-  startFailure?: StartFailure
   /** Describes a setting that the slice's older release ignores; absent or empty: there is none. */
   gap?: string
   /** Reason why the slice keeps a former version; absent or empty: it does not. */

@@ -8,7 +8,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
 import { type EntityStatus, type SwitchStatus, entityStatus, switchStatus, text } from '#slice/status.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
-import type { StartFailure } from '../runtime/running-violins.ts'
+import type { StartFailure } from '../runtime/start-failures.ts'
 import type { Records } from '../records/records.ts'
 import { encodeJson, jsonProtocol } from '../local/wire.ts'
 
@@ -183,7 +183,7 @@ export class Statuses {
       holds: this.#records.view.violins.get(violin)?.version ?? 0,
       runs: running === null ? null : (running.part?.version ?? 0),
       trouble: this.#records.clockIsWrong ? clockIsWrong : running?.error || (running?.delay ?? ''),
-      startFailure: running?.startFailure ?? null,
+      startFailure: this.#reconciler.startFailures.of(violin),
       entities: this.#reconciler.violins
         .entities(violin)
         .map((entity) => withWarning(entity, running?.gap ?? '')),
