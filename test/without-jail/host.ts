@@ -1,12 +1,18 @@
 /** A host of a scenario. The working folder has the installation and the folders of all hosts. */
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
+import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process'
 import { readdirSync, statSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { quote } from '#core/base/shell.ts'
 import { findProcess, readProc } from '#process/process-id.ts'
 
 process.umask(0o077)
 let nextPort = 5000
+
+interface Command extends Disposable {
+  readonly output: () => string
+  type(text: string): void
+}
 
 export class Host {
   readonly #program: readonly string[]
@@ -22,15 +28,13 @@ export class Host {
     return spawnSync('./node', [...this.#program, ...args], { encoding: 'utf8' })
   }
 
-  start(...args: readonly string[]): { output: () => string; type: (text: string) => void } & Disposable {
-    const child = spawn('./node', [...this.#program, ...args])
-    let output = ''
-    child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString('latin1')))
-    return {
-      output: () => output,
-      type: (text) => child.stdin.write(text),
-      [Symbol.dispose]: () => child.kill()
-    }
+  start(...args: readonly string[]): Command {
+    return follow(spawn('./node', [...this.#program, ...args]))
+  }
+
+  startInTerminal(...args: readonly string[]): Command {
+    const line = ['./node', ...this.#program, ...args].map((word) => quote(word)).join(' ')
+    return follow(spawn('script', ['-qc', line, '/dev/null']))
   }
 
   /** Returns both outputs of a command that must succeed. */
@@ -68,4 +72,14 @@ export function unprivilegedProcesses(): { pid: number; command: string }[] {
     .filter((pid) => pid > 0 && findProcess(pid) !== null)
     .filter((pid) => (statSync(`/proc/${pid}`, { throwIfNoEntry: false })?.uid ?? 0) !== 0)
     .map((pid) => ({ pid, command: readProc(pid, 'cmdline') ?? '' }))
+}
+
+function follow(child: ChildProcessWithoutNullStreams): Command {
+  let output = ''
+  child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString('latin1')))
+  return {
+    output: () => output,
+    type: (text) => child.stdin.write(text),
+    [Symbol.dispose]: () => child.kill()
+  }
 }

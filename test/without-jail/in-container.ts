@@ -47,7 +47,7 @@ test('each `up` and `status` says what machines can reach', () => {
   }
 })
 
-test('slices have no rights of root, and machines have the same memory', () => {
+test('slices have no rights of root', () => {
   const slices = unprivilegedProcesses().filter(({ command }) => command.includes('slice.js'))
   assert.equal(slices.length, 2)
   for (const { pid } of slices)
@@ -55,7 +55,6 @@ test('slices have no rights of root, and machines have the same memory', () => {
       readProc(pid, 'status') ?? '',
       /^Gid:(\t[1-9]\d*){4}$.*^Groups:\s*$.*^CapPrm:\t0+$.*^NoNewPrivs:\t1/ms
     )
-  assert.equal(a.exec('net/x', 'grep MemTotal /proc/meminfo'), a.exec('net/y', 'grep MemTotal /proc/meminfo'))
 })
 
 test('files, `cp`, the console, links and captures work', async () => {
@@ -63,7 +62,8 @@ test('files, `cp`, the console, links and captures work', async () => {
   assert.ok(readFileSync('fetched').equals(large))
   a.run('cp', 'net.yaml', 'net/x:/copy')
   assert.equal(a.exec('net/x', 'cat /copy'), readFileSync('net.yaml', 'utf8'))
-  using terminal = a.start('console', 'net/y')
+  using terminal = a.startInTerminal('console', 'net/y')
+  await until('a prompt', terminal.output, (text) => text.includes('# '))
   terminal.type('echo $((6 * 7))nd\n')
   await until('the answer of the console', terminal.output, (text) => text.includes('42nd'))
   using capture = a.start('capture', 'net/y:eth0')

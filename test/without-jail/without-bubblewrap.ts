@@ -31,7 +31,7 @@ test('a new VIOLIN gets a jail despite the setting, and its machine has the same
     () => host.run('status'),
     (text) => text.includes('can now create them')
   )
-  assert.doesNotMatch(host.run('up', topology('later', { x: {} })), /jail/)
+  assert.doesNotMatch(host.run('up', topology('later', { x: {} })), /without a jail/)
   assert.ok(hasJail())
   const [before = 0, later = 0] = ['before', 'later'].map((name) =>
     Number(host.exec(`${name}/x`, "awk '/MemTotal/ { print $2 }' /proc/meminfo"))

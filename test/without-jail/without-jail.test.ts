@@ -5,13 +5,13 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { test } from 'node:test'
-import { forMachines, needs } from '../abilities.ts'
+import { forMachines, needs, program } from '../abilities.ts'
 import { offlineLauncher } from '../runner/isolation.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 
-function play([program = '', ...args]: readonly string[], scenario: string): void {
-  const folder = mkdtempSync(join(tmpdir(), 'violin-unjailed-'))
+function play([launcher = '', ...args]: readonly string[], scenario: string): void {
+  const folder = mkdtempSync(join(tmpdir(), 'violin-private-'))
   try {
     execFileSync('cp', ['-r', 'dist', 'guest-system', 'package.json', process.execPath, folder], {
       cwd: root
@@ -19,7 +19,7 @@ function play([program = '', ...args]: readonly string[], scenario: string): voi
     execFileSync('chmod', ['-R', 'go-rwx', folder])
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
     const { status, stdout, stderr } = spawnSync(
-      program,
+      launcher,
       [...args, process.execPath, join(import.meta.dirname, scenario)],
       {
         cwd: folder,
@@ -36,7 +36,7 @@ function play([program = '', ...args]: readonly string[], scenario: string): voi
 
 test(
   'hosts in a plain container run uml machines only as permitted',
-  needs('root', 'the guest system'),
+  needs('root', 'the guest system', program('script', 'bsdutils')),
   () => {
     play([join(root, 'bin/plain-container')], 'in-container.ts')
   }

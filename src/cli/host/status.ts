@@ -2,7 +2,7 @@
 import type { Check, ExitUse, FolderState, HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
-import { describeExposure } from '#core/layout/without-jail.ts'
+import { describeExposure } from '#core/status/exposure.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'

@@ -1,5 +1,4 @@
-/** What a host with the setting `withoutJail` runs, and what its users must know. Pure. */
-import { someOf } from '../base/suggest.ts'
+/** What a host with the setting `withoutJail` can run. Pure. */
 import { type ImageRef, tinyImage } from '../spec/image.ts'
 import type { SpecEntity, TopologyEntity } from '../spec/spec.ts'
 
@@ -17,14 +16,4 @@ export function needOfJail(entity: JailNeeds): string | null {
   if (entity.keep === true || entity.keptSince !== undefined) return '`keep:`'
   if (entity.shared !== undefined && entity.shared.length > 0) return '`shared:`'
   return entity.snapshotSeconds === undefined ? null : '`snapshot:`'
-}
-
-/** Returns the warning about this host, whose machines run as `user`. */
-export function describeOwnExposure(user: string): string {
-  return `machines on this host run without a jail, and can reach the files and the network of ${user}`
-}
-
-/** Returns the warning about other hosts. */
-export function describeExposure(hosts: readonly string[]): string {
-  return `machines on ${someOf(hosts)} run without a jail, and can reach the files and the network of their user there`
 }

@@ -134,11 +134,11 @@ export function stopMsOf({ container }: SpecEntity, program: ImageProgram | null
   return container?.boot === 'init' ? initStopMs : programStopMs
 }
 
-/** Returns a script that mounts folders of the jail at the same paths. */
+/** Returns a script that mounts folders of the jail at the same paths. The slash lets hostfs follow a link. */
 function mountScript(folders: readonly HostFolder[]): string {
   const lines = folders.map(
     ({ target, isWritable }) =>
-      `mkdir -p ${target}\nmount -t hostfs -o ${isWritable ? '' : 'ro,'}${target} none ${target}\n`
+      `mkdir -p ${target}\nmount -t hostfs -o ${isWritable ? '' : 'ro,'}${target}/ none ${target}\n`
   )
   return lines.join('')
 }
