@@ -71,7 +71,7 @@ test('files, `cp`, the console, links and captures work', async () => {
   const ping = (): string => a.exec('net/x', 'ping -c 1 -p 5a y')
   const output = await until('a captured ping', ping, () => capture.output().includes('ZZZZZZZZ'))
   assert.ok(Number(/time=([\d.]+)/.exec(output)?.[1]) >= 200)
-  assert.match(a.refusal('checkpoint', 'net', 'one'), /need a jail/)
+  assert.match(a.refusal('checkpoint', 'net', 'one'), /no machine of net has files or memory/)
 })
 
 test('the next daemon adopts the machines, and stops them when the setting ends', async () => {
