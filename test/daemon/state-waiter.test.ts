@@ -221,3 +221,19 @@ test('`apply` ends if a slice keeps ending while its machines boot', async () =>
   })
   assert.equal(ends, 2)
 })
+
+test('`apply` ends if the only candidate for a vSwitch starts no slice, or excludes the owner', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, other] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
+  const net = oneLan('net', ['one'])
+  const pinned = { ...net, lans: net.lans.map((lan) => ({ ...lan, vswitch: ['two'] })) }
+  // Fake slices name the first candidate at once.
+  const deliver = owner.slices.onEvent
+  owner.slices.onEvent = (violin, event) =>
+    deliver(violin, event.kind === 'status' ? { ...event, status: { ...event.status, switches: [] } } : event)
+  const apply = () => collect(owner.topologies.apply(pinned, true, 20_000))
+  t.mock.method(other.slices, 'ensure', noSlice)
+  await assert.rejects(apply(), { message: /^the vSwitch of \w+ cannot start on two: no jail$/ })
+  await other.settings.set('allow', [])
+  await assert.rejects(apply(), { message: /cannot start on two: .* does not allow its owner$/ })
+})

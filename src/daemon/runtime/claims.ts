@@ -191,8 +191,12 @@ export class Claims {
 
   /** Returns whether this host runs nothing of a VIOLIN: it was revoked, or its operator blocks the owner. */
   refusesAllOf(violin: ViolinView): boolean {
-    if (this.#isRevoked) return true
-    return ownerRefusal(this.#ownersOf(violin), this.#limits()) !== null
+    return this.#isRevoked || this.ownerRefusalOf(violin) !== null
+  }
+
+  /** Returns why the settings of this host exclude the owners of a VIOLIN; null: they do not. */
+  ownerRefusalOf(violin: ViolinView): string | null {
+    return ownerRefusal(this.#ownersOf(violin), this.#limits())
   }
 
   #ownersOf(violin: ViolinView): Owners {

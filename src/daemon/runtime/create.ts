@@ -65,6 +65,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     ...files
   })
   cleanup.defer(() => reconciler.close())
+  cleanup.defer(settings.onChange(() => reconciler.retrySlices()))
   images.onChange(() => reconciler.reconcile())
   mesh.on(() => reconciler.reconcile())
   return {

@@ -154,6 +154,22 @@ export class Reconciler {
     return this.#parts.claims.refusedBy(limits)
   }
 
+  ownerRefusalOf(violin: ViolinId): string | null {
+    const view = this.#parts.records.view.violins.get(violin)
+    return view === undefined ? null : this.#parts.claims.ownerRefusalOf(view)
+  }
+
+  /** Ends the pause of each slice that does not start, because the operator may have removed the cause. */
+  retrySlices(): void {
+    for (const violin of this.#loop.failedSubjects) this.#retrySlice(violin)
+    this.reconcile()
+  }
+
+  #retrySlice(violin: ViolinId): void {
+    this.startFailures.withhold(violin)
+    this.#loop.succeeded(violin)
+  }
+
   /** Starts an entity that has failed here again, at once. */
   retry(violin: ViolinId, entity: string): void {
     this.#parts.claims.forget(violin, entity)
@@ -396,10 +412,7 @@ export class Reconciler {
     const failure = this.startFailures.of(violin)
     const version = step.kind === 'run' ? step.part.version : null
     // A command waits for each new version, and its user may have removed the cause.
-    if (failure !== null && failure.version !== version) {
-      this.startFailures.withhold(violin)
-      this.#loop.succeeded(violin)
-    }
+    if (failure !== null && failure.version !== version) this.#retrySlice(violin)
     if (!this.#loop.isDue(violin)) return
     if (step.kind === 'run') this.#configuring.set(violin, step.part)
     const run = (): Promise<void> => this.#runStep(step).finally(() => this.#configuring.delete(violin))

@@ -1,4 +1,4 @@
-/** Finds out from the statuses of its hosts why an entity does not start. All functions are pure. */
+/** Finds out from the statuses of its hosts why an entity or a vSwitch does not start. All functions are pure. */
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -21,10 +21,40 @@ export function sliceFailureOf(
   statuses: StatusMap
 ): SliceFailure | null {
   const host = expectedRunner(violin.runs, entity)
-  const status = host === null ? null : statuses.get(host)
-  if (host === null || status == null || status.holds < violin.version) return null
+  if (host === null) return null
   // A host that has refused the entity leaves it to the next one.
-  if (findByName(status.entities, entity.name)?.state === 'failed') return null
+  if (findByName(statuses.get(host)?.entities ?? [], entity.name)?.state === 'failed') return null
+  return sliceFailureOn(violin, host, statuses)
+}
+
+/** Returns the error for a vLAN that none of its candidates can switch; null: there is no such vLAN. */
+export function switchError(
+  violin: ViolinView,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): ViolinError | null {
+  const failureOn = (host: HostId): SliceFailure | null => {
+    const message = statuses.get(host)?.ownerRefusal
+    if (message == null) return sliceFailureOn(violin, host, statuses)
+    return { host, message, remedy: 'change the setting `allow` or `refuse`' }
+  }
+  for (const { name, hosts } of violin.spec?.lans ?? []) {
+    const failures = hosts.map(failureOn)
+    const [first] = failures
+    if (first == null || failures.includes(null)) continue
+    const where = nameOf(first.host)
+    return new ViolinError(
+      'boot-failed',
+      `the vSwitch of ${name} cannot start on ${where}: ${first.message}`,
+      `name another host in \`vswitch:\`, or on ${where}: ${first.remedy}`
+    )
+  }
+  return null
+}
+
+function sliceFailureOn(violin: ViolinView, host: HostId, statuses: StatusMap): SliceFailure | null {
+  const status = statuses.get(host)
+  if (status == null || status.holds < violin.version) return null
   const { startFailure, trouble } = status
   if (startFailure === undefined)
     return namesExitedSlice(trouble) ? { host, message: trouble, remedy: 'run `violin doctor`' } : null
@@ -54,7 +84,7 @@ export function bootError(
       ? `look inside with \`violin console ${target}\`, then ${change}`
       : `mend it with \`violin console ${target}\` and \`violin restart ${target}\`, or ${change}`
   const remedy = canEnter ? mend : `${change}, or remove it: violin down ${violin}`
-  return new ViolinError('boot-failed', `${name} did not start: ${reason}`, remedy)
+  return new ViolinError('boot-failed', `${name} did not start: ${reason.replace(/: ?$/, '')}`, remedy)
 }
 
 /** Returns the error for an entity that a host refused or would refuse. */

@@ -22,7 +22,7 @@ import {
   switchOf,
   type StatusMap
 } from './show.ts'
-import { bootError, refusalError, sliceFailureOf } from './start-errors.ts'
+import { bootError, refusalError, sliceFailureOf, switchError } from './start-errors.ts'
 import type { Statuses } from './statuses.ts'
 import { hostsOf, type Violins } from './violins.ts'
 
@@ -98,6 +98,8 @@ export class StateWaiter {
         if (isNext || !isReady(current)) yield* this.#reportChange(name, current, reported)
       }
       if (goal.kind === 'named' && reported.running.size === expected.length) return
+      const unswitched = running === expected.length ? switchError(violin, statuses, nameOf) : null
+      if (unswitched !== null) throw unswitched
       const warnings = isStarting ? null : await this.#waitForUplinks(violin, statuses, deadline)
       if (warnings !== null) return yield* warnings.map((text) => ({ kind: 'warning', text }) as const)
       missing = describeMissing(violin, 'running', statuses, nameOf)

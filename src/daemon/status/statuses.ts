@@ -30,6 +30,8 @@ export interface HostStatus {
   readonly trouble: string
   /** Absent: a daemon before release 0.5.0. */
   readonly startFailure?: StartFailure | null
+  /** Why its settings exclude the owners of the VIOLIN; absent: a daemon before release 0.5.0. */
+  readonly ownerRefusal?: string | null
   readonly entities: readonly EntityStatus[]
   readonly switches: readonly SwitchStatus[]
   /** Whether its slice has the capability `hotplugMtu`; absent: a daemon of an older release. */
@@ -43,6 +45,7 @@ const status: z.ZodType<HostStatus> = z.object({
   runs: z.number().nullable(),
   trouble: text,
   startFailure: z.object({ version: z.number(), message: text, remedy: text }).nullable().exactOptional(),
+  ownerRefusal: text.nullable().exactOptional(),
   entities: z.array(entityStatus).max(specLimits.entities),
   switches: z.array(switchStatus).max(specLimits.lans),
   hotplugsMtu: z.boolean().exactOptional(),
@@ -184,6 +187,7 @@ export class Statuses {
       runs: running === null ? null : (running.part?.version ?? 0),
       trouble: this.#records.clockIsWrong ? clockIsWrong : running?.error || (running?.delay ?? ''),
       startFailure: this.#reconciler.startFailures.of(violin),
+      ownerRefusal: this.#reconciler.ownerRefusalOf(violin),
       entities: this.#reconciler.violins
         .entities(violin)
         .map((entity) => withWarning(entity, running?.gap ?? '')),
