@@ -48,6 +48,17 @@ test('`join --start` takes a free port, and starts the daemon', async () => {
   await first.violin('leave', '--dir', dir)
 })
 
+test('`join --start` spends no invite on a taken port, and moves a host that has joined with one', async () => {
+  const dir = join(first.folder, '..', 'third')
+  const command = ['join', await inviteOf(first), '--name', 'third', '--dir', dir]
+  refused(await first.runViolin([...command, '--start', '--listen', '0.0.0.0:4780']), /in use.*omit --listen/)
+  assert.doesNotMatch(await first.violin(...command), /already/)
+  const started = await first.json(...command, '--start')
+  await untilAlive('third')
+  assert.deepEqual(await first.json(...command, '--start'), started)
+  await first.violin('leave', '--dir', dir)
+})
+
 for (const name of ['running', 'stopped'])
   test(`a sole host with a ${name} daemon gives up its mesh only for a usable invite, and keeps its files`, async () => {
     const host = lab.host(name)

@@ -5,6 +5,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { paragraph, printJson, printLine, report } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
+import { isStoreLocked } from '#client/base/background.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { ensureDaemon, replaceHost, startNewHost } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
@@ -65,9 +66,11 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
       ...options,
       ...networkKeyOption(networkKey)
     }
+    // The port of a daemon that runs or starts is taken by that daemon itself.
+    const hasDaemon = start && (isStoreLocked(this.dir) || (await isServing(this.dir)))
     const joined = await withProgressLine(
       'contacting members of the mesh',
-      runDaemonTask('join', this.dir, joinOptions)
+      runDaemonTask('join', this.dir, { ...joinOptions, anyPort: start && !hasDaemon })
     ).catch((error: unknown) => {
       if (errorData(error).code !== 'already-initialised') throw error
       return replaceMesh(this, joinOptions, yes)

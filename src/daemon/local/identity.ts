@@ -144,9 +144,17 @@ function furtherSigners(seeds: readonly Uint8Array[], own: Signer): Signer[] {
 }
 
 /** Replaces the stored name, and keeps all other fields. */
-export async function saveName(dir: string, name: string): Promise<void> {
+export function saveName(dir: string, name: string): Promise<void> {
+  return changeHostFile(dir, { name })
+}
+
+export function saveListen(dir: string, listen: readonly string[]): Promise<void> {
+  return changeHostFile(dir, { listen })
+}
+
+async function changeHostFile(dir: string, fields: object): Promise<void> {
   const path = join(folderOf(dir), 'host.json')
-  await replace(path, hostFileText({ ...(JSON.parse(await readFile(path, 'utf8')) as object), name }))
+  await replace(path, hostFileText({ ...(JSON.parse(await readFile(path, 'utf8')) as object), ...fields }))
 }
 
 /** Replaces the stored addresses of members. */

@@ -16,6 +16,11 @@ export function listenError(address: string): Promise<string | null> {
   })
 }
 
+/** Returns whether another program listens at one of the addresses. */
+export async function isTaken(addresses: readonly string[]): Promise<boolean> {
+  return (await Promise.all(addresses.map(listenError))).includes('EADDRINUSE')
+}
+
 /** Ports of trunks are left out, because the daemon also uses the number of its TCP port for UDP. */
 const searchedPorts = 1_000
 
@@ -24,7 +29,7 @@ export async function freeListen(): Promise<readonly string[]> {
   for (let port = defaultPort; port < defaultPort + searchedPorts; port++) {
     if (port >= defaultPorts.first && port <= defaultPorts.last) continue
     const addresses = listenAt(port)
-    if (!(await Promise.all(addresses.map(listenError))).includes('EADDRINUSE')) return addresses
+    if (!(await isTaken(addresses))) return addresses
   }
   throw new ViolinError(
     'port-taken',

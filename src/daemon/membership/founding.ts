@@ -25,9 +25,10 @@ import {
   saveJoinKey,
   readNetworkKey,
   rootKeyFile,
-  saveIdentity
+  saveIdentity,
+  saveListen
 } from '../local/identity.ts'
-import { freeListen } from '../local/listen-port.ts'
+import { freeListen, isTaken } from '../local/listen-port.ts'
 import { joinPatienceMs, pendingJoin, savePendingJoins } from '../local/pending-joins-file.ts'
 import { defaultListen, defaultPorts } from '../local/ports.ts'
 import { withPeerId, addressesWithPeerId } from '../peers/known-peers.ts'
@@ -81,14 +82,14 @@ export async function prepareJoin(dir: string): Promise<{ readonly id: HostId }>
 }
 
 /**
- * Joins the mesh of a token through any member at its addresses. A host that has joined with this token stays as it is.
+ * Joins the mesh of a token through any member at its addresses. A host that has joined with this token keeps its identity.
  * Throws ViolinError with the reason.
  */
 export async function joinMesh(dir: string, text: string, options: JoinOptions): Promise<Joined> {
   const token = parseToken(text.trim(), crypto, publicKeyOfSeed)
   if (token instanceof ViolinError) throw token
   const former = await formerJoin(dir, token)
-  if (former !== null) return former
+  if (former !== null) return withFreePort(dir, former, options)
   try {
     return await createMember(dir, token, text.trim(), options)
   } catch (error: unknown) {
@@ -154,6 +155,14 @@ async function formerJoin(dir: string, token: Token): Promise<Joined | null> {
   const link = chain.path.at(-1)
   const through = hostIdOf(link?.kind === 'joined' ? link.witness : token.invite.issuer)
   return { id, name, mesh, through, listen, repeated: true }
+}
+
+/** With `anyPort`, moves a host that has already joined to another port if its own is taken. */
+async function withFreePort(dir: string, joined: Joined, options: JoinOptions): Promise<Joined> {
+  if (options.anyPort !== true || !(await isTaken(joined.listen))) return joined
+  const listen = await chooseListen(options)
+  await saveListen(dir, listen)
+  return { ...joined, listen }
 }
 
 /**
@@ -238,7 +247,14 @@ export function parseEndpoints(texts: readonly string[] = []): readonly string[]
 }
 
 async function chooseListen({ anyPort, listen }: FoundOptions): Promise<readonly string[]> {
-  return anyPort === true && listen === undefined ? freeListen() : listenOf(listen)
+  if (anyPort !== true) return listenOf(listen)
+  if (listen === undefined) return freeListen()
+  if (!(await isTaken(listenOf(listen)))) return listenOf(listen)
+  throw new ViolinError(
+    'port-taken',
+    `${listen.join(' or ')} is in use by another program`,
+    'omit --listen, or choose another port'
+  )
 }
 
 /** Returns the addresses of `--listen`, or the default ones. Throws ViolinError `usage`. */

@@ -11,7 +11,7 @@ import { type MeshView, viewRecords } from '#core/records/view.ts'
 import { storedViolins } from '../files/last-runs.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
 import { loadIdentity } from '../local/identity.ts'
-import { listenError } from '../local/listen-port.ts'
+import { isTaken } from '../local/listen-port.ts'
 import { assertNotExpired } from '../membership/founding.ts'
 import { replaceIdentity } from './new-identity.ts'
 import { readStore } from './backup.ts'
@@ -35,8 +35,7 @@ export async function describeSoleMesh(
 export async function replaceSoleMesh(dir: string, token: string, options: JoinOptions): Promise<Rejoined> {
   const { violins } = await readSoleMesh(dir, token, null)
   const { name, listen, announce } = await loadIdentity(dir)
-  const needsPort =
-    options.anyPort === true && (await Promise.all(listen.map(listenError))).includes('EADDRINUSE')
+  const needsPort = options.anyPort === true && (await isTaken(listen))
   const next = { name, announce, ...(!needsPort && { listen }), ...options }
   return replaceIdentity(dir, token, next, () => trashCloneFiles(dir, violins))
 }
