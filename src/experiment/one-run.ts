@@ -127,6 +127,8 @@ async function remove(service: Service, lifecycle: Lifecycle, name: string): Pro
       for await (const progress of await lifecycle.delete({ name, timeoutMs: deleteTimeoutMs })) void progress
     })
   } catch (error: unknown) {
+    // A VIOLIN that was refused has never existed.
+    if (errorData(error).code === 'unknown-violin') return
     // This error is only printed, because an earlier error is more important.
     reportLine(`${name} was not deleted: ${errorData(error).message}`)
   }

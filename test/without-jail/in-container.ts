@@ -35,6 +35,9 @@ test('refuses what needs a jail, and owners that `allow` does not name', async (
   ])
     assert.match(a.refusal('up', topology('net', { x: settings })), /jail/)
   assert.match(a.refusal('up', topology('net', { x: { on: 'b' } })), /`allow`/)
+  assert.match(a.refusal('up', topology('net', { x: { image: 'router' } })), /the image router needs a jail/)
+  writeFileSync('roster.csv', 'name\nAda\n')
+  assert.match(a.refusal('class', 'start', topology('net', { x: {} }), 'roster.csv'), /a class needs a jail/)
   assert.deepEqual(unprivilegedProcesses(), [])
 })
 

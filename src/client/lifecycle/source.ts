@@ -7,6 +7,7 @@ import type { ForeignLab } from '#importer/foreign.ts'
 import type { Host } from '../base/host.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { assertMeshHasJails } from '../input/needs-jail.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { type InlineTopology, type ReadOptions, readTopology } from '../input/topology-file.ts'
 import { withInventory } from '../lab-folder/inventory.ts'
@@ -96,7 +97,14 @@ export async function prepareApply(
 export function imageSources(host: Host, pull: PullPolicy, json: boolean): ReadOptions {
   const buildImage = (image: string): Promise<void> => getBuiltImage(host, image)
   if (pull === 'never') return { buildImage, getImages: findImages(host.service) }
-  return { buildImage, getImages: pullImages(host), pullImage: (image) => pullImage(host, image, { json }) }
+  return {
+    buildImage,
+    getImages: pullImages(host),
+    async pullImage(image) {
+      await assertMeshHasJails(host.service, `the image ${image}`)
+      await pullImage(host, image, { json })
+    }
+  }
 }
 
 /** Describes the other VIOLIN of the same name that a lab would replace; null: none. */

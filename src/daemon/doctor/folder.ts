@@ -19,6 +19,8 @@ import { checkJails } from './jails.ts'
 import { checkNeighbourTables } from './neighbour-tables.ts'
 import type { Check, FolderState } from '#api/results.ts'
 import type { WallTime } from '#core/base/ids.ts'
+import { describeGap } from '#core/spec/driver-gaps.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import { isAlive } from '#process/process-id.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
 
@@ -47,7 +49,17 @@ export async function checkFolder(dir: string): Promise<FolderChecks> {
 export async function folderState(dir: string): Promise<FolderState> {
   const { name, checks } = await checkFolder(dir)
   const slices = (await runningSlices(dir)).length
-  return { name, checks: slices === 0 ? checks : [...checks, await checkNeighbourTables()], slices }
+  const system = existsSync(busyboxPath)
+    ? []
+    : [
+        failed(
+          'guest system',
+          'it is missing, so no machine can run here',
+          describeGap('guest-system').remedy
+        )
+      ]
+  const tables = slices === 0 ? [] : [await checkNeighbourTables()]
+  return { name, checks: [...checks, ...system, ...tables], slices }
 }
 
 async function runningSlices(dir: string): Promise<JailRecord[]> {

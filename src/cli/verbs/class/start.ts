@@ -14,6 +14,7 @@ import { findHost } from '#core/layout/placement/placement.ts'
 import { report, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../../base/context.ts'
+import { assertMeshHasJails } from '#client/input/needs-jail.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
 import { readFileAt } from '#client/base/user-file.ts'
 import type { PullPolicy } from '#client/input/lab-images.ts'
@@ -88,6 +89,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const name = classNameOf(flags.name ?? readViolinName(file, new Map(flags.set)).name)
     // Fails without a daemon, before a folder is created.
     const own = (await service.list({})).flatMap((row) => (row.mine ? row.name : []))
+    await assertMeshHasJails(service, 'a class')
     await using _lock = await lockClasses(dir)
     const classes = await Promise.all((await listClasses(dir)).map((one) => readClass(dir, one)))
     const former = classes.find((one) => one.name === name)

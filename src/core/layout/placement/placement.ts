@@ -449,8 +449,9 @@ function unsuitableReason(
     return describeLack(entity.driver, room.host.missingDrivers?.get(entity.driver))
   const lack = lackOf(room.host, entity)
   if (lack !== null) return lack.text
-  if (room.freeMiB <= 0 && room.host.isUnjailed === true)
-    return 'has no jails, and is full or does not name this host in its setting `allow`'
+  // A host reports no free memory to an owner that it excludes.
+  if (room.host.freeMemoryMiB <= 0 && room.freeMiB <= 0 && room.host.isUnjailed === true)
+    return 'is full, or has no jails and lacks the id of this host (`violin hosts --wide`) in its setting `allow`'
   if (room.freeMiB <= 0) return 'is full: its memory or the limits in its settings are used up'
   if (room.freeMiB < memoryOf(entity))
     return `has ${Math.max(0, Math.floor(room.freeMiB))} MiB free, but ${memoryOf(entity)} are needed`
