@@ -7,6 +7,7 @@ import { quote } from '#core/base/shell.ts'
 import { findProcess, readProc } from '#process/process-id.ts'
 
 process.umask(0o077)
+const node = resolve('node')
 let nextPort = 5000
 
 interface Command extends Disposable {
@@ -25,15 +26,15 @@ export class Host {
   }
 
   try(...args: readonly string[]): { status: number | null; stdout: string; stderr: string } {
-    return spawnSync('./node', [...this.#program, ...args], { encoding: 'utf8' })
+    return spawnSync(node, [...this.#program, ...args], { encoding: 'utf8' })
   }
 
   start(...args: readonly string[]): Command {
-    return follow(spawn('./node', [...this.#program, ...args]))
+    return follow(spawn(node, [...this.#program, ...args]))
   }
 
   startInTerminal(...args: readonly string[]): Command {
-    const line = ['./node', ...this.#program, ...args].map((word) => quote(word)).join(' ')
+    const line = [node, ...this.#program, ...args].map((word) => quote(word)).join(' ')
     return follow(spawn('script', ['-qc', line, '/dev/null']))
   }
 

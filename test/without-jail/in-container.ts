@@ -24,8 +24,10 @@ test('without the setting, `up` names the cause and both remedies', () => {
 
 test('refuses what needs a jail, and owners that `allow` does not name', async () => {
   for (const host of [a, b]) host.run('settings', 'set', 'withoutJail', 'true')
-  await until('the announcement of b', hosts, (rows) =>
-    rows.some((row) => !row.self && row.withoutJail === true)
+  await until(
+    'the announcements',
+    hosts,
+    (rows) => rows.filter((row) => row.withoutJail === true).length === 2
   )
   for (const settings of [
     { keep: true },
