@@ -131,17 +131,18 @@ async function switchHost(state: 'off' | 'on', name: string, flags: LabFlags): P
 async function down(all: boolean, name: string | undefined, json: boolean): Promise<number> {
   const lab = all ? null : findLab(name, 'violin lab down LAB')
   const matches = (state: LabState): boolean => all || state.name === lab?.name
-  for (const state of visibleLabs().filter(matches)) assertOwn(state, 'lab down')
+  for (const state of visibleLabs(lab?.name).filter(matches)) assertOwn(state, 'lab down')
   const ended = await withProgressLine('stopping the hosts of the lab', removeLabs(matches))
   if (json) printJson({ ended })
   else for (const name of ended) printLine(`removed lab ${name}`)
   return 0
 }
 
-/** Returns this user's labs, or else those of root: the user has then probably left out sudo. */
-function visibleLabs(): LabState[] {
+/** Returns this user's labs. If none is the wanted one, adds those of root: the user has probably left out sudo. */
+function visibleLabs(name: string | undefined): LabState[] {
   const own = readStates()
-  return own.length > 0 ? own : (ignoring(['EACCES'], () => readStates(0)) ?? [])
+  if (ownUser === 0 || own.some((lab) => name === undefined || lab.name === name)) return own
+  return [...own, ...(ignoring(['EACCES'], () => readStates(0)) ?? [])]
 }
 
 /** Throws ViolinError `needs-root` for a lab of root. The remedy has the full path, because sudo uses another PATH. */
@@ -166,7 +167,7 @@ function requireLab(name: string | undefined, usage: string): LabState {
  * machine may have labs, so the name is required if there are several. `usage`: the command with a name.
  */
 function findLab(name: string | undefined, usage: string): LabState | null {
-  const labs = visibleLabs()
+  const labs = visibleLabs(name)
   if (name !== undefined) {
     const named = labs.find((lab) => lab.name === name)
     if (named !== undefined) return named

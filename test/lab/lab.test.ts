@@ -234,14 +234,17 @@ test('`lab up` ends in a pipeline, while its hosts keep running', { timeout: 120
   assert.deepEqual(await down(name), { status: 0, stderr: '' })
 })
 
-test('an unprivileged user is told the sudo command for a lab of root', async () => {
+test('an unprivileged user is told the sudo command for a lab of root, also beside a lab of their own', async (t) => {
+  const asUser = (...words: string[]) => outcomeOf(startViolin(asOrdinaryUser, ['lab', ...words]), '')
+  const own = JSON.parse((await asUser('up', '--hosts', '1', '--json')).stdout) as { name: string }
+  t.after(() => asUser('down', own.name))
   await using lab = await Lab.create(places)
   const { name } = lab.plan
   for (const words of [
     ['down', name],
     ['off', 'h1', '--lab', name]
   ]) {
-    const { status, stderr } = await outcomeOf(startViolin(asOrdinaryUser, ['lab', ...words]), '')
+    const { status, stderr } = await asUser(...words)
     assert.equal(status, 1)
     assert.match(
       stderr,

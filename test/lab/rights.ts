@@ -1,6 +1,7 @@
 /** The starts of command lines with which root runs a program in a network of its own, and with fewer rights. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { resolve } from 'node:path'
+import { quote } from '#core/base/shell.ts'
 import { violinProgram } from '#lab/host.ts'
 
 export const ordinaryUser = 65_534
@@ -9,9 +10,23 @@ export const ordinaryUser = 65_534
 const network =
   'ip link set lo up && ip link add lan type veth && ip link set veth0 up && ip link set lan up && ip addr add 192.0.2.1/24 dev lan'
 
+/** Covers the outermost private folder above the checkout, such as /root, with one that leads only to the checkout. */
+const openCheckout = `checkout=${quote(resolve(import.meta.dirname, '../..'))}
+folder=$checkout private=
+while folder=$(dirname "$folder") && [ "$folder" != / ]; do
+  [ -n "$(find "$folder" -maxdepth 0 -perm -o+x)" ] || private=$folder
+done
+if [ -n "$private" ]; then
+  cd "$checkout"
+  mount -t tmpfs -o mode=755 none "$private"
+  mkdir -p "$checkout"
+  mount --no-canonicalize --bind . "$checkout"
+  cd "$checkout"
+fi`
+
 export const asRoot: readonly string[] = ['unshare', '--net', 'sh', '-c', `${network} && exec "$@"`, 'sh']
 export const asOrdinaryUser: readonly string[] = [
-  ...asRoot,
+  ...afterMounts(openCheckout),
   'setpriv',
   `--reuid=${ordinaryUser}`,
   `--regid=${ordinaryUser}`,
