@@ -106,7 +106,19 @@ test('doctor passes, and reports a read-only /proc/sys and a missing option', as
   const readOnly = `docker exec violin unshare --mount sh -c 'umount /proc/sys/net; violin doctor --json' || true`
   assert.deepEqual(working(await root.sh(readOnly)), [])
   const confined = run.replace(/--detach --name violin|--security-opt seccomp=\S+|--volume \S+/g, '')
-  assert.deepEqual(working(await root.sh(`${confined} violin doctor --json || true`)), ['flow cache'])
+  const report = await root.sh(`${confined} violin doctor --json || true`)
+  assert.deepEqual(working(report), [])
+  assert.match(report, /no machine can run here/)
+})
+
+test('a container without any right runs Figure 2 without jails', async () => {
+  const script = [
+    'violin settings set withoutJail true',
+    'violin up /usr/share/doc/violin/examples/figure2-anywhere.yaml',
+    'violin exec figure2/vhost1 -- ping -c 3 vhost3'
+  ].join(' && ')
+  const output = await root.sh(`docker run --rm --network none --entrypoint sh violin -c '${script}' 2>&1`)
+  assert.match(output, /run without a jail.*3 packets received/s)
 })
 
 test('a private network has names, a route and a device, also after a restart', async () => {
