@@ -1,11 +1,14 @@
 /** `violin join --start`, on a new computer and on one that has a mesh of its own. */
 import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import { quote } from '#core/base/shell.ts'
 import type { LabHost } from '#lab/host.ts'
+import { controlGroupsOf } from '#lab/control-groups.ts'
 import { Lab } from '#lab/lab.ts'
+import { hostNamed } from '#lab/plan.ts'
 import { inside, nearMs, refused, succeeded, until, workload } from './world.ts'
 
 const lab = await Lab.create(['first', 'running', 'stopped'].map((name) => ({ name, delayMs: nearMs })))
@@ -77,8 +80,10 @@ for (const name of ['running', 'stopped'])
     await inside(host, `${name}/a`, 'sh', '-c', 'echo work >/root/file')
     if (name === 'stopped') await host.violin('daemon', '--stop')
     const before = workload(host)
+    const groups = controlGroupsOf(hostNamed(lab.plan, name))
     const { stdout } = succeeded(await answer(token, 'y'))
     await untilAlive(name)
+    assert.deepEqual(groups.filter(existsSync), [])
     assert.deepEqual(
       workload(host).filter((pid) => before.includes(pid)),
       []
