@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
+import { childrenOf } from '#process/children.ts'
 import { readProc } from '#process/process-id.ts'
 import { until } from '../until.ts'
 import { Host, topology, unprivilegedProcesses } from './host.ts'
@@ -93,6 +94,8 @@ test('no process of a machine outlives its slice', async () => {
   b.run('daemon', '--stop')
   const [slice] = unprivilegedProcesses().filter(({ command }) => command.includes('slice.js'))
   assert.ok(slice !== undefined && unprivilegedProcesses().length > 3)
+  // A kernel that runs would end by itself without its console.
+  for (const kernel of childrenOf(slice.pid)) process.kill(kernel, 'SIGSTOP')
   process.kill(slice.pid, 'SIGKILL')
   await until('the end of all machines', unprivilegedProcesses, (all) => all.length === 0)
 })
