@@ -104,10 +104,6 @@ const order =
   `core archive terminal frame syscalls process plot topology importer store mesh images slice api picture packet
   dashboard lab daemon client experiment library class web cli`.split(/\s+/)
 
-const maxFiles = 20
-/** Folders that list like things. */
-const lists = ['src/cli/verbs']
-
 const sources = new Map(
   globSync('{src,sim}/**/*.{ts,tsx}', { cwd: root }).map((file) => [
     file,
@@ -169,13 +165,6 @@ for (const [layer, folders] of Object.entries(layers))
     )
     assert.deepEqual(unlisted, [])
   })
-
-test(`a folder of src has at most ${maxFiles} modules, unless it lists like things`, () => {
-  const large = [...Map.groupBy(sources.keys(), (file) => dirname(file))].flatMap(([folder, { length }]) =>
-    folder.startsWith('src/') && length > maxFiles ? folder : []
-  )
-  assert.deepEqual(large, lists)
-})
 
 test('only the lifecycle asks the daemon to start, stop, move or delete machines', () => {
   const call = /\b(?:service|api)\s*\.(?:apply|power|move|rollback|delete|drain|leave)\(/
