@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { announcements, hasCapability, listedVersions, readsFormat } from '#core/spec/capabilities.ts'
+import {
+  announcements,
+  hasCapability,
+  isOlderHost,
+  listedVersions,
+  readsFormat
+} from '#core/spec/capabilities.ts'
 
 test('a host announces all capabilities except those that it lacks', () => {
   const host = { protocols: announcements(['movedMemory']) }
@@ -14,4 +20,10 @@ test('a far later format fits into the record, beside the versions that release 
     [7, 40, 41].map((version) => readsFormat(host, 'record', version)),
     [true, true, false]
   )
+})
+
+test('a host is older unless it announces that all its slices are recent', () => {
+  assert.equal(isOlderHost({ protocols: announcements() }), false)
+  assert.equal(isOlderHost({ protocols: announcements(['livingCandidates']) }), true)
+  assert.equal(isOlderHost(undefined), false)
 })

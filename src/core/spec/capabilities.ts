@@ -3,6 +3,9 @@
  * first answer. Code asks these tables before it uses one; it never compares releases or reads the text of an error.
  */
 
+/** The oldest release whose hosts, slices and daemons work with this one. The stored data of every release opens. */
+export const oldestPeer = '0.4.0'
+
 /** The field `protocols` of a host's record. Every release accepts up to 32 names in it, each with eight versions. */
 export type Announcements = readonly { readonly name: string; readonly versions: readonly number[] }[]
 
@@ -177,6 +180,11 @@ export function announces(host: Announcer | undefined, name: string, version: nu
 export function hasCapability(host: Announcer | undefined, capability: HostCapability): boolean {
   const { name, version } = hostCapabilities[capability]
   return announces(host, name, version)
+}
+
+/** Returns whether the daemon of a host, or one of its slices, is older than {@link oldestPeer}. False without a record. */
+export function isOlderHost(host: Announcer | undefined): boolean {
+  return host !== undefined && !hasCapability(host, 'livingCandidates')
 }
 
 /** Returns whether a host reads a version of a format. All hosts read the first. */
