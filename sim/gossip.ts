@@ -46,7 +46,7 @@ export class VirtualGossip implements Gossip {
     const record = this.#world.recordCache.open(bytes)
     const message = isInvalidRecord(record)
       ? { bytes, isDelta: false }
-      : gossipMessageOf(this.#host.daemon.set, record, () => true)
+      : gossipMessageOf(this.#host.daemon.set, record)
     if (message === null) return
     const { meter, scenario } = this.#world
     // All hosts subscribe to the topic of a private network of all hosts.

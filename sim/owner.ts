@@ -183,7 +183,6 @@ export class VirtualViolinOwner implements ViolinOwner {
       owner: chain,
       slots: daemon.view.slotWinners,
       clockIsRight,
-      hasOlderHolder: false,
       mayBeOutdated: false
     }
     for (const violin of violins) {

@@ -62,8 +62,8 @@ export const defaultBounds: Bounds = {
 }
 
 /**
- * Time after which libp2p closes a ping stream. Its state stays in memory until then. Hosts of release 0.2.0 and
- * earlier send all their pings on one stream.
+ * Time after which libp2p closes a ping stream. Its state stays in memory until then. It is long, because a member may
+ * send all its pings on one stream.
  */
 export const pingStreamMs = 600_000
 /** Silence after which libp2p closes a TCP connection. Its default of 2 min is too short for quiet hosts. */

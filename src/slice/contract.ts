@@ -118,8 +118,6 @@ export interface SliceSpec {
     readonly members?: readonly HostId[]
     /** All hosts that may become the vSwitch, if `hosts` has only the first of them. */
     readonly eligible?: readonly HostId[]
-    /** A member follows only `hosts` (core/election/older-hosts.ts). */
-    readonly hasOlderHosts?: true
     /** Those of `hosts` whose daemons are connected to this one, if `eligible` is given. */
     readonly connected?: readonly HostId[]
     /**

@@ -329,7 +329,6 @@ export class Slice {
     return {
       lan: this.#lanKey(lan.name),
       candidates: (lan.eligible ?? lan.hosts).map((host) => this.#keyOf(host)),
-      ...(lan.hasOlderHosts && { olderCandidates: lan.hosts.map((host) => this.#keyOf(host)) }),
       ...(lan.connected && { connected: lan.connected.map((host) => this.#keyOf(host)) }),
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),

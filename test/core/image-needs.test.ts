@@ -8,9 +8,7 @@ import { entity, host, id, lan, rank, topology } from './topologies.ts'
 
 const records = {
   pc: [...announcements(), announceArchitecture('amd64')],
-  pi: [...announcements(), announceArchitecture('arm64')],
-  old: [{ name: 'driver-netns', versions: [1] }],
-  oldpc: [{ name: 'driver-uml', versions: [1] }]
+  pi: [...announcements(), announceArchitecture('arm64')]
 }
 const hosts = Object.entries(records).map(([name, protocols]) =>
   host(name, { images: imageSupportOf({ protocols }) })
@@ -24,14 +22,12 @@ function hostsFor(needs: ImageNeeds, more: { on?: string } = {}, all = hosts): S
   )
 }
 
-test('an entity gets only hosts of its architecture that read its image', () => {
+test('an entity gets only hosts of its architecture', () => {
   assert.deepEqual(hostsFor({ architecture: 'amd64', format: 2 }), new Set([id('pc')]))
   assert.deepEqual(hostsFor({ architecture: 'arm64', format: 2 }), new Set([id('pi')]))
-  assert.deepEqual(hostsFor({ architecture: 'amd64', format: 1 }), new Set(['pc', 'old', 'oldpc'].map(id)))
-  assert.deepEqual(hostsFor({ architecture: 'arm64', format: 1 }), new Set(['pi', 'old'].map(id)))
 })
 
-test('a refusal names the architectures, or the release', () => {
+test('a refusal names the architectures', () => {
   const needs = { architecture: 'amd64', format: 2 } as const
   const remedy = 'use a host that is amd64, or run `violin up FILE` on one that is arm64'
   assert.throws(() => hostsFor(needs, { on: 'pi' }), {
@@ -41,10 +37,6 @@ test('a refusal names the architectures, or the release', () => {
   assert.throws(() => hostsFor(needs, {}, hosts.slice(1)), {
     message: /^no host can run web \(pi is arm64, /,
     remedy
-  })
-  assert.throws(() => hostsFor(needs, { on: 'old' }), {
-    message: 'web cannot run on old, which has an older release that cannot read the image',
-    remedy: /^upgrade violin there/
   })
 })
 

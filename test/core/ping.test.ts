@@ -1,10 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
-import type { MeshView } from '#core/records/view.ts'
 import { findPingFailure, type PingEvidence } from '#core/status/ping.ts'
-import { olderHostProblems } from '#core/status/vswitch-problems.ts'
-import { announcements } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
 const hosts = Array.from({ length: 9 }, (_, index) => `h${index + 1}` as HostId)
@@ -58,19 +55,4 @@ test('the interface of a machine counts only if the ping is for that machine', (
   assert.equal(failureOf({ route, outcome }), null)
   assert.match(failureOf({ route, outcome, entity: 'b' }) ?? '', /^other-port: /)
   assert.match(failureOf({ outcome }) ?? '', /^other-port: /)
-})
-
-test('older hosts are named only if they can lose a vLAN that the others keep', () => {
-  const named = (eligible: readonly HostId[], ...older: string[]): string[] => {
-    const protocolsOf = (host: HostId) => announcements(older.includes(host) ? ['livingCandidates'] : [])
-    const members = new Map(hosts.map((host) => [host, { body: { protocols: protocolsOf(host) } }]))
-    return olderHostProblems(specOf(eligible), { members } as unknown as MeshView, String).map(
-      ({ what }) => what
-    )
-  }
-  assert.deepEqual(named(hosts, 'h2', 'h5', 'h9'), [
-    'hosts before release 0.4.0 (h5, h9) lose lan1 while h1, h2, h3 are all off'
-  ])
-  assert.deepEqual(named(hosts, 'h2'), [])
-  assert.deepEqual(named(hosts.slice(0, 8), 'h5'), [])
 })

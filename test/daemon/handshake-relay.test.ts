@@ -6,7 +6,6 @@ import { hostIdOf } from '#core/admission/host-id.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, Signer, ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
-import type { HostBody } from '#core/records/format/bodies.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import {
   isSignedByAuthor,
@@ -19,7 +18,6 @@ import {
 import { signerOf } from '#daemon/local/crypto.ts'
 import type { Records } from '#daemon/records/records.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
-import { withoutKem } from '#daemon/trunks/handshake-relay.ts'
 import type { DatagramRelay } from '#daemon/relay/datagram-relay.ts'
 import { TrunkAgreement } from '#daemon/trunks/trunks.ts'
 import { encodeJson, parseJsonBytes } from '#daemon/local/wire.ts'
@@ -46,16 +44,10 @@ class Host implements Disposable {
   /** Messages that this host relayed, with their receivers. */
   readonly relayed: { readonly to: Host; readonly message: RelayedKeyShare }[] = []
   readonly serves = new Map<string, Parameters<Mesh['serve']>[2]>()
-  /** The host runs an earlier release, which refuses fields that it does not know. */
-  isEarlier = false
   relays = true
   /** The others have the host's record. */
   hasRecord = true
   #agreement: TrunkAgreement | null = null
-
-  get protocols(): HostBody['protocols'] {
-    return this.isEarlier ? [] : [{ name: 'trunk', versions: [1, 2] }]
-  }
 
   start(all: readonly Host[]): void {
     const mesh: Pick<Mesh, 'isMember' | 'request' | 'serve' | 'on' | 'members' | 'useTrunks'> = {
@@ -82,10 +74,7 @@ class Host implements Disposable {
         return { trunks: this.joined.map(({ peer }) => ({ peer })) }
       },
       createKeyShare: async (_peer: HostId, answers: KeyShare | null) => {
-        const { half } = createKeyShare(
-          [{ ip: '10.0.0.1', port: 4790 }],
-          this.isEarlier ? undefined : answers
-        )
+        const { half } = createKeyShare([{ ip: '10.0.0.1', port: 4790 }], answers)
         this.offered.push(half)
         return half
       }
@@ -93,7 +82,7 @@ class Host implements Disposable {
     const spec = { lans: [{ name: 'lan', hosts: all.map(({ id }) => id) }], entities: [] }
     const recordOf = (id: HostId): unknown => {
       const host = all.find((other) => other.id === id)
-      return host?.hasRecord === true ? { body: { protocols: host.protocols, addresses: [] } } : undefined
+      return host?.hasRecord === true ? { body: { addresses: [] } } : undefined
     }
     const view = { violins: new Map([[violin, { spec }]]), members: { get: recordOf } }
     this.#agreement = new TrunkAgreement({
@@ -121,10 +110,6 @@ class Host implements Disposable {
   async handle(protocol: string, body: Uint8Array, from: Host): Promise<Uint8Array> {
     const serve = this.serves.get(protocol)
     assert.ok(serve !== undefined)
-    const { half, to } = parseJsonBytes(body) as RelayedKeyShare
-    if (this.isEarlier && half?.kem !== undefined)
-      throw new ViolinError('refused', `${from.id} sent what is not understood here`, '')
-    if (this.isEarlier && protocol === 'trunk-by' && to === this.id) return this.#answerAsEarlier(body, from)
     return serve(body, from.id, signal)
   }
 
@@ -132,34 +117,10 @@ class Host implements Disposable {
     this.#agreement?.want(violin, peer.id)
   }
 
-  /** Sends a half through a relay, as earlier releases do. */
-  async sendAsEarlier(peer: Host, relay: Host, half: KeyShare | null): Promise<RelayedKeyShare> {
+  async sendWithoutNonce(peer: Host, relay: Host, half: KeyShare | null): Promise<RelayedKeyShare> {
     const content = { violin, from: this.id, to: peer.id, half, answers: null }
     const body = encodeJson(signHalf(content, this.signer))
     return parseJsonBytes(await relay.handle('trunk-by', body, this)) as RelayedKeyShare
-  }
-
-  /** Earlier releases know no nonces: they act on every message, and answer with the key of its half. */
-  async #answerAsEarlier(body: Uint8Array, relay: Host): Promise<Uint8Array> {
-    const { from, half: offered } = parseJsonBytes(body) as RelayedKeyShare
-    let half: KeyShare | null = null
-    const sender = [...relay.near].find(({ id }) => id === from) as Host
-    if (offered === null && this.id < from) void this.offerAsEarlier(sender, relay)
-    if (offered !== null) {
-      half = createKeyShare([]).half
-      this.offered.push(half)
-      this.joined.push({ peer: from, half: offered })
-    }
-    const content = { violin, from: this.id, to: from, half, answers: offered?.publicKey ?? null }
-    return encodeJson(signHalf(content, this.signer))
-  }
-
-  async offerAsEarlier(peer: Host, relay: Host): Promise<void> {
-    const { half } = createKeyShare([])
-    this.offered.push(half)
-    const answer = await this.sendAsEarlier(peer, relay, half)
-    if (answer.half !== null && answer.answers === half.publicKey)
-      this.joined.push({ peer: peer.id, half: answer.half })
   }
 
   [Symbol.dispose](): void {
@@ -196,14 +157,14 @@ async function rest(): Promise<void> {
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve))
 }
 
-/** Checks that both hosts joined one session, with or without ML-KEM. */
-function agreed({ offers, asks }: Apart, hybrid: boolean): void {
+/** Checks that both hosts joined one session, with ML-KEM. */
+function agreed({ offers, asks }: Apart): void {
   assert.deepEqual(offers.joined, [{ peer: asks.id, half: asks.offered[0] }])
   assert.deepEqual(
     asks.joined.map(({ peer, half }) => [peer, half.publicKey]),
     [[offers.id, offers.offered[0]?.publicKey]]
   )
-  for (const { joined } of [offers, asks]) assert.equal(joined[0]?.half.kem !== undefined, hybrid)
+  for (const { joined } of [offers, asks]) assert.ok(joined[0]?.half.kem !== undefined)
 }
 
 const both = ['offers', 'asks'] as const
@@ -214,7 +175,7 @@ test('agrees with a host whose record has not come yet', async () => {
   for (const host of Object.values(hosts)) host.hasRecord = false
   hosts.offers.want(hosts.asks)
   await until(() => hosts.offers.joined.length === 1)
-  agreed(hosts, true)
+  agreed(hosts)
 })
 
 for (const first of both) {
@@ -223,35 +184,20 @@ for (const first of both) {
     const hosts = apart(stack)
     hosts[first].want(first === 'offers' ? hosts.asks : hosts.offers)
     await until(() => hosts.offers.joined.length === 1)
-    agreed(hosts, true)
+    agreed(hosts)
   })
-
-  for (const earlier of ['offers', 'asks', 'relay'] as const)
-    test(`agrees through a relay with an earlier release: ${earlier}, wanted by ${first}`, async () => {
-      using stack = new DisposableStack()
-      const hosts = apart(stack)
-      hosts[earlier].isEarlier = true
-      const peer = first === 'offers' ? hosts.asks : hosts.offers
-      if (earlier !== first) hosts[first].want(peer)
-      else if (first === 'asks') await hosts.asks.sendAsEarlier(peer, hosts.relay, null)
-      else await hosts.offers.offerAsEarlier(peer, hosts.relay)
-      await until(() => hosts.offers.joined.length === 1)
-      agreed(hosts, false)
-    })
 }
 
-for (const earlier of [null, ...both])
-  test(`connected hosts agree directly, ${earlier === null ? 'with ML-KEM' : `an earlier release ${earlier}`}`, async () => {
-    using stack = new DisposableStack()
-    const hosts = apart(stack)
-    const { offers, asks } = hosts
-    offers.near.add(asks)
-    asks.near.add(offers)
-    if (earlier !== null) hosts[earlier].isEarlier = true
-    asks.want(offers)
-    await until(() => offers.joined.length === 1)
-    agreed(hosts, earlier === null)
-  })
+test('connected hosts agree directly', async () => {
+  using stack = new DisposableStack()
+  const hosts = apart(stack)
+  const { offers, asks } = hosts
+  offers.near.add(asks)
+  asks.near.add(offers)
+  asks.want(offers)
+  await until(() => offers.joined.length === 1)
+  agreed(hosts)
+})
 
 test('halves that a relay replays change nothing', async () => {
   using stack = new DisposableStack()
@@ -268,21 +214,19 @@ test('halves that a relay replays change nothing', async () => {
         })
     await rest()
   }
-  agreed(hosts, true)
+  agreed(hosts)
   assert.deepEqual([offers.offered.length, asks.offered.length], [1, 1])
 })
 
-test('rejects a half that a host signed before its update', async () => {
+test('ignores a half without a nonce, also from a host whose record has not come yet', async () => {
   using stack = new DisposableStack()
   const { offers, asks, relay } = apart(stack)
-  await assert.rejects(
-    offers.sendAsEarlier(asks, relay, createKeyShare([]).half),
-    /already sent this message/
-  )
+  offers.hasRecord = false
+  assert.equal((await offers.sendWithoutNonce(asks, relay, createKeyShare([], null).half)).half, null)
   assert.deepEqual(asks.joined, [])
 })
 
-test('a relay cannot downgrade two hosts to the agreement of earlier releases', async () => {
+test('a relay cannot downgrade two hosts to an agreement without ML-KEM or nonces', async () => {
   using stack = new DisposableStack()
   const { offers, asks, relay } = apart(stack)
   const content = { violin, from: asks.id, to: offers.id, half: null, answers: null }
@@ -298,16 +242,6 @@ test('a relay cannot downgrade two hosts to the agreement of earlier releases', 
   offers.want(asks)
   await rest()
   assert.deepEqual([offers.joined, asks.joined], [[], []])
-})
-
-test('accepts each half of an earlier release once', async () => {
-  using stack = new DisposableStack()
-  const { offers, asks, relay } = apart(stack)
-  offers.isEarlier = true
-  const { half } = createKeyShare([])
-  assert.equal((await offers.sendAsEarlier(asks, relay, half)).answers, half.publicKey)
-  await assert.rejects(offers.sendAsEarlier(asks, relay, half), /already sent this message/)
-  assert.equal(asks.joined.length, 1)
 })
 
 test('hosts do not agree if the relay changes or replays a half', async () => {
@@ -386,7 +320,7 @@ test('a signature covers every part of a half', () => {
     { from: other.id },
     { to: host.id },
     { half: null },
-    { half: withoutKem(half) },
+    { half: { publicKey: half.publicKey, index: half.index, candidates: half.candidates } },
     { half: { ...half, kem: '0'.repeat(2176) } },
     { half: { ...half, index: half.index ^ 1 } },
     { half: { ...half, candidates: [] } },

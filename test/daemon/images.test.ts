@@ -207,18 +207,6 @@ test('a container image is pulled from a member that has its digest', options, a
   assert.match(await pull(), /from there$/)
 })
 
-test('a member of an older release finds no image that it cannot read', options, async (t) => {
-  const { images, source, publicImages } = await world(t)
-  const staging = await source.staging()
-  mkdirSync(join(staging, 'root'))
-  const image = await source.seal(staging, 2)
-  await source.name('timed', image)
-  publicImages.push(image)
-  // The members of this world have no records, which name the formats.
-  await assert.rejects(images.pull('timed', undefined).next(), /no reachable member has an image timed/)
-  await assert.rejects(images.pull(image, undefined).next(), /no reachable member has it/)
-})
-
 test('a pull for a VIOLIN continues after a user cancels the same pull', options, async (t) => {
   const { image, images, store, holdFrom } = await world(t)
   const held = holdFrom(3)

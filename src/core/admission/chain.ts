@@ -32,7 +32,7 @@ import { never } from './never.ts'
 export const maxPathLinks = 8
 /** Longest chain, bytes: {@link maxChainLinks} of the largest links. */
 export const maxChainBytes: number = 6 * 1024
-/** Longest membership by an invite, and duration of a renewal by a release before 0.3.0, ms. */
+/** Longest membership by an invite, ms. */
 export const membershipLifetimeMs: number = 365 * 24 * 3600 * 1000
 
 /** A chain whose signatures were all verified. Only created in this file. */
@@ -178,7 +178,7 @@ export function isPermanent(chain: Chain): boolean {
   return chain.endsAt === never
 }
 
-/** Returns when a chain ends for releases before 0.3.0, which also obey the date of the founding link. */
+/** Returns the earliest date in a chain. Unlike `endsAt`, it includes the date of the founding link. */
 export function earliestDate({ path }: Chain): WallTime {
   return Math.min(...path.map((link) => link.notAfter)) as WallTime
 }

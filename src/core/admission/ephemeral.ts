@@ -1,6 +1,6 @@
 /**
  * Ephemeral members leave the mesh by being absent. They sign their records for a short time only, and no admin renews
- * their membership. So every host, also one of release 0.3.0, drops such a member when its record expires.
+ * their membership. So every host drops such a member when its record expires.
  */
 import { type Chain, inviteOf } from './chain.ts'
 import type { TokenLink } from './link.ts'

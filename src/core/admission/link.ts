@@ -21,7 +21,7 @@ export type Role = 'member' | 'admin'
 export interface FoundingLink {
   readonly kind: 'founding'
   readonly subject: PublicKey
-  /** Only releases before 0.3.0 obey this date. They wrote one that was ten years ahead. */
+  /** This date ends no membership. Stored links can have one that is ten years after the founding. */
   readonly notAfter: WallTime
   readonly signature: Uint8Array
 }

@@ -19,7 +19,6 @@ import {
   type ActiveState,
   type ClosePorts
 } from './message.ts'
-import { reachesOlderCandidate } from './older-hosts.ts'
 import { Peer } from './peer.ts'
 import { type MacOwners, type Port, PortTable } from './ports.ts'
 import type { ActiveTerm } from './active-term.ts'
@@ -72,8 +71,6 @@ export class Election {
   readonly #ports: PortTable
   readonly #clock = new SlowClock()
   #configured = false
-  #eligible: readonly HostKey[] = []
-  #olderCandidates: readonly HostKey[] = []
   #role: ForwardingRole = { kind: 'edge', uplink: null }
   /** Inputs of the current role. */
   readonly #roleInputs: RoleInputs = { activeTerm: null, state: null, revision: 0, peer: null, tag: null }
@@ -156,11 +153,9 @@ export class Election {
         return
       case 'configure':
         this.#rest.isPermitted = input.mayRest === true
-        this.#eligible = input.eligible
         this.#candidates.connected = input.connected ?? []
-        this.#olderCandidates = input.olderCandidates ?? []
         this.#setHosts([...input.eligible, ...input.members])
-        this.#updateEligible()
+        this.#setEligible(input.eligible)
         this.#setOwners(input.owners ?? null)
         return
       case 'ports':
@@ -187,17 +182,11 @@ export class Election {
     }
   }
 
-  #updateEligible(): void {
+  #setEligible(eligible: readonly HostKey[]): void {
     const context = this.#context
     const former = context.eligible
-    const isLimited = reachesOlderCandidate(context, this.#olderCandidates)
-    const eligible = isLimited ? this.#olderCandidates : this.#eligible
-    this.#candidates.invalidate()
-    if (eligible === former) return
     context.eligible = eligible
-    // An older host cannot take part in a handover from this one.
-    if (isLimited && !context.isEligible(context.self) && this.#eligible.includes(context.self))
-      this.#active.stop()
+    this.#candidates.invalidate()
     // The beats of a host that is no longer eligible are ignored, so its followers would never learn of a successor.
     for (const key of former) if (!context.isEligible(key)) this.#follower.peerRestarted(key)
   }
@@ -236,7 +225,7 @@ export class Election {
     const peer = context.peers.get(input.peer)
     if (peer === undefined) return
     peer.up = input.up
-    this.#updateEligible()
+    this.#candidates.invalidate()
     if (input.rttMs !== null) peer.rttMs = input.rttMs / this.#clock.slowdown
     if (!input.up) {
       // A session that ended regularly counts like a refusal by the kernel.

@@ -17,10 +17,7 @@ import { Reader, Writer } from './bytes.ts'
  */
 export const maxPortsPerMessage = 80
 export const maxClosedPerMessage = 40
-/**
- * Maximum messages of one port announcement, enough for all vNICs of a host. Releases before 0.3.0 accept 32, and have at
- * most 1,024 ports.
- */
+/** Maximum messages of one port announcement, enough for all vNICs of a host. */
 export const maxParts = 255
 
 export interface Header {

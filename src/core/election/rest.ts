@@ -3,8 +3,7 @@
  * or any other news arrives, the election continues as if no time had passed.
  *
  * The active follows each beat with `rest` while it is idle. An idle follower answers `rest` and stops its clock, and a
- * busy one objects with a probe. The active stops its own clock when all followers have agreed. Hosts before release
- * 0.3.0 ignore the message, so their active keeps beating.
+ * busy one objects with a probe. The active stops its own clock when all followers have agreed.
  */
 import type { HostKey, Instant } from '../base/ids.ts'
 import type { ElectionContext } from './context.ts'

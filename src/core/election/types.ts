@@ -51,8 +51,6 @@ export type ElectionInput<M> =
   | {
       readonly kind: 'configure'
       readonly eligible: readonly HostKey[]
-      /** The only hosts that some members can follow (older-hosts.ts); absent: all follow any eligible host. */
-      readonly olderCandidates?: readonly HostKey[]
       /** First candidates whose daemons are connected to this host's: they live, even without a trunk. */
       readonly connected?: readonly HostKey[]
       readonly members: readonly HostKey[]

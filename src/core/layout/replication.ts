@@ -29,7 +29,7 @@ export interface SiteInput {
   readonly candidates: ReadonlySet<HostKey>
   /** Neighbours of the vSwitch. They get their own copies, because those stay within the site. */
   readonly ownNeighbours: ReadonlySet<HostKey>
-  /** Returns the neighbours that a host reports; null: it reports none, as hosts of older releases. */
+  /** Returns the neighbours that a host reports; null: it reports none. */
   readonly neighboursOf: (host: HostKey) => ReadonlySet<HostKey> | null
 }
 

@@ -64,7 +64,7 @@ export function readDelta(value: unknown): Delta {
   }
 }
 
-/** A record as it is gossiped. Deltas have topics of their own, to which older releases do not subscribe. */
+/** A record as it is gossiped. Deltas have topics of their own. */
 export interface GossipMessage {
   readonly bytes: Uint8Array
   readonly isDelta: boolean
@@ -74,14 +74,10 @@ export interface GossipMessage {
  * Returns the message that gossips a record of the set; null: only synchronisation can spread it. A host that lacks the
  * base of a delta waits for its next synchronisation. Claims are urgent, so `runs` records stay whole if they can.
  */
-export function gossipMessageOf(
-  set: RecordSet,
-  record: SignedRecord,
-  holdersReadDeltas: () => boolean
-): GossipMessage | null {
+export function gossipMessageOf(set: RecordSet, record: SignedRecord): GossipMessage | null {
   const whole = isLargeRecord(record) ? null : { bytes: record.bytes, isDelta: false }
   const delta = set.history.deltaOf(record, () => true)
-  if (delta === null || (whole !== null && (record.kind !== 'violin' || !holdersReadDeltas()))) return whole
+  if (delta === null || (whole !== null && record.kind !== 'violin')) return whole
   const bytes = encodeCbor(deltaToWire(delta))
   return bytes.length > maxRecordBytes ? whole : { bytes, isDelta: true }
 }

@@ -18,7 +18,7 @@ export const maxBytesPerBranch: number = 64 * 1024 * 1024
  */
 export const maxUnknownBytesPerAuthor: number = 1024 * 1024
 export const maxUnknownBytesPerBranch: number = 16 * 1024 * 1024
-/** Bytes of large records. They count separately, so that older hosts reach the other limits at the same time. */
+/** Bytes of large records. They count separately from the small ones. */
 export const maxLargeBytesPerAuthor: number = 16 * 1024 * 1024
 const maxLargeBytesPerBranch: number = 64 * 1024 * 1024
 

@@ -64,7 +64,7 @@ export const maxVersion: number = 2 ** 31
 const dayMs = 24 * 3600 * 1000
 /**
  * Longest time from `issuedAt` to `expiresAt`, ms. That of a revocation begins at its issue or at the end of the revoked
- * chain, whichever is later. Revocations and most VIOLINs outlast `expiresAt`, except on releases before 0.3.0.
+ * chain, whichever is later. Revocations and most VIOLINs outlast `expiresAt`.
  */
 export const maxLifetimeMs: { readonly [K in RecordKind]: number } = {
   host: 30 * dayMs,
@@ -249,7 +249,7 @@ function fieldsOf(draft: RecordDraft, author: PublicKey, crypto: Crypto): readon
 
 /**
  * Packs the specification of a VIOLIN whose record would be too large otherwise. All other records stay as they are,
- * because older hosts cannot read packed ones.
+ * because a record has the lowest format that can express it.
  */
 export function packedIfLarge(draft: ViolinDraft, author: PublicKey, crypto: Crypto): ViolinDraft {
   const { spec } = draft.body

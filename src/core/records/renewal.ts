@@ -1,7 +1,6 @@
 /**
  * Decides when memberships and records are signed again. An admin makes a membership permanent when it renews it. The
  * renewal attaches the host to the admin directly, which shortens chains; records signed under the old chain stay valid.
- * Releases before 0.3.0 renew for a year at a time, and let every record expire.
  */
 import { type ErrorCode, ViolinError } from '../base/errors.ts'
 import type { Crypto, HostId, PublicKey, Signer, WallTime } from '../base/ids.ts'
@@ -14,7 +13,7 @@ import {
   readList,
   unlessMalformed
 } from '../base/cbor.ts'
-import { type RevocationRecord, type ViolinRecord, maxLifetimeMs } from './record.ts'
+import { type ViolinRecord, maxLifetimeMs } from './record.ts'
 import { isPostdated } from './republish.ts'
 import {
   type Chain,
@@ -37,7 +36,7 @@ import { keepsSlot } from '../admission/slot.ts'
 import { inviteGraceMs } from '../admission/token.ts'
 
 const dayMs = 24 * 3600 * 1000
-/** Admins of releases before 0.3.0 renew a membership from this time before its expiry on. */
+/** Time before its expiry from which the renewal of a membership or a VIOLIN is due. */
 export const renewBeforeMs: number = membershipLifetimeMs / 2
 /** Time after its expiry in which a membership can still be renewed. */
 export const renewalGraceMs: number = 90 * dayMs
@@ -79,8 +78,8 @@ export function missingRenewal(chain: Chain, now: WallTime): Warning | null {
         : 'the membership of this host has expired',
     remedy:
       chain.role === 'admin'
-        ? 'start the founding host with release 0.3.0 or later, or copy the root key to this host for a minute'
-        : 'start an admin with release 0.3.0 or later, and see `violin doctor` there'
+        ? 'start the founding host, or copy the root key to this host for a minute'
+        : 'start an admin, and see `violin doctor` there'
   }
 }
 
@@ -94,23 +93,14 @@ export function endsWithInvite(chain: Chain): boolean {
 }
 
 /**
- * Returns `expiresAt` of a new revocation, after which releases before 0.3.0 drop it. It is later than the end of the
- * known membership and of any that such a release has given to the key, plus the time in which they can be renewed.
+ * Returns `expiresAt` of a new revocation. The format requires that date, although the revocation outlasts it. It is later
+ * than the end of the known membership and of any yearly one, plus the time in which they can be renewed.
  */
 export function revocationEnd(target: Chain | null, now: WallTime): WallTime {
   const afterTarget = (target === null ? 0 : earliestDate(target)) + renewalGraceMs
   // Memberships from an invite do not outlast the invite's chain.
   if (target?.kind === 'token') return afterTarget as WallTime
   return Math.max(now + maxLifetimeMs.revocation, afterTarget) as WallTime
-}
-
-/** Returns the new `expiresAt` of a revocation that its author signs again for older hosts; null: it lasts long enough. */
-export function extendedRevocationEnd(
-  { expiresAt, target }: RevocationRecord,
-  now: WallTime
-): WallTime | null {
-  const end = revocationEnd(target, now)
-  return expiresAt - now < maxLifetimeMs.revocation / 2 && end > expiresAt ? end : null
 }
 
 /**
@@ -263,8 +253,6 @@ export interface RecordKeeper {
   readonly slots: ReadonlyMap<string, PublicKey>
   /** Whether neighbours confirm this host's clock. A clock that was set back would give the record an expiry in the past. */
   readonly clockIsRight: boolean
-  /** Whether a holder of the VIOLIN has a release before 0.3.0, which drops the record at `expiresAt`. */
-  readonly hasOlderHolder: boolean
   /** Whether another host with the owner key may have signed a version that has not arrived yet. */
   readonly mayBeOutdated: boolean
 }
@@ -272,7 +260,7 @@ export interface RecordKeeper {
 /** Returns the new `expiresAt` if a VIOLIN's record must be signed again; null: it need not be. */
 export function renewedViolinEnd(
   record: ViolinRecord,
-  { owner, slots, clockIsRight, hasOlderHolder, mayBeOutdated }: RecordKeeper,
+  { owner, slots, clockIsRight, mayBeOutdated }: RecordKeeper,
   now: WallTime
 ): WallTime | null {
   const until = Math.min(now + maxLifetimeMs.violin, owner.endsAt) as WallTime
@@ -280,7 +268,7 @@ export function renewedViolinEnd(
   if (record.body.ended !== null) return null
   const chain = record.chain as Chain
   if (!keepsSlot(chain, slots) || (isPermanent(owner) && !isPermanent(chain) && !mayBeOutdated)) return until
-  const endsAt = hasOlderHolder ? Math.min(record.expiresAt, record.endsAt) : record.endsAt
+  const { endsAt } = record
   return endsAt - now < renewBeforeMs && until >= endsAt + minGainMs ? until : null
 }
 

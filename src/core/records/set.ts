@@ -54,7 +54,7 @@ export type MergeResult =
 /** Records that are synchronised together: revocations before the hosts that they may remove, then each VIOLIN. */
 export type Domain = MeshDomain | ViolinId
 type MeshDomain = (typeof meshDomains)[number]
-/** In wire order: the index is the number. Releases before 0.3.0 know the first two. */
+/** In wire order: the index is the number. */
 export const meshDomains = ['revocations', 'hosts', 'handovers'] as const
 
 export function isMeshDomain(domain: Domain): domain is MeshDomain {

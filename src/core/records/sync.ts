@@ -9,8 +9,8 @@
  * revocations, hosts and VIOLINs. If a message reaches its maximum size, the next round continues. Fingerprints omit
  * records that expire within ten minutes, so that clocks may differ.
  *
- * Format 3 adds large records and deltas. A first request has format 2, which all releases read, and offers format 3 in a
- * field that older ones ignore. So a host that was rolled back gets no large record, whatever its host record still says.
+ * Format 3 adds large records and deltas. A first request has format 2, and offers format 3 in an optional field. A host
+ * that ignores the offer gets no large record.
  */
 import { deltaToWire, expandedBytes, readDelta, rebuildRecord } from './delta.ts'
 import { hex, unhex } from '../base/derive.ts'
@@ -107,8 +107,6 @@ export interface SyncResult {
 export interface SyncAccess {
   readonly allows: (scope: Scope) => boolean
   readonly wants: (record: SignedRecord) => boolean
-  /** Whether the other side has a release before 0.3.0, which ignores every record after its `expiresAt`. */
-  readonly isOlder?: boolean
   /**
    * Returns whether a received record shows that the other side holds the VIOLIN, or once held it. If it does, a newer
    * record is accepted, and an older one is answered with the current record. So a host that was offline learns that it
@@ -200,7 +198,7 @@ function handleMessage(
   const { records, withoutBase } = unpack(set, message, access)
   const { outdated, beaten, ...taken } = mergeRecords(set, records, now, isAcceptable)
   const isOffered = message.items.some((item) => item.kind === 'range' && (item.offers ?? 0) >= syncFormat)
-  const reply = new Reply(set, now, isOffered ? syncFormat : message.format, access.isOlder === true)
+  const reply = new Reply(set, now, isOffered ? syncFormat : message.format)
   for (const { violin } of withoutBase) reply.compareAgain(violin)
   for (const record of beaten) reply.beaten(record)
   for (const item of message.items) {
@@ -303,15 +301,13 @@ class Reply implements Message {
   readonly now: WallTime
   readonly #digest: Digest
   readonly #history: RecordHistory
-  readonly #isForOlder: boolean
   readonly #sent = new Set<string>()
   readonly #room = { short: recordsPage, long: maxLargeRecordBytes }
 
-  constructor(set: RecordSet, now: WallTime, format: number, isForOlder: boolean) {
+  constructor(set: RecordSet, now: WallTime, format: number) {
     this.format = format
     this.#history = set.history
     this.now = now
-    this.#isForOlder = isForOlder
     this.#digest = new Digest(set, now)
   }
 
@@ -450,8 +446,7 @@ class Reply implements Message {
   }
 
   #add(record: SignedRecord, delta?: Delta): boolean {
-    // Records that the other side ignores would fill every message.
-    if (this.#sent.has(record.hash) || (this.#isForOlder && record.expiresAt <= this.now)) return true
+    if (this.#sent.has(record.hash)) return true
     if (this.format === formerFormat && isLargeRecord(record)) return true
     // A delta takes as long to verify as its record.
     const bytes = delta === undefined ? record.bytes.length : expandedBytes(delta)

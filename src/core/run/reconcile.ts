@@ -10,7 +10,6 @@ import type { MachineSpec } from './machine-change.ts'
 import type { HostId, ViolinId } from '../base/ids.ts'
 import type { MacOf } from '../routing/dnsmasq.ts'
 import { servicesOf } from '../routing/services.ts'
-import { hasCapability } from '../spec/capabilities.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { slowdownOf } from './slowdown.ts'
 import { holderNeighbours } from '../records/holders.ts'
@@ -39,7 +38,6 @@ export interface LocalPart {
     readonly members: readonly HostId[]
     /** As in slice/contract.ts. */
     readonly eligible?: readonly HostId[]
-    readonly hasOlderHosts?: true
     readonly connected?: readonly HostId[]
     /** Its vNICs, the hosts that may run them, and the highest valid claim of each. */
     readonly ports: readonly {
@@ -99,7 +97,7 @@ function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
   if (part.lans === applied.lans && part.peers === applied.peers) return true
   const hosts = ({ peers, lans }: LocalPart): unknown => [
     peers,
-    lans.map((lan) => [lan.hosts, lan.members, lan.hasOlderHosts === true, lan.connected ?? []])
+    lans.map((lan) => [lan.hosts, lan.members, lan.connected ?? []])
   ]
   return isDeepEqual(hosts(part), hosts(applied))
 }
@@ -184,20 +182,6 @@ export function withoutHosts(part: LocalPart, out: ReadonlySet<HostId>): LocalPa
       members: lan.members.filter(stays)
     }))
   }
-}
-
-/** Returns whether a host has a release before 0.4.0, or still runs a slice of one. */
-export function followsFirstCandidatesOnly({ members }: MeshView, host: HostId): boolean {
-  const member = members.get(host)
-  return member !== undefined && !hasCapability(member.body, 'livingCandidates')
-}
-
-/** Returns the configuration with the large vLANs marked in which a host follows only the first candidates. */
-export function withOlderHosts(part: LocalPart, view: MeshView): LocalPart {
-  const isMixed = ({ eligible, members }: LocalPart['lans'][number]): boolean =>
-    eligible !== undefined && members.some((host) => followsFirstCandidatesOnly(view, host))
-  if (!part.lans.some(isMixed)) return part
-  return { ...part, lans: part.lans.map((lan) => (isMixed(lan) ? { ...lan, hasOlderHosts: true } : lan)) }
 }
 
 /** Returns the configuration in which each large vLAN lists those of its first hosts whose daemons are connected. */

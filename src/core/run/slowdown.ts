@@ -6,8 +6,8 @@ import { formerLimits } from '../spec/limits.ts'
 
 /** vLANs of one host whose elections run at full speed. */
 export const maxFastLans = 64
-/** Hosts before release 0.3.0 run at full speed. A slow vSwitch still answers their probes in time. */
-const maxMixedSlowdown = 8
+/** The limit for a VIOLIN with at most `formerLimits.lans` vLANs. All its hosts must compute the same slowdown. */
+const maxSmallSlowdown = 8
 const maxSlowdown = 64
 
 /** Returns by how much the elections of a VIOLIN are slowed, given the hosts of each vLAN. It is a power of two. */
@@ -15,6 +15,6 @@ export function slowdownOf<T>(members: readonly (readonly T[])[]): number {
   const lansByHost = new Map<T, number>()
   for (const host of members.flat()) lansByHost.set(host, (lansByHost.get(host) ?? 0) + 1)
   const most = Math.max(maxFastLans, ...lansByHost.values())
-  const limit = members.length > formerLimits.lans ? maxSlowdown : maxMixedSlowdown
+  const limit = members.length > formerLimits.lans ? maxSlowdown : maxSmallSlowdown
   return Math.min(limit, 2 ** Math.ceil(Math.log2(most / maxFastLans)))
 }

@@ -44,7 +44,7 @@ export class Grants {
     }
   }
 
-  /** Forgets that a host has asked, because it may have restarted with an older release. */
+  /** Forgets that a host has asked, because its restart has ended its shortcuts. */
   peerRestarted(host: HostKey): void {
     this.#granted.delete(host)
   }

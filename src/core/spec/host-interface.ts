@@ -1,6 +1,6 @@
 /**
  * A jetway with `interface:` ends at its host instead of a bridge. Its record has a reserved name as the bridge, and the name
- * of the interface as a variable. So hosts of earlier releases read it and switch its frames, but cannot open it.
+ * of the interface as a variable.
  */
 import type { SpecEntity } from './spec.ts'
 

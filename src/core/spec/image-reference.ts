@@ -90,8 +90,8 @@ export function diskNameOf(file: string): string {
 }
 
 /**
- * Returns the name on hosts that shows the digest of an image's manifest: its last 128 bits. Release 0.2.0 uses the first
- * 128 bits. So its hosts find no image that they cannot read, and its imports without capabilities are not taken.
+ * Returns the name on hosts that shows the digest of an image's manifest: its last 128 bits. Stored imports of release
+ * 0.2.0 lack capabilities. They are named by the first 128 bits, and so are not taken.
  */
 export function digestNameOf(digest: string): string {
   return `sha256-${digest.slice(-32)}`

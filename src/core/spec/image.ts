@@ -45,13 +45,13 @@ export type ImageEntry = (
 }
 
 /**
- * Versions of the manifest. Hosts before release 0.3.0 read only the first, so built images keep it.
+ * Versions of the manifest. Built images keep the first, and with it their hashes.
  *
  * 1. Folders, files and symbolic links.
  * 2. Also hard links, and the time of each entry. Container images have this format.
  * 3. A disk image: one file, whose name states its format.
  */
-export const imageFormats = [1, 2, 3] as const
+const imageFormats = [1, 2, 3] as const
 export type ImageFormat = (typeof imageFormats)[number]
 export const diskImageFormat = 3
 

@@ -314,7 +314,7 @@ export interface Spec extends ViolinWords {
 export const hostsPerEntity = 3
 /** Maximum vNICs of an entity. */
 export const maxNicsPerEntity = 64
-/** Release 0.2.0 rejects a record with more vNICs of an entity. */
+/** More vNICs of an entity need a later format of the record. */
 export const formerMaxNics = 16
 /** Maximum vNICs on a vLAN with `cable:`. */
 export const maxCableEnds = 2

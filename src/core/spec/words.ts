@@ -19,7 +19,7 @@ export const lanMtu = 1500
 /** Limits of a vLAN's `mtu`. */
 export const minLanMtu = 576
 export const maxLanMtu = 9_500
-/** Release 0.2.0 rejects a record with a higher MTU. */
+/** A higher MTU needs a later format of the record. */
 export const formerMaxLanMtu = 9_000
 /** Maximum number of names in `after`, `near` and `apart`. */
 const maxNames = 64
@@ -76,7 +76,6 @@ export const violinWords: Words<ViolinWords> = {
     type: choice(['members', 'approved']),
     brief:
       'Makes its first vLAN a private network, for all `members` of the mesh or for those `approved` by `violin offer`',
-    // Hosts of release 0.2.0 ignore it, and admit only to networks that they created.
     format: 2
   },
   access: {
@@ -92,7 +91,6 @@ export const violinWords: Words<ViolinWords> = {
   dns: {
     type: { kind: 'map', words: dnsWords },
     brief: 'Further names of a private network, and name servers for other domains',
-    // Hosts of release 0.3.0 ignore it, and resolve only members.
     format: 2
   }
 }
@@ -130,7 +128,6 @@ export const lanWords: Words<LanWords> = {
     usual: 'direct',
     brief:
       '`central`: all frames between hosts pass the vSwitch, as in the paper; `hub`: every vNIC also receives every frame (default: unicast takes the direct way)',
-    // Hosts before release 0.3.0 ignore it, and always switch centrally.
     format: 2,
     later: { format: hostCapabilities.labWiring.version, includes: (value) => value === 'hub' }
   },
@@ -258,7 +255,6 @@ export const entityWords: Words<EntityWords> = {
     },
     brief:
       'Addresses that the machine sets itself, such as eth0=10.0.0.1/24: shown, listed in /etc/hosts, and not chosen for others',
-    // Hosts of release 0.2.0 ignore it.
     format: 2
   },
   alias: {

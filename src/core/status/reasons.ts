@@ -1,6 +1,7 @@
 /**
- * Reads the sentences by which hosts and slices report a state. Older releases and the signed records of runs have no
- * field for its kind, so these texts are part of the protocol and must not change. No other file may match them.
+ * Reads the sentences by which hosts and slices report a state. Their messages and the signed records of runs have no
+ * field for its kind, so these texts are part of the protocol and must not change. Only this file and release-0.4
+ * may match them.
  */
 
 /** Appended to the reason of a failure if the host will restart the entity. */
@@ -53,9 +54,9 @@ export function isScriptFailure(reason: string): boolean {
   return /^(?:start|run) (?:ended with|did not end)/.test(reason)
 }
 
-/** Returns whether the trouble of a host before release 0.5.0 is a slice that exits at its start. */
-export function namesExitedSlice(trouble: string): boolean {
-  return /^a slice failed to start: it exited \(\d/.test(trouble)
+/** Returns whether a member has refused a request to join because it does not know the format. */
+export function rejectsJoinFormat(message: string): boolean {
+  return /^the request to join .*: format\b/.test(message)
 }
 
 export function hasFailedChange(warnings: readonly string[], version: number): boolean {

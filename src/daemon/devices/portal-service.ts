@@ -7,7 +7,6 @@ import { devicesOf } from '#core/networks/devices.ts'
 import { isGuestHost } from '#core/layout/doors.ts'
 import { entryOf } from '#core/layout/networks.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { hostCapabilities } from '#core/spec/capabilities.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { type DeviceService, wireGuardKey } from '#api/devices.ts'
 import type { Progress } from '#api/results.ts'
@@ -19,6 +18,7 @@ import { assertHasDriver } from '../peers/drivers.ts'
 import type { Violins } from '../status/violins.ts'
 import { base64Key, portalKeys } from './keys.ts'
 import type { Portals, PortalsParts } from './portals.ts'
+import { assertRecentHost } from '../peers/older-host.ts'
 
 /** Time limit for the answer of a portal. */
 const askTimeoutMs = 10_000
@@ -126,12 +126,7 @@ export class PortalService {
   async ask(host: HostId, violin: ViolinId): Promise<PortalAnswer> {
     const { mesh, peers, records } = this.#parts
     if (host === mesh.self) return this.#answer(violin, host)
-    if (!records.hasCapability(host, 'networkAccess'))
-      throw new ViolinError(
-        'refused',
-        `${peers.nameOf(host)} has a release without portals`,
-        `upgrade it to ${hostCapabilities.networkAccess.release}`
-      )
+    assertRecentHost(records, host)
     await peers.connect(host).catch(() => {
       throw new ViolinError(
         'nobody-reachable',

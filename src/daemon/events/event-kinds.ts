@@ -57,7 +57,6 @@ export const eventKinds = {
   // Images
   'image-fetched': 'An image was downloaded from other members.',
   'files-damaged': 'Files of a topology were damaged on this host, and are fetched again.',
-  'image-withheld': 'A member asked for an image that its release cannot read.',
   'image-dropped': 'An unused image was removed to stay within `imagesMiB`.',
   'image-not-dropped': 'An unused image could not be removed; see the text.',
   // Other hosts

@@ -28,7 +28,7 @@ import { decodeJson, encodeJson, jsonProtocol } from '../local/wire.ts'
 const partTimeoutMs = 30_000
 const lookupTimeoutMs = 3_000
 /**
- * Size of the parts in which a long manifest is sent, compressed. All manifests of release 0.1.0 fit into one part.
+ * Size of the parts in which a long manifest is sent, compressed.
  */
 const manifestPartBytes: number = 1792 * 1024
 /** Maximum number of cached layouts of requested images. */
@@ -58,8 +58,6 @@ const imageMeaningProtocol = jsonProtocol('image-meaning', matchRequest, imageMa
 export interface ImageAccess {
   /** Returns whether a member may fetch an image, and find it by its name. */
   readonly canFetch: (member: HostId, image: ImageHash) => Promise<boolean>
-  /** Returns whether the release of a member reads an image. A member that finds none asks the registry itself. */
-  readonly canRead: (member: HostId, image: ImageHash) => Promise<boolean>
 }
 
 export class ImageExchange {
@@ -69,7 +67,7 @@ export class ImageExchange {
   /** `MEMBER IMAGE` for each member that named the digest of a container image, and could pull it from its registry. */
   readonly #permitted = new Set<string>()
 
-  constructor(mesh: Mesh, store: ImageStore, { canFetch, canRead }: ImageAccess) {
+  constructor(mesh: Mesh, store: ImageStore, { canFetch }: ImageAccess) {
     this.#mesh = mesh
     this.#store = store
     mesh.serve('image', { maxRequestBytes: 1_024 }, async (body, from) => {
@@ -81,8 +79,6 @@ export class ImageExchange {
           'the image is only for hosts of VIOLINs that use it',
           'ask the operator of the host to add it to publicImages in settings.json'
         )
-      if (piece === null && !(await canRead(from, image)))
-        throw new ViolinError('refused', 'the image needs a newer release', 'upgrade violin')
       const packed = await compress(await this.#readPart(image, piece))
       return piece === null ? packed.subarray(request.from ?? 0).subarray(0, manifestPartBytes) : packed
     })
@@ -91,7 +87,7 @@ export class ImageExchange {
       for (const one of await store.match(word)) {
         const isDigest = isDigestName(word) && one.name === word
         if (isDigest) this.#permitted.add(`${from} ${one.hash}`)
-        if ((isDigest || (await canFetch(from, one.hash))) && (await canRead(from, one.hash))) found.push(one)
+        if (isDigest || (await canFetch(from, one.hash))) found.push(one)
       }
       return found.slice(0, maxMatches)
     })

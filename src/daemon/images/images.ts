@@ -4,7 +4,6 @@ import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import { type ImageHash, tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, isDigestName, parseReference } from '#core/spec/image-reference.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
-import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Programs } from '#core/layout/inits.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -52,8 +51,6 @@ export class Images {
   readonly #lookup: ImageLookup
   /** Memory for the files of images, which never change. */
   readonly #neededMiB = new Map<ImageHash, number>()
-  /** Events of {@link #canRead}, each of which is logged once. */
-  readonly #withheld = new Set<string>()
   #changed: () => void = () => undefined
 
   constructor(parts: ImagesParts) {
@@ -62,8 +59,7 @@ export class Images {
     const onChange = (): void => this.#changed()
     this.#store = store
     this.#exchange = new ImageExchange(parts.mesh, parts.store, {
-      canFetch: (member, image) => this.#owners.canFetch(member, image),
-      canRead: (member, image) => this.#canRead(member, image)
+      canFetch: (member, image) => this.#owners.canFetch(member, image)
     })
     this.#owners = new ImageOwners({
       ...{ store, database, records, onChange },
@@ -133,17 +129,6 @@ export class Images {
       if (needs !== undefined) all.set(key, needs)
     }
     return all
-  }
-
-  /** Returns whether a member reads the format of an image. Logs the reason, because an older release cannot show it. */
-  async #canRead(member: HostId, image: ImageHash): Promise<boolean> {
-    const { records, peers, eventLog } = this.#parts
-    const { format = 1 } = (await this.#store.needsOf(image)) ?? {}
-    if (readsFormat(records.view.members.get(member)?.body, 'image', format)) return true
-    const text = `${peers.nameOf(member)} has an older release, which cannot read the image ${shortHash(image)}; upgrade violin there`
-    if (!this.#withheld.has(text)) eventLog.add('image-withheld', null, text)
-    this.#withheld.add(text)
-    return false
   }
 
   /** As {@link WantedImages.set}. */

@@ -19,6 +19,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import { localMembership } from '../peers/host.ts'
 import { findMember } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
+import { assertRecentHost } from '../peers/older-host.ts'
 
 const answerTimeoutMs = 10_000
 /** Admins that an error names. */
@@ -60,8 +61,7 @@ export class Admins {
       throw notAdminError(records, `make ${name} an admin`)
     const chain = issueAdminChain(host.chain, host.identity.host, chainOf(), crypto)
     await peers.connect(id)
-    if (!records.hasCapability(id, 'equalAdmins'))
-      throw new ViolinError('refused', `${name} has a release before 0.3.0`, 'upgrade it, and run this again')
+    assertRecentHost(records, id)
     const signal = answerTimeout(answerTimeoutMs)
     const answer = decodeJoinAnswer(await mesh.request(id, 'join', encodePromotion(chain), signal))
     await records.sync.run(id, [], signal)

@@ -3,7 +3,6 @@
  * compare the daemons behind all their connections to that id.
  */
 import { randomUUID } from 'node:crypto'
-import { setTimeout } from 'node:timers/promises'
 import * as z from 'zod'
 import type { HostId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -15,8 +14,6 @@ const maxAskedMembers = 8
 /** Time limit for the answer on one connection. A connection from before a reboot never answers. */
 const daemonTimeoutMs = 2_000
 const checkTimeoutMs = 5_000
-/** Time after which two daemons with one key have noticed each other by their records alone. */
-const noticedAfterMs = 35_000
 
 const daemonId = z.strictObject({ daemon: z.string().max(64) })
 const idProtocol = jsonProtocol('daemon-id', z.strictObject({}), daemonId)
@@ -29,7 +26,6 @@ interface Parts extends HostParts<'mesh' | 'records' | 'peers'> {
 export class CloneCheck {
   readonly #parts: Parts
   readonly #daemon = randomUUID()
-  readonly #startedAt = performance.now()
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -41,17 +37,13 @@ export class CloneCheck {
 
   /** Throws ViolinError `refused` if another daemon uses this host's key, for which a change would apply too. */
   async assertUnique(): Promise<void> {
-    const { mesh, records, corrections } = this.#parts
+    const { mesh, corrections } = this.#parts
     corrections.assertUnique()
     if (mesh.members().length === 0) await this.#dialAny()
-    const able = mesh.members().filter((host) => records.hasCapability(host, 'cloneCheck'))
-    if (able.length === 0 && mesh.members().length > 0) {
-      await setTimeout(Math.max(0, this.#startedAt + noticedAfterMs - performance.now()))
-      return corrections.assertUnique()
-    }
     const signal = answerTimeout(checkTimeoutMs)
     const answers = await Promise.all(
-      able
+      mesh
+        .members()
         .slice(0, maxAskedMembers)
         .map((host) => checkProtocol.ask(mesh, host, { daemon: this.#daemon }, signal).catch(() => null))
     )
@@ -77,7 +69,7 @@ export class CloneCheck {
     const isOther = (answer: Promise<Uint8Array>): Promise<boolean> =>
       answer.then(
         (bytes) => daemonId.safeParse(parseJsonBytes(bytes)).data?.daemon !== daemon,
-        // The asking daemon knows the protocol, so this is one of an older release.
+        // The asking daemon knows the protocol, so a daemon that does not is another one.
         (error: unknown) => ((error as Error).cause as Error | undefined)?.name === 'UnsupportedProtocolError'
       )
     return (await Promise.all(answers.map(isOther))).includes(true)

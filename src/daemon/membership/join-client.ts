@@ -3,16 +3,12 @@
  * only protocol that is open to non-members, over a temporary node that presents no membership.
  */
 import type { HostId, PublicKey, Signer } from '#core/base/ids.ts'
-import {
-  verifyGrant,
-  decodeJoinAnswer,
-  preferredSlot,
-  encodeJoinRequest,
-  type JoinFormat
-} from '#core/admission/join.ts'
+import { verifyGrant, decodeJoinAnswer, preferredSlot, encodeJoinRequest } from '#core/admission/join.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import type { Token } from '#core/admission/token.ts'
-import { ViolinError, errorData, errorFrom, isTransient } from '#core/base/errors.ts'
+import { ViolinError, errorFrom, isTransient } from '#core/base/errors.ts'
+import { runsOlderRelease } from '#core/spec/releases.ts'
+import { rejectsJoinFormat } from '#core/status/reasons.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
@@ -137,12 +133,22 @@ function isAnswer(error: ViolinError): boolean {
   return !isTransient(error)
 }
 
+class OlderMemberError extends ViolinError {
+  constructor() {
+    super(
+      'refused',
+      `the contacted member ${runsOlderRelease}`,
+      'upgrade it, or name another member with --via'
+    )
+  }
+}
+
 /**
- * Returns whether a refusal is final. Only if a member does not know the inviter yet, another member may answer
- * differently.
+ * Returns whether a refusal is final. Another member may answer differently only if this one does not know the inviter
+ * yet, or is too old.
  */
 function isFinalRefusal(error: ViolinError): boolean {
-  return isAnswer(error) && error.code !== 'unknown-host'
+  return isAnswer(error) && error.code !== 'unknown-host' && !(error instanceof OlderMemberError)
 }
 
 /** A new membership, and the name that the member found free. */
@@ -172,30 +178,22 @@ export function redeemInvite(
 ): Promise<MemberAnswer<Redeemed>> {
   const identity = { meshId: token.root, hostSeed: host.seed, networkKey: host.networkKey }
   return requestAsNonMember(identity, addresses, async (request) => {
-    const { chain, name } = await takeSlot(token, host, request, 'named').catch((error: unknown) => {
-      // A release before 0.4.0 rejects the format.
-      if (errorData(error).code === 'token-malformed') return takeSlot(token, host, request, 'plain')
-      throw error
-    })
+    const { chain, name } = await takeSlot(token, host, request)
     return { chain: await confirm(chain, request), name }
   })
 }
 
-async function takeSlot(
-  token: Token,
-  host: JoiningHost,
-  request: Request,
-  format: JoinFormat
-): Promise<Redeemed> {
+async function takeSlot(token: Token, host: JoiningHost, request: Request): Promise<Redeemed> {
   const { publicKey } = host.signer
   const signer = signerOf(token.seed)
   let slot = preferredSlot(token, publicKey, crypto)
   // If the slot is taken, the answer names a free one. So the number of slots limits the attempts.
   for (let attempt = 0; attempt <= token.invite.slots; attempt++) {
     const answer = decodeJoinAnswer(
-      await request(encodeJoinRequest(token, signer, publicKey, slot, host.name, format))
+      await request(encodeJoinRequest(token, signer, publicKey, slot, host.name))
     )
-    if (answer.kind === 'refused') throw errorFrom(answer.error)
+    if (answer.kind === 'refused')
+      throw rejectsJoinFormat(answer.error.message) ? new OlderMemberError() : errorFrom(answer.error)
     if (answer.kind === 'granted') {
       const chain = verifyGrant(token, publicKey, answer.chain, crypto)
       if (chain instanceof ViolinError) throw chain

@@ -75,7 +75,7 @@ export class JoinConfirmation {
       const signal = answerTimeout(answerTimeoutMs)
       return (await protocol.ask(mesh, id, { host, redeemBy }, signal)).evidence
     } catch (error: unknown) {
-      // A host with an older release rejects the request, and knows no times of joins.
+      // A host that refuses the request would never answer it, so the renewal must not wait for that host.
       return errorData(error).code === 'refused' ? 'unknown' : 'silent'
     }
   }

@@ -89,8 +89,7 @@ export class JoinServer {
     const granted = [...this.#grants.slots(token, records.now)].filter(
       ([, host]) => !released.some(([, key]) => key === host)
     )
-    const reserved = records.lackingCapability('releasedSlots').length > 0 ? released : []
-    return new Map([...absent, ...reserved, ...granted, ...records.set.usedSlots(token)])
+    return new Map([...absent, ...granted, ...records.set.usedSlots(token)])
   }
 
   /**

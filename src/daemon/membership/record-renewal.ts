@@ -1,19 +1,15 @@
-/** Signs the VIOLINs and revocations of this host again where their records would end. */
+/** Signs the VIOLINs of this host again where their records would end. */
 import { setTimeout } from 'node:timers/promises'
 import { isPermanent } from '#core/admission/chain.ts'
-import { hostIdOf } from '#core/admission/host-id.ts'
-import { renewedViolinEnd, extendedRevocationEnd } from '#core/records/renewal.ts'
+import { renewedViolinEnd } from '#core/records/renewal.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
-import { maxLifetimeMs, maxVersion, type RevocationRecord, type ViolinRecord } from '#core/records/record.ts'
-import { recordsOf } from '#core/records/tree.ts'
+import { maxLifetimeMs, maxVersion, type ViolinRecord } from '#core/records/record.ts'
 import { nextLineage } from '#core/records/lineage.ts'
-import { signerOf } from '../local/crypto.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { localMembership } from '../peers/host.ts'
 import { findOwnerKey, type OwnerKey } from '../peers/owner-keys.ts'
-import { loadRootSeed } from '../local/identity.ts'
 import { ExpiryNotices } from './expiry-notices.ts'
 
 /**
@@ -21,7 +17,7 @@ import { ExpiryNotices } from './expiry-notices.ts'
  */
 const reissueDelayMs = 2_000
 
-export interface RecordRenewalParts extends HostParts<'dir' | 'host' | 'records' | 'eventLog' | 'log'> {
+export interface RecordRenewalParts extends HostParts<'host' | 'records' | 'eventLog' | 'log'> {
   /** Runs work between the changes of owners, which would otherwise sign the same version. */
   readonly inTurn: (work: () => Promise<void>) => Promise<void>
 }
@@ -48,7 +44,6 @@ export class RecordRenewal {
       .violins()
       .flatMap((violin) => records.set.get('violin', signer.publicKey, violin) ?? [])
     const expired = records.former.expiredViolins.filter(({ author }) => author === signer.publicKey)
-    const olderHosts = records.lackingCapability('equalAdmins')
     const isAlone = records.clockAheadMs === null
     for (const { key } of [...current, ...expired]) {
       const violin = key as ViolinId
@@ -60,7 +55,6 @@ export class RecordRenewal {
         owner: chain,
         slots: records.view.slotWinners,
         clockIsRight: !isAlone && !records.clockIsWrong,
-        hasOlderHolder: olderHosts.some((one) => records.isHolder(violin, one)),
         mayBeOutdated: isAlone && hostsOfOwner(records.set.tree('hosts'), signer.publicKey).length > 1
       }
       const expiresAt = renewedViolinEnd(record, keeper, now)
@@ -83,26 +77,6 @@ export class RecordRenewal {
           )
         )
       }
-    }
-  }
-
-  /** Signs the revocations of this host again before older hosts drop them, and those of the root key if it is here. */
-  async renewRevocations(): Promise<void> {
-    const { dir, host, records, eventLog } = this.#parts
-    const { identity, chain } = host
-    if (records.clockIsWrong || records.lackingCapability('equalAdmins').length === 0) return
-    for (const record of recordsOf(records.set.tree('revocations'))) {
-      if (record.kind !== 'revocation') continue
-      const { author, body } = record
-      const expiresAt = extendedRevocationEnd(record, records.now)
-      if (expiresAt === null) continue
-      const seed = author === records.set.root ? await loadRootSeed(dir) : null
-      const signer = seed === null ? identity.host : signerOf(seed)
-      if (signer.publicKey !== author) continue
-      const version = records.nextVersion('revocation', author, body.key)
-      const draft = { kind: 'revocation', version, issuedAt: records.now, expiresAt, body } as const
-      await records.publish({ ...draft, chain: seed === null ? chain : null }, signer)
-      eventLog.add('signed-anew', null, `renewed the revocation of ${describeTarget(record)} for older hosts`)
     }
   }
 
@@ -136,9 +110,4 @@ export class RecordRenewal {
       log.warn('signing a record again failed', { violin, reason: errorData(error).message })
     }
   }
-}
-
-function describeTarget({ target, body }: RevocationRecord): string {
-  if (target?.kind === 'token') return 'an invite'
-  return target?.kind === 'owner' ? `the owner key ${body.key}` : hostIdOf(body.key)
 }

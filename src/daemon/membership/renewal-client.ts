@@ -2,11 +2,10 @@
 import type { Chain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { decodeJoinAnswer } from '#core/admission/join.ts'
-import { verifyRenewal, encodeRenewRequest, rankRenewers, renewalState } from '#core/records/renewal.ts'
+import { verifyRenewal, encodeRenewRequest, rankRenewers } from '#core/records/renewal.ts'
 import { ViolinError, errorData, errorFrom } from '#core/base/errors.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
-import { hasCapability } from '#core/spec/capabilities.ts'
 import { crypto } from '../local/crypto.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -35,11 +34,7 @@ export async function requestRenewal(
   deadline: AbortSignal = AbortSignal.timeout(renewalTimeoutMs)
 ): Promise<Chain | null> {
   const { records, mesh, peers, log } = parts
-  // An older admin refuses a membership that has more than half a year left.
-  const isEarly = renewalState(member, records.now) === 'current'
-  const chains = [...records.view.members.values()]
-    .filter(({ body }) => !isEarly || hasCapability(body, 'equalAdmins'))
-    .map(({ record }) => record.chain as Chain)
+  const chains = [...records.view.members.values()].map(({ record }) => record.chain as Chain)
   const admins = rankRenewers(member, chains).map(({ subject }) => hostIdOf(subject))
   const others = admins.filter((admin) => admin !== mesh.self)
   const disconnected = others.filter((admin) => !peers.isConnected(admin))

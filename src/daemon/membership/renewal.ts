@@ -36,6 +36,7 @@ const maxAdmins = 8
 const maxAddresses = 4
 
 interface RenewalParts extends RenewalClientParts, RecordRenewalParts {
+  readonly dir: string
   readonly store: Store
   /** Called when the new chain is in use. */
   readonly onMembershipChanged: () => Promise<unknown>
@@ -92,9 +93,8 @@ export class Renewal {
           : `the membership of this host expires on ${ends}: ${isRenewable ? 'no admin that can renew it is reachable' : 'it is ephemeral'}`
       )
     )
-    // These steps come last, because both fail on a full disk, and this must not delay warnings of an expiry.
+    // This step comes last, because it fails on a full disk, and this must not delay warnings of an expiry.
     await this.records.renewViolins()
-    await this.records.renewRevocations()
   }
 
   async #renewMembership(): Promise<void> {

@@ -41,7 +41,6 @@ export function revocationWarnings(
     keptRevocations(parts, target, drafts),
     endedViolins(records, next, target),
     removedDevices(records, target),
-    olderHosts(records, target, drafts),
     noHandover(target, drafts)
   ].filter((warning) => warning !== null)
 }
@@ -82,27 +81,6 @@ function removedDevices({ view }: Records, { key, name }: Target): string | null
   )
   if (lost.length === 0) return null
   return `this removes the devices whose only portal is ${name}: ${listFirst(lost, maxNamed)}; to keep one, first run \`violin network device set\` with --portal`
-}
-
-/** Releases before 0.3.0 obey only a revocation that shows its author above the host. */
-function olderHosts(
-  records: Records,
-  { key, chain, name }: Target,
-  drafts: readonly RecordDraft[]
-): string | null {
-  const isProven = drafts.some(
-    (draft) =>
-      draft.kind === 'revocation' &&
-      draft.body.key === key &&
-      (draft.chain === null || draft.body.target.length > 0)
-  )
-  const older = records
-    .lackingCapability('equalAdmins')
-    .flatMap((host) => records.view.members.get(host) ?? [])
-    .filter((member) => member.key !== key)
-    .map(({ body }) => body.name)
-  if (isProven || chain === null || older.length === 0) return null
-  return `${older.join(', ')} will accept ${name} until upgraded to 0.3.0`
 }
 
 function noHandover({ key, chain, name }: Target, drafts: readonly RecordDraft[]): string | null {

@@ -97,10 +97,7 @@ export class Reachability {
     }
   }
 
-  /**
-   * Requests the outside view of one member. Throws if the member runs an earlier release, which does not support the
-   * request.
-   */
+  /** Requests the outside view of one member. Throws if it does not answer. */
   async #viewOf(
     { host, address }: { readonly host: HostId; readonly address: string },
     socket: Socket

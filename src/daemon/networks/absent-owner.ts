@@ -23,9 +23,3 @@ export function ownerAway(reason: string, owners: readonly string[]): ViolinErro
     'start that host, or restore its keys on another one (docs/guides/keys.md)'
   )
 }
-
-/** Returns the reason for which members of an older release make a change depend on an owner. */
-export function outdatedReason(peers: Pick<Peers, 'nameOf'>, outdated: readonly HostId[]): string {
-  const names = outdated.map((host) => peers.nameOf(host)).join(', ')
-  return `until violin is upgraded on ${names}, only the owner of the private network can sign this`
-}

@@ -8,7 +8,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { memberName, outdatedReason, ownerAway } from './absent-owner.ts'
+import { memberName, ownerAway } from './absent-owner.ts'
 import type { Attachments, AttachmentsParts } from '../attach/attachments.ts'
 import type { Admitted } from './joins/admission-queue.ts'
 import type { NetworkAdmission, OfferedNetwork, WantedEntry } from './joins/network-admission.ts'
@@ -69,19 +69,14 @@ export async function enterNetwork(
 }
 
 /** Returns why only an owner can give this host these routes in a network; null: it can state its entry itself. */
-function reasonForOwner(
-  { entries, mesh, peers }: Parts,
-  id: ViolinId,
-  routes: readonly string[]
-): string | null {
+function reasonForOwner({ entries, mesh }: Parts, id: ViolinId, routes: readonly string[]): string | null {
   const violin = entries.network(id)
   const isAdmitted =
     violin?.spec?.admit === 'members' || entryOf(violin?.network.signed ?? null, mesh.self) !== undefined
   if (violin === null || !isAdmitted) return 'only the owner of the private network can sign this'
   if (needsApproval(violin.network.signed, mesh.self, routes))
     return 'only the owner of the private network can approve a route'
-  const outdated = entries.outdated(violin)
-  return outdated.length === 0 ? null : outdatedReason(peers, outdated)
+  return null
 }
 
 async function stateEntry(
@@ -105,10 +100,9 @@ async function stateEntry(
 export async function exitNetwork(parts: Parts, violin: ViolinView, entity: string): Promise<string | null> {
   const { attachments, entries, peers, violins, reconciler, doors } = parts
   const { id, network } = violin
-  const outdated = entries.outdated(violin)
   const isOwnerThere =
     violins.isMine(violin) || violins.actingOwners(violin).some((host) => peers.isConnected(host))
-  if (entries.pending(id) === null && (isOwnerThere || network === null || outdated.length > 0))
+  if (entries.pending(id) === null && (isOwnerThere || network === null))
     try {
       await attachments.remove(id, entity)
       return null
@@ -120,6 +114,5 @@ export async function exitNetwork(parts: Parts, violin: ViolinView, entity: stri
   const isReceived = await entries.leave(id)
   await doors.waitIdle(id)
   if (!isReceived) return 'no other member is connected; they list this host until one of them reaches it'
-  const names = outdated.map((host) => peers.nameOf(host)).join(', ')
-  return names === '' ? null : `the older release on ${names} lists this host until an owner signs the change`
+  return null
 }

@@ -41,10 +41,10 @@ export function serveConfirmations({ host, records, mesh }: Parts): void {
 }
 
 /** Returns the connected members whose confirmation counts. */
-export function witnessesOf({ records, mesh }: Parts, { spec }: ViolinView): readonly HostId[] {
+export function witnessesOf({ mesh }: Parts, { spec }: ViolinView): readonly HostId[] {
   return mesh
     .members()
-    .filter((host) => entryOf(spec, host) !== undefined && records.hasCapability(host, 'statedEntries'))
+    .filter((host) => entryOf(spec, host) !== undefined)
     .slice(0, maxWitnesses)
 }
 

@@ -31,7 +31,7 @@ export interface NetworkMembership extends OwnRoutes {
   readonly entity: string | null
   /** First version of the VIOLIN that contains this host's entity. */
   readonly version: number
-  /** As `admit` of the record, which release 0.2.0 does not know. Null: another host created the network. */
+  /** As `admit`, which a stored record of release 0.2.0 lacks. Null: another host created the network. */
   readonly admits: 'members' | 'offered' | null
   /** Whether the operator lets the hosts behind its routes open connections. */
   readonly siteToSite?: boolean

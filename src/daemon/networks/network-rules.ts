@@ -4,7 +4,6 @@ import { explain } from '#core/access/explain.ts'
 import { describeRule } from '#core/access/rule-set.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { AccessExplanation, AccessQuestion, NetworkRules } from '#api/access.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -34,7 +33,7 @@ export async function showRules(parts: Parts, name: string | undefined): Promise
           ? null
           : { unmatched: counted.unmatched, forged: counted.forged, unsupported: counted.unsupported },
       vswitch,
-      warnings: [...outdatedWarnings(parts, spec), ...accessWarnings(spec)]
+      warnings: accessWarnings(spec)
     }
   }
 }
@@ -43,18 +42,6 @@ export async function showRules(parts: Parts, name: string | undefined): Promise
 export function explainAccess(parts: Parts, { name, from, to, port }: AccessQuestion): AccessExplanation {
   const { spec } = networkOf(parts, name)
   return { name: spec.name, from, to, port, ...explain(spec, from, to, port) }
-}
-
-/** A member can go back to an older release after it has joined. */
-function outdatedWarnings({ records, peers }: Parts, spec: Spec): string[] {
-  const hosts = new Set(namedHosts(spec))
-  return records
-    .lackingCapability('networkAccess')
-    .filter((host) => hosts.has(host))
-    .map(
-      (host) =>
-        `${peers.nameOf(host)} has an older release, and enforces no access rules; upgrade violin there`
-    )
 }
 
 function networkOf(parts: Parts, name: string | undefined): Pick<ViolinView, 'id'> & { readonly spec: Spec } {

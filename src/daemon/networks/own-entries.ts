@@ -60,15 +60,6 @@ export class OwnEntries {
     return entry === 'withdrawn' ? null : entry
   }
 
-  /** Returns the holders whose release ignores stated entries. */
-  outdated({ holders }: ViolinView): readonly HostId[] {
-    const { records } = this.#parts
-    return [...holders].filter((host) => {
-      const member = records.view.members.get(host)
-      return member?.body.left === false && !records.hasCapability(host, 'statedEntries')
-    })
-  }
-
   /** States an entry with this name, or a similar one if it is taken. `ip`: the address of a new member. Throws ViolinError. */
   state(id: ViolinId, name: string, routes: readonly string[], ip?: string): Promise<void> {
     return this.#loop.queue.run(async () => {

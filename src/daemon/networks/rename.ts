@@ -67,23 +67,16 @@ function assertFreeInMesh({ records, mesh }: RenameParts, name: string): void {
 }
 
 function assertCanRename(parts: RenameParts, violin: ViolinView, entity: SpecEntity, name: string): void {
-  const { entries, mesh, peers, records } = parts
+  const { mesh, peers } = parts
   const { network, ownerHosts } = violin
   const owners = ownerHosts.map((owner) => memberName(peers, violin, owner)).join(' or ')
-  const outdated = entries.outdated(violin).map((host) => peers.nameOf(host))
-  const canAdopt = ownerHosts.some(
-    (one) => peers.isConnected(one) && records.hasCapability(one, 'statedEntries')
-  )
-  if (network === null || (outdated.length > 0 && !canAdopt)) {
-    const older = network === null ? owners : outdated.join(', ')
-    const isOwnerOutdated =
-      network === null || ownerHosts.every((one) => entries.outdated(violin).includes(one))
+  // An upgraded owner adds to a stored record who may join.
+  if (network === null)
     throw new ViolinError(
       'refused',
-      `the older release on ${older} would keep the name ${entity.name} in the private network ${violin.name}`,
-      `upgrade violin there, or ${isOwnerOutdated ? 'leave the private network first' : `start its owner ${owners}`}`
+      `the older release on ${owners} would keep the name ${entity.name} in the private network ${violin.name}`,
+      'upgrade violin there, or leave the private network first'
     )
-  }
   if (!isEntryFree(network, mesh.self, { name, addresses: addressesOf(entity), routes: [] }))
     throw new ViolinError(
       'name-taken',

@@ -81,7 +81,7 @@ export function localRemedy(gap: DriverGap): string {
   return isProgramGap(gap) ? installRemedy(gap) : describeGap(gap).remedy
 }
 
-/** Returns the entries of a host's record for its drivers. Older releases ignore those of missing drivers. */
+/** Returns the entries of a host's record for its drivers. */
 export function driverProtocols(missing: MissingDrivers): HostBody['protocols'] {
   return drivers.map((driver) => ({ name: protocolOf(driver, missing.get(driver) ?? null), versions: [1] }))
 }

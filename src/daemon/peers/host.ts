@@ -9,7 +9,6 @@ import type { Acceleration } from '#core/spec/drivers.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { hostArchitecture } from '#images/architecture.ts'
 import { hostRecordEnd, isUpToDate } from '#core/records/republish.ts'
-import { followsFirstCandidatesOnly } from '#core/run/reconcile.ts'
 import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
@@ -132,15 +131,12 @@ export interface HostState {
   readonly left: boolean
   /** See core/records/quiet.ts. Default: as in the current record. */
   readonly isQuiet?: boolean
-  /** Whether a slice from before release 0.4.0 runs here. Default: as in the current record. */
-  readonly hasOlderSlices?: boolean
 }
 
 /** Returns the body of this host's record. */
 export function hostBody({ identity, ...host }: Host, records: Records, state: HostState): HostBody {
   const [own, ...further] = host.ownerKeys
   const missing = host.missingDrivers()
-  const hasOlderSlices = state.hasOlderSlices ?? followsFirstCandidatesOnly(records.view, identity.id)
   const announce = ({ signer }: OwnerKey): LocalOwnerKey => ({
     key: signer.publicKey,
     proof: signer.sign(ownerProofBytes(identity.mesh, identity.host.publicKey))
@@ -161,8 +157,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
         ...(host.runsWithoutJail() ? [] : (['withoutJail'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
-        ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const)),
-        ...(hasOlderSlices ? (['livingCandidates', 'pingFrames'] as const) : [])
+        ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const))
       ]),
       announceArchitecture(hostArchitecture),
       ...driverProtocols(missing)

@@ -91,7 +91,7 @@ export class Loads {
 
   /**
    * Finds an entity that all of its hosts would refuse because of their operators' limits. Returns it with the reason
-   * of the host that runs it or starts it first; null: there is no such entity. A host that does not answer, such as one with an older release,
+   * of the host that runs it or starts it first; null: there is no such entity. A host that does not answer
    * counts as accepting.
    */
   async findRefusal(violin: ViolinId | null, spec: Spec): Promise<Refusal | null> {

@@ -15,7 +15,6 @@ interface Parts {
   readonly records: Records
   readonly mesh: Mesh
   readonly departure: Pick<HostState, 'draining' | 'left'>
-  readonly slices: { all(): readonly { supports(capability: 'livingCandidates'): boolean | null }[] }
   readonly log: Log
 }
 
@@ -49,15 +48,12 @@ export class OwnRecord {
 
   /** Publishes the record if it changed; returns whether it changed. */
   publish(): Promise<boolean> {
-    const { host, records, mesh, departure, slices } = this.#parts
+    const { host, records, mesh, departure } = this.#parts
     const isSettled = performance.now() - this.#startedAt >= quietAfterMs
-    // Null: the slice has not answered yet.
-    const support = slices.all().map((slice) => slice.supports('livingCandidates'))
     return publishHostRecord(host, records, {
       addresses: mesh.addresses(),
       draining: departure.draining,
       left: departure.left,
-      ...(support.includes(null) ? {} : { hasOlderSlices: support.includes(false) }),
       isQuiet: (isSettled || records.isQuiet) && mayBeQuiet(records.view, host.identity.id)
     })
   }

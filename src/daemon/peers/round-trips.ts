@@ -56,7 +56,7 @@ export class RoundTrips {
 
   #request(host: HostId, hosts: readonly HostId[]): Promise<Answer> {
     if (host === this.#mesh.self) return this.#measure(hosts)
-    // A host of an older release does not answer, but the others measure their round trips to it.
+    // If a host does not answer, the others still measure their round trips to it.
     return protocol.ask(this.#mesh, host, { hosts }, answerTimeout(answerTimeoutMs)).catch(() => [])
   }
 

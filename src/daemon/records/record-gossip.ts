@@ -23,9 +23,8 @@ const maxWaitingDeltas = 256
 export interface RecordGossipOptions {
   readonly set: RecordSet
   readonly receive: (message: GossipMessage, from: HostId) => Verdict | Promise<Verdict>
-  /** Returns whether a member would reject a handover, and blame its sender. Such meshes only synchronise them. */
-  readonly hasOlderHosts: () => boolean
-  readonly holdersReadDeltas: (violin: ViolinId) => boolean
+  /** False: a member would reject a handover, and blame its sender. Such meshes only synchronise them. */
+  readonly allReadHandovers: () => boolean
   readonly log: Log
 }
 
@@ -74,9 +73,9 @@ export class RecordGossip {
   }
 
   async publish(record: SignedRecord): Promise<void> {
-    const { set, holdersReadDeltas } = this.#options
-    const message = gossipMessageOf(set, record, () => holdersReadDeltas(record.key as ViolinId))
-    if (message === null || (record.kind === 'handover' && this.#options.hasOlderHosts())) return
+    const { set, allReadHandovers } = this.#options
+    const message = gossipMessageOf(set, record)
+    if (message === null || (record.kind === 'handover' && !allReadHandovers())) return
     const scope = scopeOf(record)
     const topic = scope === 'mesh' ? meshTopic : topicOf(scope, message.isDelta)
     await this.#mesh?.publish(topic, message.bytes).catch((error: unknown) => {

@@ -32,8 +32,7 @@ export interface RecordSyncOptions {
   readonly view: () => MeshView
   /** Returns whether a host may read a VIOLIN's records; true for unknown VIOLINs. */
   readonly isHolder: (violin: ViolinId, host: HostId) => boolean
-  /** Returns whether a host has a release before 0.3.0, by its last record; null: none is known. */
-  readonly isOlder: (host: HostId) => boolean | null
+  readonly readsHandovers: (host: HostId) => boolean
   /** Returns whether this host keeps a record. */
   readonly wants: (record: SignedRecord) => boolean
   /** Stores records that arrived. */
@@ -99,19 +98,17 @@ export class RecordSync {
     also: readonly ViolinId[],
     signal: AbortSignal
   ): Promise<boolean> {
-    const { set, verifier, clocks, view, wants } = this.#options
+    const { set, verifier, clocks, view, wants, readsHandovers } = this.#options
     const beganAt = monotonicNow()
-    const isOlder = this.#options.isOlder(peer)
     const shares = (scope: Scope): boolean =>
       scope === 'mesh' || also.includes(scope) || view().violins.get(scope)?.holders.has(peer) === true
     const access: SyncAccess = {
       allows: shares,
-      isOlder: isOlder === true,
       wants,
       provesHolder: (record) => provesHolder(record, peer)
     }
     const scopes: Scope[] = ['mesh', ...new Set([...set.violins().filter(shares), ...also])]
-    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now(), isOlder === false)
+    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now(), readsHandovers(peer))
     for (let round = 0; request !== null && round < maxSyncRounds; round++) {
       const sentAt = monotonicNow()
       const answer: Uint8Array = await mesh.request(peer, 'sync', request, signal)
@@ -157,7 +154,6 @@ export class RecordSync {
       // The filter `wants` accepts records of unknown VIOLINs only if they name this host.
       allows: (scope) => scope === 'mesh' || !set.hasViolin(scope) || isHolder(scope, from),
       wants,
-      isOlder: this.#options.isOlder(from) === true,
       provesHolder: (record) => provesHolder(record, from)
     }
     return verifier.ahead(recordsInSync(set, body, access), () => {

@@ -32,7 +32,7 @@ import type { SyncResult } from '#core/records/sync.ts'
 import { expiringBy } from '#core/records/tree.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
-import { hasCapability, type HostCapability } from '#core/spec/capabilities.ts'
+import { announces, hasCapability, type HostCapability, isOlderHost } from '#core/spec/capabilities.ts'
 import type { Store } from '#store/contract.ts'
 import { isQuiet, QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
@@ -133,11 +133,8 @@ export class Records {
     this.#gossip = new RecordGossip({
       set: this.set,
       receive: (message, from) => this.#receiveGossip(message, from),
-      hasOlderHosts: () => this.lackingCapability('equalAdmins').length > 0,
-      holdersReadDeltas: (violin) =>
-        [...(this.view.violins.get(violin)?.holders ?? [])].every((host) =>
-          this.hasCapability(host, 'largeRecords')
-        ),
+      allReadHandovers: () =>
+        [...this.view.members.values()].every(({ host, body }) => body.left || this.#readsHandovers(host)),
       log: options.log
     })
     this.sync = new RecordSync({
@@ -148,7 +145,7 @@ export class Records {
       view: () => this.view,
       isHolder: (violin, host) =>
         this.isHolder(violin, host) || this.view.violins.get(violin)?.spec?.admit === 'members',
-      isOlder: (host) => this.#isOlder(host),
+      readsHandovers: (host) => this.#readsHandovers(host),
       wants: (record) => this.#wants(record),
       onRecords: (synced) => this.#synced(synced),
       onSynced: (isFirst) => {
@@ -471,16 +468,14 @@ export class Records {
       void this.#changed([record], removed, false)
   }
 
+  /** Returns whether another member is older than `oldestPeer`. The record of this host can be from before its upgrade. */
+  isOlderHost(host: HostId): boolean {
+    return host !== this.#self && isOlderHost(this.view.members.get(host)?.body)
+  }
+
   /** Returns whether the record of a member announces a capability. */
   hasCapability(host: HostId, capability: HostCapability): boolean {
     return hasCapability(this.view.members.get(host)?.body, capability)
-  }
-
-  /** Returns the members that have not left and whose records do not announce a capability. */
-  lackingCapability(capability: HostCapability): readonly HostId[] {
-    return [...this.view.members.values()]
-      .filter(({ body }) => !body.left && !hasCapability(body, capability))
-      .map(({ host }) => host)
   }
 
   /**
@@ -511,10 +506,11 @@ export class Records {
     await Promise.all(withinBudget.map((record) => this.#gossip.publish(record)))
   }
 
-  #isOlder(host: HostId): boolean | null {
+  /** Hosts before release 0.3.0 reject a whole message that names handovers. As members, they must still get records. */
+  #readsHandovers(host: HostId): boolean {
     const key = publicKeyOf(host) as PublicKey
     const record = this.set.get('host', key, '') ?? this.former.hostOf(key)
-    return record === null ? null : !hasCapability(record.body, 'equalAdmins')
+    return announces(record?.body, 'admins')
   }
 
   #wants(record: SignedRecord): boolean {

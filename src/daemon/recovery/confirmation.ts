@@ -9,7 +9,6 @@ import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
-import { namesHost } from '#core/records/holders.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { applySync, maxSyncRounds, recordsInSync, type SyncAccess, syncRequest } from '#core/records/sync.ts'
@@ -52,8 +51,8 @@ export interface ConfirmationParts extends HostParts<
   readonly memberships: NetworkMemberships
 }
 
-/** The members that answered. False: it has release 0.2.0, which knows only the first owner key of a host. */
-type Answers = Map<HostId, boolean>
+/** The members that answered. */
+type Answers = Set<HostId>
 
 export class Confirmation {
   readonly #parts: ConfirmationParts
@@ -139,7 +138,7 @@ export class Confirmation {
       const { violin } = this.#withRecordsOf(entry)
       return violin?.spec == null ? [] : this.#witnessesOf(violin, entry).slice(0, maxAsked)
     })
-    const answers: Answers = new Map()
+    const answers: Answers = new Set()
     const members = [...new Set([...mesh.members(), ...this.#otherMembers(predecessor)])].slice(0, maxAsked)
     await this.#ask([...members, ...witnesses], entries, answers)
     for (const entry of entries) await this.#confirm(entry, answers)
@@ -154,13 +153,10 @@ export class Confirmation {
       await peers.connect(peer)
       const signal = answerTimeout(answerTimeoutMs)
       await records.sync.run(peer, [], signal)
-      const hasSyncedBack = await syncBackProtocol.ask(mesh, peer, {}, signal).then(
-        () => true,
-        () => false
-      )
+      await syncBackProtocol.ask(mesh, peer, {}, signal)
       const missing = entries.map(({ id }) => id).filter((id) => !records.set.hasViolin(id))
       await records.add(await this.#exchange(records.set.fork(), peer, missing, signal))
-      answers.set(peer, hasSyncedBack)
+      answers.add(peer)
     }
     await Promise.all(
       [...new Set(hosts)]
@@ -201,17 +197,13 @@ export class Confirmation {
 
   /** Uses the records of a VIOLIN unless they still need a confirmation. */
   async #confirm(entry: Unconfirmed, answers: Answers): Promise<void> {
-    const { records, store, host, eventLog } = this.#parts
+    const { records, store, eventLog } = this.#parts
     const { id, savedHost } = entry
     const { set, violin } = this.#withRecordsOf(entry)
     const isOpen = violin?.spec != null && !records.set.hasViolin(id)
     const witnesses = isOpen ? this.#witnessesOf(violin, entry) : []
     if (isOpen && witnesses.length > 0) {
-      const isSeenAsHolder =
-        namesHost(violin.record, host.identity.id) || violin.owner === host.identity.owner.publicKey
-      const present = witnesses.filter(
-        (peer) => answers.has(peer) && (isSeenAsHolder || answers.get(peer) === true)
-      )
+      const present = witnesses.filter((peer) => answers.has(peer))
       // A host that was removed from the VIOLIN reveals its last version only in answer to an older one.
       const results = await Promise.allSettled(
         present

@@ -156,14 +156,14 @@ function successionWarnings({ host, records, peers }: Parts, { summary }: SavedH
       spec !== null && ownerHost === summary.id && findOwnerKey(host.ownerKeys, owner) !== null
   )
   const older = [...records.view.members.values()]
-    .filter(({ body }) => /^0\.[12]\./.test(body.software) && !body.left && body.host !== summary.id)
+    .filter(({ body }) => records.isOlderHost(body.host) && !body.left && body.host !== summary.id)
     .map((member) => peers.nameOf(member.host))
   return [
     ...unsigned.map(({ name }) => `${name} is not signed on this host yet; see \`violin events ${name}\``),
     ...(older.length === 0
       ? []
       : [
-          `upgrade ${older.slice(0, 5).join(', ')} before the revocation: older releases send this host only the VIOLINs in which it takes part`
+          `upgrade ${older.slice(0, 5).join(', ')} before the revocation: an older release may send this host only the VIOLINs in which it takes part`
         ])
   ]
 }

@@ -317,7 +317,7 @@ export class DatagramRelay {
       if (socket !== null) this.#passSocket(socket, peer)
     } catch (error: unknown) {
       const { code, message } = errorData(error)
-      // Hosts of release 0.1.0 refuse the request.
+      // A host that refuses the request would refuse it again.
       outlet.hasLostSocket = code !== 'refused'
       log.debug('no plain connection for datagrams', { peer, reason: message })
     }

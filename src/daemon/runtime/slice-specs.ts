@@ -3,13 +3,7 @@ import { ascii, hex, macOf } from '#core/base/derive.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
-import {
-  type LocalPart,
-  localPart,
-  withConnectedHosts,
-  withOlderHosts,
-  withoutHosts
-} from '#core/run/reconcile.ts'
+import { type LocalPart, localPart, withConnectedHosts, withoutHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { TopologyFiles } from '../images/topology-files.ts'
@@ -60,8 +54,8 @@ export class SliceSpecs {
     // A revoked host or a blocked owner has no ports, votes or trunks.
     if (this.#claims.refusesAllOf(violin)) return { ...part, entities: [], lans: [], peers: [] }
     const hosts = part.lans.flatMap(({ members }) => members)
-    const { membership, view } = this.#records
-    const allowed = withOlderHosts(withoutHosts(part, membership.revokedAmong(hosts)), view)
+    const { membership } = this.#records
+    const allowed = withoutHosts(part, membership.revokedAmong(hosts))
     const current = withConnectedHosts(allowed, (host) => membership.isConnected(host))
     return this.#relays() ? current : { ...current, relays: false }
   }

@@ -120,7 +120,7 @@ export class LeftoverReports {
       .filter(({ host, body }) => host !== mesh.self && !body.left && !leaving.hosts.includes(host))
       .map(({ host }) => host)
     const asked = others
-      .filter((host) => records.hasCapability(host, 'roleConsent') && peers.stateOf(host) !== 'dead')
+      .filter((host) => peers.stateOf(host) !== 'dead')
       .toSorted((a, b) => Number(peers.isConnected(b)) - Number(peers.isConnected(a)))
       .slice(0, maxAsked)
     const answers = new Map([[mesh.self, this.#ownReports(leaving)]])

@@ -71,7 +71,7 @@ export class Sharing {
     role,
     purge = false
   }: Parameters<Service['share']>[0]): AsyncGenerator<Progress, void, void> {
-    const { host: own, violins, changes, peers, records } = this.#parts
+    const { host: own, violins, changes, peers } = this.#parts
     if (role === null && [own.identity.id, own.identity.name].includes(hostName))
       return yield* this.answer({ name, accepts: false })
     const known = violins.findOwned(name)
@@ -101,7 +101,7 @@ export class Sharing {
           text: `${peers.nameOf(host)} loses its role, too, because it came from ${called}`
         }
     if (role === null) yield* this.#reportLeftovers(before, violin, to, purge)
-    const needsAnswer = includesRole(role, 'operator') && records.hasCapability(to, 'roleConsent')
+    const needsAnswer = includesRole(role, 'operator')
     const answer = needsAnswer ? `; to make changes, it must run: ${violins.acceptCommand(violin)}` : ''
     yield {
       kind: 'done',

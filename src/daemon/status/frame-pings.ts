@@ -1,6 +1,7 @@
 /** Tests the way to another host with frames, through the slices of this host. */
 import type { FramePing, FrameWay, HostPing } from '#api/results.ts'
 import { findByName } from '#core/base/find-by-name.ts'
+import { runsOlderRelease } from '#core/spec/releases.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { findPingFailure, type PingEvidence, type PingRoute, pingRoutes } from '#core/status/ping.ts'
@@ -105,8 +106,8 @@ function targetsOf(
     const obstacle =
       routes.length === 0
         ? 'the hosts have no ports on a common vLAN'
-        : !records.hasCapability(peer, 'pingFrames')
-          ? `${peers.nameOf(peer)} runs a release before 0.4.0`
+        : records.isOlderHost(peer)
+          ? `${peers.nameOf(peer)} ${runsOlderRelease}`
           : slice.supports('pingFrames') === true
             ? null
             : `a release before 0.4.0 started ${violin.name} here`

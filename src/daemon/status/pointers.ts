@@ -26,7 +26,6 @@ import { crypto } from '../local/crypto.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { localMembership } from '../peers/host.ts'
 import { findOwnerKey, signingKeyFor } from '../peers/owner-keys.ts'
-import { hostRecordVersion, isHostKey, newestHostRecord } from '../peers/older-dht-records.ts'
 import { findOwnerHost } from '../peers/peers.ts'
 import { stateOf } from './show.ts'
 import type { Violins } from './violins.ts'
@@ -77,12 +76,8 @@ export class Pointers {
     this.#parts = parts
     const { mesh, records } = parts
     mesh.setDhtValidator(
-      (key, value) =>
-        isHostKey(key)
-          ? hostRecordVersion(key, value, records.set.root) >= 0
-          : this.#verify(key, value) !== null,
-      (key, values) =>
-        isHostKey(key) ? newestHostRecord(key, values, records.set.root) : this.#selectBest(key, values)
+      (key, value) => this.#verify(key, value) !== null,
+      (key, values) => this.#selectBest(key, values)
     )
     findProtocol.serve(mesh, ({ violin }) => this.#summarise(violin as ViolinId))
     pointerProtocol.serve(mesh, async ({ key }) => ({ pointer: this.#ownPointer(key) }))

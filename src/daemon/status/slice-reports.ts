@@ -56,7 +56,7 @@ export class SliceReports<Row> {
     })
   }
 
-  /** Returns the rows of each host; none for hosts that do not answer, such as those with an older release. */
+  /** Returns the rows of each host; none for hosts that do not answer. */
   async of(hosts: readonly HostId[], violin: ViolinId): Promise<Map<HostId, readonly Row[]>> {
     const rows = await Promise.all(
       hosts.map(async (host) => [host, await this.#ask(host, violin).catch(() => [])] as const)

@@ -5,7 +5,7 @@ import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { namesExitedSlice } from '#core/status/reasons.ts'
+import { namesExitedSlice } from '#core/status/release-0.4/start-failure.ts'
 import { type EntityState, entityState, jetwayRemedy, type StatusMap } from './show.ts'
 
 interface SliceFailure {

@@ -16,7 +16,6 @@ import { grantedHosts } from '#core/records/sharing/shared-state.ts'
 import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import { revokedHostProblem } from '#core/status/revoked-host.ts'
-import { olderHostProblems } from '#core/status/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import type { EntityConfig, ListRow, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
@@ -44,6 +43,7 @@ import type { SliceReports } from './slice-reports.ts'
 import { meshWarnings } from './mesh-warnings.ts'
 import { showPaths, withDetours } from './paths.ts'
 import type { Statuses } from './statuses.ts'
+import { olderHostProblem } from '../peers/older-host.ts'
 
 /** Time for two hosts to find a path, before a missing path is reported. */
 const pathGraceMs = 2_000
@@ -195,12 +195,10 @@ export class Violins {
     return this.isPending(violin) && !includesRole(this.#parts.records.consents.agreedRole(violin), needed)
   }
 
-  /** Returns whether a host has a role that it has not accepted. A host of release 0.3.0 takes every role. */
+  /** Returns whether a host has a role that it has not accepted. */
   #isPendingOn(violin: ViolinView, host: HostId): boolean {
-    const { host: own, records } = this.#parts
-    if (host === own.identity.id) return this.isPending(violin)
-    if (grantedRole(violin, host) === null || hasAccepted(violin, host)) return false
-    return records.hasCapability(host, 'roleConsent') || !records.view.members.has(host)
+    if (host === this.#parts.host.identity.id) return this.isPending(violin)
+    return grantedRole(violin, host) !== null && !hasAccepted(violin, host)
   }
 
   /** Returns the owners without those that have neither accepted their role nor keep the VIOLIN alive. */
@@ -312,10 +310,10 @@ export class Violins {
     }
   }
 
-  /** Returns what hosts of an older release prevent, each with its remedy. */
+  /** Names the older hosts of a VIOLIN, each with its remedy. */
   restrictionsOf({ spec }: ViolinView): string[] {
-    const { records, peers } = this.#parts
-    const problems = spec === null ? [] : olderHostProblems(spec, records.view, (host) => peers.nameOf(host))
+    const hosts = spec === null ? [] : [...new Set(namedHosts(spec))]
+    const problems = hosts.flatMap((host) => olderHostProblem(this.#parts.records, host) ?? [])
     return problems.map(({ what, remedy }) => `${what}; ${remedy}`)
   }
 

@@ -11,7 +11,7 @@ import { printable } from '#core/base/printable.ts'
 import { encodeSessionFrame, readSession, sessionFrameType } from '#core/base/session.ts'
 import { selfAssigned } from '#core/layout/addresses.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { hasCapability } from '#core/spec/capabilities.ts'
+import { runsOlderRelease } from '#core/spec/releases.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { macsOf, type Network, type Port } from '#core/trace/network.ts'
@@ -184,10 +184,8 @@ async function startWatches(
       'capture single vNICs with violin capture'
     )
   const starts = Array.from(hosts, async (host) => {
-    const record = parts.records.view.members.get(host)?.body
     if (statuses.get(host) == null) watches.unwatched.set(host, 'does not answer')
-    else if (host !== parts.host.identity.id && !hasCapability(record, 'probes'))
-      watches.unwatched.set(host, 'runs a release before 0.3.0')
+    else if (parts.records.isOlderHost(host)) watches.unwatched.set(host, runsOlderRelease)
     else await watches.start(host, () => openSession(parts, violin, host, { probeMark: mark }))
   })
   await Promise.all(starts)

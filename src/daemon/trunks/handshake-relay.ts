@@ -37,11 +37,6 @@ export interface TrunkRelayOptions {
   /** Returns the hosts with which this host may have a trunk. */
   readonly coHosts: (violin: ViolinId) => ReadonlySet<HostId>
   /**
-   * Returns whether a host supports nonces and ML-KEM. The answer comes from the host's signed record, so that a relay
-   * cannot force a downgrade. Null: its record has not arrived yet.
-   */
-  readonly hasHybridKeys: (host: HostId) => boolean | null
-  /**
    * Returns this host's key share in answer to the key share that a peer offers. `offered` null: the peer asks this host to send
    * its key share first. Throws ViolinError.
    */
@@ -66,17 +61,11 @@ export class HandshakeRelay {
     half: KeyShare | null,
     signal: AbortSignal
   ): Promise<KeyShare | null> {
-    const { mesh, coHosts, hasHybridKeys, log } = this.#options
-    const isOld = (host: HostId): boolean => hasHybridKeys(host) === false
+    const { mesh, coHosts, log } = this.#options
     const relays = [...coHosts(violin)].filter((host) => host !== peer && mesh.isMember(host))
-    // An old relay may be the only one that reaches the peer, so each can be drawn.
-    const ordered = shuffled(relays)
-      .slice(0, maxRelays)
-      .toSorted((a, b) => Number(isOld(a)) - Number(isOld(b)))
-    for (const relay of ordered) {
-      const sent = half !== null && (isOld(relay) || isOld(peer)) ? withoutKem(half) : half
+    for (const relay of shuffled(relays).slice(0, maxRelays)) {
       try {
-        return await this.#exchangeThrough(relay, { violin, peer, half: sent }, signal)
+        return await this.#exchangeThrough(relay, { violin, peer, half }, signal)
       } catch (error: unknown) {
         log.debug('trunk key agreement through a relay failed', {
           relay,
@@ -113,21 +102,15 @@ export class HandshakeRelay {
       )
     }
     const [, { answers: nonce }] = await send(null, nonceRequest)
-    if (nonce !== null) {
-      const [request, answer] = await send(half, proofOf(nonce, relay))
-      return halfOf(answer, receiptOf(request))
-    }
-    if (this.#options.hasHybridKeys(peer) === true)
+    if (nonce === null)
       throw new ViolinError(
         'refused',
         `${relay} relayed an old answer of ${peer}`,
         'it is retried automatically'
       )
-    // A host of an earlier release does not know nonces. It treated the first message as a request to send its key share, so
-    // no second one is necessary.
-    if (half === null) return null
-    const [, answer] = await send(withoutKem(half), nonceRequest)
-    return halfOf(answer, half.publicKey)
+    const [request, answer] = await send(half, proofOf(nonce, relay))
+    if (answer.answers === receiptOf(request)) return answer.half
+    throw new ViolinError('refused', `${peer} answered another request`, 'it is retried automatically')
   }
 
   /** Relays a request between two members that both may have trunks with this host. A request is relayed only once. */
@@ -147,7 +130,7 @@ export class HandshakeRelay {
   }
 
   async #answer(request: RelayedKeyShare, relay: HostId): Promise<RelayedKeyShare> {
-    const { self, signer, mesh, coHosts, hasHybridKeys, answer } = this.#options
+    const { self, signer, mesh, coHosts, answer } = this.#options
     const { violin, from, half: offered } = request
     // Refuse relayed key shares of connected hosts, which can send their key shares directly.
     if (mesh.isMember(from) || !coHosts(violin).has(relay) || !isSignedByAuthor(request))
@@ -156,24 +139,10 @@ export class HandshakeRelay {
         `${from} is directly connected, or its signature is invalid`,
         'it is retried automatically'
       )
-    const reply = (half: KeyShare | null, answers: string | null): RelayedKeyShare =>
+    const reply = (half: KeyShare | null, answers: string): RelayedKeyShare =>
       signHalf({ violin, from: self, to: from, half, answers }, signer)
-    const isOld = request.answers === null && hasHybridKeys(from) === true
-    if (isOld || !this.#guard.accept(request, relay, performance.now())) {
-      if (request.answers !== null) return reply(null, this.#guard.issue(request, relay, performance.now()))
-      throw new ViolinError('refused', `${from} already sent this message`, 'it is retried automatically')
-    }
-    const half = await answer(violin, offered, from)
-    return reply(half, request.answers === null ? (offered?.publicKey ?? null) : receiptOf(request))
+    if (!this.#guard.accept(request, relay, performance.now()))
+      return reply(null, this.#guard.issue(request, relay, performance.now()))
+    return reply(await answer(violin, offered, from), receiptOf(request))
   }
-}
-
-/** Returns a key share for a host without the capability `hybridKeys`. */
-export function withoutKem({ publicKey, index, candidates }: KeyShare): KeyShare {
-  return { publicKey, index, candidates }
-}
-
-function halfOf(answer: RelayedKeyShare, expected: string): KeyShare | null {
-  if (answer.answers === expected) return answer.half
-  throw new ViolinError('refused', `${answer.from} answered another request`, 'it is retried automatically')
 }

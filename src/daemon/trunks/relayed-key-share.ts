@@ -12,7 +12,7 @@ import { crypto } from '../local/crypto.ts'
 
 /** A nonce is valid this long. */
 export const nonceLifetimeMs = 10_000
-/** Nonces, and keys of earlier releases, that a host remembers. */
+/** Nonces that a host remembers. */
 const maxRemembered = 4_096
 
 interface Content {
@@ -25,8 +25,8 @@ interface Content {
    */
   readonly half: KeyShare | null
   /**
-   * In a request: {@link nonceRequest}, or {@link proofOf} a nonce; null if the sender runs an earlier release. In an
-   * answer: the nonce, or {@link receiptOf} the request; for an earlier release, the public key of the request's key share.
+   * In a request: {@link nonceRequest}, or {@link proofOf} a nonce. In an answer: the nonce, or {@link receiptOf} the
+   * request. Null proves nothing.
    */
   readonly answers: string | null
 }
@@ -73,12 +73,9 @@ export function receiptOf(request: RelayedKeyShare): string {
 export class RelayedHalfGuard {
   /** Nonces by VIOLIN, sender and relay, so that no relay can invalidate the nonce of another. */
   readonly #nonces = new Map<string, { readonly nonce: string; readonly untilMs: number }>()
-  /** Public keys from hosts of earlier releases, which know no nonces. */
-  readonly #keys = new Map<string, true>()
 
   /** Returns whether a request is new, not a replay; its nonce then becomes invalid. */
   accept(request: RelayedKeyShare, relay: HostId, nowMs: number): boolean {
-    if (request.answers === null) return this.#acceptKey(request.half)
     const name = nameOf(request, relay)
     const issued = this.#nonces.get(name)
     if (issued === undefined || nowMs >= issued.untilMs || request.answers !== proofOf(issued.nonce, relay))
@@ -89,23 +86,13 @@ export class RelayedHalfGuard {
   /** Returns a new nonce for the sender of a request. */
   issue(request: RelayedKeyShare, relay: HostId, nowMs: number): string {
     const nonce = randomBytes(32).toString('hex')
-    remember(this.#nonces, nameOf(request, relay), { nonce, untilMs: nowMs + nonceLifetimeMs })
+    const name = nameOf(request, relay)
+    this.#nonces.delete(name)
+    const [oldest] = this.#nonces.keys()
+    if (this.#nonces.size >= maxRemembered && oldest !== undefined) this.#nonces.delete(oldest)
+    this.#nonces.set(name, { nonce, untilMs: nowMs + nonceLifetimeMs })
     return nonce
   }
-
-  #acceptKey(half: KeyShare | null): boolean {
-    if (half === null) return true
-    if (this.#keys.has(half.publicKey)) return false
-    remember(this.#keys, half.publicKey, true)
-    return true
-  }
-}
-
-function remember<T>(map: Map<string, T>, name: string, value: T): void {
-  map.delete(name)
-  const [oldest] = map.keys()
-  if (map.size >= maxRemembered && oldest !== undefined) map.delete(oldest)
-  map.set(name, value)
 }
 
 function nameOf({ violin, from }: RelayedKeyShare, relay: HostId): string {

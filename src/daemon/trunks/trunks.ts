@@ -7,7 +7,6 @@
 import * as z from 'zod'
 import { trunkLeaseMs } from '#core/records/renewal.ts'
 import { lanMembers } from '#core/run/reconcile.ts'
-import { hasCapability } from '#core/spec/capabilities.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import { hex256, type HostId, type Signer, type ViolinId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -19,7 +18,7 @@ import { withOutsideCandidates } from './outside-candidates.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
 import { TrunkStreams } from './trunk-streams.ts'
 import { backupUplinkIndexes, TrunkPathFinder } from './trunk-paths.ts'
-import { HandshakeRelay, withoutKem } from './handshake-relay.ts'
+import { HandshakeRelay } from './handshake-relay.ts'
 
 /**
  * Lifetime of a session after the last agreement of the daemons. It is long, so that slices keep their trunks while a
@@ -78,8 +77,7 @@ export class TrunkAgreement {
     }))
     this.streams = new TrunkStreams({
       slices: options.slices,
-      accepts: (violin, host) =>
-        options.records.hasCapability(host, 'trunkStreams') && this.#coHosts(violin).has(host),
+      accepts: (violin, host) => this.#coHosts(violin).has(host),
       onStream: (stream, from) => mesh.acceptInTrunk(stream, from)
     })
     mesh.useTrunks((peer) => this.streams.open(peer))
@@ -93,7 +91,6 @@ export class TrunkAgreement {
         if (this.streams.reaches(host)) await options.connectNow(host)
       },
       coHosts: (violin) => this.#coHosts(violin),
-      hasHybridKeys: (host) => this.#hasHybridKeys(host),
       answer: (violin, offered, from) => this.#answer(violin, offered, from)
     })
     this.#paths = new TrunkPathFinder({
@@ -231,13 +228,7 @@ export class TrunkAgreement {
     signal: AbortSignal
   ): Promise<KeyShare | null> {
     if (!this.#options.mesh.isMember(peer)) return this.#relay.exchange(violin, peer, half, signal)
-    const sent = half !== null && this.#hasHybridKeys(peer) === false ? withoutKem(half) : half
-    return (await protocol.ask(this.#options.mesh, peer, { violin, half: sent }, signal)).half
-  }
-
-  #hasHybridKeys(host: HostId): boolean | null {
-    const member = this.#options.records.view.members.get(host)
-    return member === undefined ? null : hasCapability(member.body, 'hybridKeys')
+    return (await protocol.ask(this.#options.mesh, peer, { violin, half }, signal)).half
   }
 
   /**

@@ -20,7 +20,7 @@ export const controlType = {
   challenge: 6,
   /**
    * Two bytes: 1 if the sender takes frames with offload (offload.ts) from now on, 0 if not; then the same for frames with
-   * several UDP packets. Hosts of earlier releases send only the first.
+   * several UDP packets.
    */
   offload: 7,
   /** The share of datagrams that the sender misses, in millionths (u32); 0xffffffff: too few have arrived. */

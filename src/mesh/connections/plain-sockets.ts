@@ -31,10 +31,7 @@ interface Ticket {
 }
 
 export class PlainSockets {
-  /**
-   * Protocol that issues tickets. Closed networks have one of their own, because earlier releases also issue tickets
-   * there, but do not accept them.
-   */
+  /** Protocol that issues tickets. Closed networks have one of their own. */
   readonly protocol: 'plain' | 'plain-closed'
   readonly #isClosed: boolean
   readonly #dialers: Dialers

@@ -318,10 +318,10 @@ test('records signed under the former chain stay valid after a renewal', () => {
 })
 
 function keeper(change: Partial<RecordKeeper> & Pick<RecordKeeper, 'owner'>): RecordKeeper {
-  return { slots: new Map(), clockIsRight: true, hasOlderHolder: false, mayBeOutdated: false, ...change }
+  return { slots: new Map(), clockIsRight: true, mayBeOutdated: false, ...change }
 }
 
-test('signs a VIOLIN once more under a permanent membership, and later only for older holders', () => {
+test('signs a VIOLIN once more under a permanent membership, and then never again', () => {
   const { chain, signer, owner: key } = hostFrom('member', granted(ask(plain, renewer(first), after(0))))
   const owner = issueOwnerChain(chain, signer, key.publicKey, never, crypto)
   const sign = (by: TestHost) =>
@@ -331,11 +331,6 @@ test('signs a VIOLIN once more under a permanent membership, and later only for 
   const lasting = sign({ chain, signer, owner: key, ownerChain: owner })
   assert.equal(lasting.endsAt, never)
   assert.equal(renewedViolinEnd(lasting, keeper({ owner }), after(9 * yearMs)), null)
-  assert.equal(renewedViolinEnd(lasting, keeper({ owner, hasOlderHolder: true }), after(dayMs)), null)
-  assert.equal(
-    renewedViolinEnd(lasting, keeper({ owner, hasOlderHolder: true }), after(200 * dayMs)),
-    after(600 * dayMs)
-  )
 })
 
 test('signs a VIOLIN again in the last half-year if that extends it, or after its slot was lost', () => {

@@ -67,15 +67,6 @@ test('any one of 60 hosts becomes the active within 14 s when no other starts', 
   }
 })
 
-test('beside hosts of an older release, the vSwitch moves to one of the first three as soon as it returns', () => {
-  const network = new Network({ hosts: 9, seed: 1, started: [3, 4, 5, 6, 7, 8], olderCandidates: [0, 1, 2] })
-  network.until('an active', 5_000, () => network.settled)
-  assert.deepEqual(network.actives, [network.host(3)])
-  network.start(2)
-  network.until('host 2', 3_000, () => network.settled && network.actives[0] === network.host(2))
-  assertConnected(network)
-})
-
 test('hosts that start together agree on the first candidate, with never more than one active', () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 9 }), (seed, hosts) => {

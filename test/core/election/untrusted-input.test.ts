@@ -71,7 +71,6 @@ const input: fc.Arbitrary<ElectionInput<ElectionMessage>> = fc.oneof(
   fc.record({
     kind: fc.constant('configure' as const),
     eligible: fc.uniqueArray(host),
-    olderCandidates: fc.uniqueArray(host),
     members: fc.uniqueArray(host)
   }),
   fc.constant({ kind: 'tick' as const })

@@ -29,8 +29,6 @@ export interface NetworkOptions {
   readonly loss?: number
   /** Indices of the candidates; default: all hosts. */
   readonly candidates?: readonly number[]
-  /** The only candidates for members of an older release; default: there are no such members. */
-  readonly olderCandidates?: readonly number[]
   /** Hosts that may announce each MAC; default: any host, any MAC. */
   readonly owners?: MacOwners
   /** Hosts that start at once; default: all. */
@@ -162,7 +160,6 @@ export class Network {
     this.#feed(this.host(index), {
       kind: 'configure',
       eligible: this.#candidates,
-      olderCandidates: (this.#options.olderCandidates ?? []).map((one) => this.host(one).key),
       members,
       owners,
       slowdown

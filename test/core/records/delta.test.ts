@@ -91,7 +91,7 @@ function bytesToSync(asking: RecordSet, answering: RecordSet): number {
 const cut = (spec: Spec, n: number): Spec => withLink(spec, { entity: `m${n}`, nic: 'eth0', down: true })
 const spec = networkOf(2_000)
 const [first, second] = [signed(spec, 1), signed(cut(spec, 900), 2)]
-const gossiped = gossipMessageOf(setWith(first, second), second, () => true) as GossipMessage
+const gossiped = gossipMessageOf(setWith(first, second), second) as GossipMessage
 
 test('a patch rebuilds any bytes from any base', () => {
   const pieces = fc.array(fc.uint8Array({ maxLength: 80, max: 3, size: 'max' }), { minLength: 1 })
@@ -121,7 +121,7 @@ test('a join, a leave and a changed link among 2,000 members each send less than
   for (const next of [second, signed(networkOf(2_001), 2), signed(withoutEntity(spec, 'm700'), 2)]) {
     assert.ok(bytesToSync(setWith(first), setWith(first, next)) < 1_024)
     assert.ok(bytesToSync(setWith(first, next), setWith(first)) < 1_024)
-    const message = gossipMessageOf(setWith(first, next), next, () => true) as GossipMessage
+    const message = gossipMessageOf(setWith(first, next), next) as GossipMessage
     assert.ok(message.bytes.length < 1_024)
     assert.deepEqual(recordInGossip(setWith(first), message), next.bytes)
   }
@@ -169,17 +169,10 @@ test('a host that does not know a VIOLIN gets its large record, however many oth
   assert.equal(newcomer.get('violin', first.author, id)?.hash, first.hash)
 })
 
-test('a large record is never gossiped whole, and a small one is unless all holders read deltas', () => {
-  assert.equal(
-    gossipMessageOf(setWith(first), first, () => true),
-    null
-  )
+test('a large record is never gossiped whole, and a later version is gossiped as a delta', () => {
+  assert.equal(gossipMessageOf(setWith(first), first), null)
   const [a, b] = [1, 2].map((version) => signed(networkOf(100), version)) as [ViolinRecord, ViolinRecord]
-  assert.deepEqual(
-    gossipMessageOf(setWith(a, b), b, () => false),
-    { bytes: b.bytes, isDelta: false }
-  )
-  assert.equal(gossipMessageOf(setWith(a, b), b, () => true)?.isDelta, true)
+  assert.equal(gossipMessageOf(setWith(a, b), b)?.isDelta, true)
 })
 
 test('a host that does not offer the newer format gets small records only', () => {

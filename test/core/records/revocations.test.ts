@@ -128,16 +128,6 @@ test('a revocation removes nothing if it arrives together with the records that 
   assert.deepEqual([applySync(own, answer, start, access).removed, own.size], [[], theirs.size + 1])
 })
 
-test('an older host receives no revocation that it would ignore', () => {
-  const theirs = setOf([revocation(member.chain, first)])
-  const now = after(2 * yearMs)
-  const received = (isOlder: boolean): number => {
-    const { answer } = answerSync(theirs, syncRequest(emptySet(), ['mesh'], now), now, { ...access, isOlder })
-    return applySync(emptySet(), answer, now, access).accepted.length
-  }
-  assert.deepEqual([received(true), received(false)], [0, 1])
-})
-
 test('the revocations of a revoked admin stay if they were known, and later ones do not count', () => {
   const earlier = revoke(emptySet(), junior, member)
   const ousting = revoke(setOf(earlier), senior, junior)

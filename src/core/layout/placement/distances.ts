@@ -11,7 +11,7 @@ const maxThirdHosts = 8
 export interface Located {
   readonly id: HostId
   readonly available: boolean
-  /** Position in the network; absent: the host has not measured it, or has an older release. */
+  /** Position in the network; absent: the host has not measured it. */
   readonly coordinate?: Coordinate | null
   /** Round trips to other hosts in ms, which the host has just measured; absent: it was not asked, or cannot. */
   readonly roundTrips?: ReadonlyMap<HostId, number>

@@ -1,9 +1,9 @@
-/** Decides whether a host can run an image, by the architecture and the formats that its record announces. */
+/** Decides whether a host can run an image, by the architecture that its record announces. */
 import { ViolinError } from '../../base/errors.ts'
-import { type Announcements, announces, readsFormat } from '../../spec/capabilities.ts'
+import { type Announcements } from '../../spec/capabilities.ts'
 import type { EntitySize } from '../limits.ts'
 import type { DriverName } from '../../spec/drivers.ts'
-import { diskImageFormat, type ImageFormat, imageFormats, tinyImage } from '../../spec/image.ts'
+import { diskImageFormat, type ImageFormat, tinyImage } from '../../spec/image.ts'
 
 /** The properties of an image that limit its hosts. */
 export interface ImageNeeds {
@@ -14,9 +14,8 @@ export interface ImageNeeds {
 
 /** The images that a host can run. */
 export interface ImageSupport {
-  /** Null: the host has a release before 0.3.0, and may have any. */
+  /** Null: its record names none. */
   readonly architecture: string | null
-  readonly formats: readonly number[]
 }
 
 const architecturePrefix = 'architecture-'
@@ -27,11 +26,8 @@ export function announceArchitecture(architecture: string): Announcements[number
 
 export function imageSupportOf(host: { readonly protocols: Announcements }): ImageSupport {
   const named = host.protocols.find(({ name }) => name.startsWith(architecturePrefix))
-  // User-Mode Linux exists only for amd64.
-  const implied = announces(host, 'driver-uml') ? 'amd64' : null
   return {
-    architecture: named?.name.slice(architecturePrefix.length) ?? implied,
-    formats: imageFormats.filter((format) => readsFormat(host, 'image', format))
+    architecture: named?.name.slice(architecturePrefix.length) ?? null
   }
 }
 
@@ -54,7 +50,7 @@ export function imageObjection(needs: ImageNeeds | undefined, host: ImageSupport
   if (needs === undefined || host === undefined) return null
   if (needs.architecture !== null && host.architecture !== null && needs.architecture !== host.architecture)
     return `is ${host.architecture}, but the image is for ${needs.architecture}`
-  return host.formats.includes(needs.format) ? null : 'has an older release that cannot read the image'
+  return null
 }
 
 /** As {@link imageObjection}, for the kernel with which QEMU boots images that have none. Only amd64 hosts have it. */
@@ -78,7 +74,5 @@ export function imageRemedy(
   const [unfit] = hosts
   if (needs === undefined || unfit === undefined) return null
   if (hosts.some((host) => imageObjection(needs, host) === null)) return null
-  return imageObjection({ ...needs, architecture: null }, unfit) === null
-    ? `use a host that is ${needs.architecture}, or run \`violin up FILE\` on one that is ${unfit.architecture}`
-    : 'upgrade violin there, or use another host'
+  return `use a host that is ${needs.architecture}, or run \`violin up FILE\` on one that is ${unfit.architecture}`
 }

@@ -68,7 +68,7 @@ const entityFields = [
   'jetway',
   'by'
 ] as const
-/** The fields that release 0.1.0 rejects. */
+/** The fields that format 1 lacks. */
 const laterFields = [
   'container',
   'limitsPrograms',
@@ -81,10 +81,7 @@ const laterFields = [
   'device'
 ] as const
 
-/**
- * The variable of a stopped entity that stores `waitsFor`. Release 0.1.0 would reject a record with a new field, and 0.2.0
- * would refuse to apply a file to it.
- */
+/** The variable of a stopped entity that stores `waitsFor`, which has no field in the record. */
 const waitsForVariable = 'VIOLIN_WAITS_FOR'
 
 /** Encodes an entity as plain data for CBOR. `indexesOf` returns the indexes of hosts in the record's list. */

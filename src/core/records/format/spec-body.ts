@@ -35,7 +35,7 @@ export function specToWire(spec: Spec): unknown {
   const lans = spec.lans.map((lan) => ({
     ...lan.unknown,
     ...wordsToWire(lanWords, lan),
-    // Release 0.1.0 rejects a record with this field.
+    // Format 1 lacks this field.
     ...(lan.thread === undefined ? {} : { thread: lan.thread }),
     ...({
       name: lan.name,

@@ -62,7 +62,7 @@ export function draftRevocation(target: Target, revoker: Revoker): RecordDraft {
 
 /**
  * Returns a chain that shows the signer above the target; null: there is none. An admin that is not above a host signs
- * such a chain itself. It keeps the slot of the host used, and releases before 0.3.0 obey the revocation.
+ * such a chain itself. It keeps the slot of the host used.
  */
 function proofOf(target: Chain | null, { set, signer, chain }: Revoker): Chain | null {
   if (target === null || hasAncestor(target, signer.publicKey)) return target

@@ -4,7 +4,7 @@
  * owner signed it. So two owners cannot withdraw each other, and a withdrawn owner cannot restore its role.
  *
  * A host answers its grant with a grant to itself that has the same serial. One with the role accepts it, and one without
- * declines it. Release 0.3.0 ignores both.
+ * declines it.
  */
 import { hostIdOf, publicKeyOf } from '../../admission/host-id.ts'
 import { MalformedDataError, concatBytes, encodeCbor } from '../../base/cbor.ts'

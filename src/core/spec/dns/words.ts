@@ -32,7 +32,6 @@ export function withoutWildcard(name: string): string {
   return name.replace(/^\*\./, '')
 }
 
-/** Hosts of release 0.3.0 keep the field and ignore it. */
 const format = 2
 
 const targets = {

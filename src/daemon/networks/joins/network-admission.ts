@@ -12,7 +12,6 @@ import { checkOfferedRoutes, maxOfferedRoutes, mayJoin } from '#core/layout/netw
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { hasCapability } from '#core/spec/capabilities.ts'
 import { jsonProtocol } from '../../local/wire.ts'
 import type { HostParts } from '../../peers/host-parts.ts'
 import type { ViolinEditor } from '../../violins/editor.ts'
@@ -20,6 +19,7 @@ import { memberName, ownerAway } from '../absent-owner.ts'
 import { AdmissionQueue, type Admitted } from './admission-queue.ts'
 import type { Violins } from '../../status/violins.ts'
 import type { NetworkMemberships } from '../network-memberships.ts'
+import { assertRecentHost } from '../../peers/older-host.ts'
 
 /**
  * Maximum number of connected members to ask for their networks. In a mesh in which every member is connected to all
@@ -103,7 +103,6 @@ export class NetworkAdmission {
         .members()
         .slice(0, maxAsked)
         .map(async (holder) => {
-          // Hosts of earlier releases do not support this request.
           const answer = await networksProtocol.ask(mesh, holder, {}, signal).catch(() => null)
           if (answer !== null) answered.add(holder)
           return (answer?.networks ?? []).map(({ ownedBy, ...one }) => ({
@@ -148,12 +147,7 @@ export class NetworkAdmission {
     const { mesh, peers, records } = this.#parts
     for (let attempt = 1; ; attempt++) {
       await peers.connect(owner)
-      if (question.ip !== undefined && !records.hasCapability(owner, 'requestedAddresses'))
-        throw new ViolinError(
-          'refused',
-          `the older release on ${peers.nameOf(owner)} would choose another address`,
-          'upgrade violin there, or omit --ip'
-        )
+      assertRecentHost(records, owner)
       try {
         return await networkJoinProtocol.ask(mesh, owner, question, answerTimeout(joinTimeoutMs))
       } catch (error: unknown) {
@@ -171,13 +165,12 @@ export class NetworkAdmission {
 
   /** Returns the networks that a member may see: those of this owner, and those that it can join without one. */
   #networksFor(from: HostId): z.infer<typeof offeredNetworks> {
-    const { records, memberships, peers } = this.#parts
-    const asksAllOwners = hasCapability(records.view.members.get(from)?.body, 'sharedNetworks')
+    const { records, peers } = this.#parts
     const networks = [...records.view.violins.values()].flatMap((violin) => {
       const { id, name, ownerHost } = violin
       const subnet = violin.spec?.lans[0]?.subnet ?? null
       const spec = this.#ownNetwork(violin)
-      if (spec === null && violin.spec?.admit === 'members' && records.hasCapability(from, 'statedEntries'))
+      if (spec === null && violin.spec?.admit === 'members')
         return [
           {
             id,
@@ -187,8 +180,7 @@ export class NetworkAdmission {
             ownedBy: { id: ownerHost, name: memberName(peers, violin, ownerHost) }
           }
         ]
-      const isCreator = memberships.get(violin.id)?.admits != null || violin.ownerHosts.length === 1
-      if (spec === null || !(isCreator || asksAllOwners)) return []
+      if (spec === null) return []
       return [{ id, name, subnet, open: mayJoin(spec, from) }]
     })
     return { networks }
@@ -204,25 +196,18 @@ export class NetworkAdmission {
 
   async #admitMember(id: ViolinId, from: HostId, wanted: WantedEntry): Promise<Admitted> {
     const { records, peers, self } = this.#parts
-    // The record of a host that has just joined the mesh may be missing. It has the host's name and capabilities.
-    if (!records.view.members.has(from)) await records.sync.run(from, [], answerTimeout(listTimeoutMs))
+    // The host's record, with its name and release, may be missing just after a join, or outdated just after an upgrade.
+    if (!records.view.members.has(from) || records.isOlderHost(from))
+      await records.sync.run(from, [], answerTimeout(listTimeoutMs))
     if (!records.view.members.has(from))
       throw new ViolinError(
         'timeout',
         `${peers.nameOf(self)} has no valid record of this host`,
         'check the clock of this host, and join again'
       )
+    assertRecentHost(records, from)
     const violin = records.view.violins.get(id)
     const spec = this.#ownNetwork(violin)
-    if (
-      spec?.access !== undefined &&
-      !records.hasCapability(from, spec.access.sites === undefined ? 'networkAccess' : 'siteRules')
-    )
-      throw new ViolinError(
-        'refused',
-        `${peers.nameOf(from)} would not enforce the access rules of ${spec.name}`,
-        'upgrade violin there, and join again'
-      )
     if (spec !== null && mayJoin(spec, from))
       return this.admit(id, from, { ...wanted, routes: checkOfferedRoutes(wanted.routes) })
     throw needsOffer(violin?.name ?? 'the private network', peers.nameOf(self), peers.nameOf(from))

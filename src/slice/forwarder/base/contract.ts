@@ -106,7 +106,6 @@ export type Command =
       readonly lan: LanKey
       /** The hosts that may become the vSwitch, in order. */
       readonly candidates: readonly HostKey[]
-      readonly olderCandidates?: readonly HostKey[]
       readonly connected?: readonly HostKey[]
       readonly members: readonly HostKey[]
       /** MACs and the hosts that may announce them; absent: every member may announce any MAC. */

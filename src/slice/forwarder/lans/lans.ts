@@ -140,7 +140,6 @@ export class Lans {
     const {
       lan: key,
       candidates: eligible,
-      olderCandidates = [],
       connected = [],
       members,
       usesFec = false,
@@ -172,7 +171,6 @@ export class Lans {
     this.#feed(lan, {
       kind: 'configure',
       eligible,
-      olderCandidates,
       connected,
       members,
       owners,

@@ -1,0 +1,27 @@
+/**
+ * Says where support for earlier releases ends, and how a user learns of it. An older host stays a member and keeps what
+ * it runs, but gets no machine, vSwitch, move or trunk.
+ */
+import { oldestPeer } from './capabilities.ts'
+
+/** Compares versions such as `0.10.2` by their numbers. */
+export function compareVersions(a: string, b: string): number {
+  const numbersOf = (version: string): number[] => version.split('.').map((part) => parseInt(part, 10) || 0)
+  const [first, second] = [numbersOf(a), numbersOf(b)]
+  const differences = [0, 1, 2].map((index) => (first[index] ?? 0) - (second[index] ?? 0))
+  return differences.find((difference) => difference !== 0) ?? 0
+}
+
+export function isOlderRelease(version: string): boolean {
+  return compareVersions(version, oldestPeer) < 0
+}
+
+/** The end of a sentence that begins with the name of an older host. */
+export const runsOlderRelease: string = `runs code of a release before ${oldestPeer}`
+
+/** Returns what to do on an older host whose daemon has `version`. VIOLINs keep the code that started them. */
+export function olderHostRemedy(name: string, version: string): string {
+  return isOlderRelease(version)
+    ? `upgrade ${name} to ${oldestPeer} and reboot it (docs/guides/upgrade.md)`
+    : `reboot ${name} (docs/guides/upgrade.md)`
+}
