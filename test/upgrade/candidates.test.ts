@@ -1,19 +1,20 @@
-/** A host of release 0.3.0 on a large vLAN follows only the first three hosts. */
+/** A host of the previous release takes part in the elections of a large vLAN. */
 import { after, test } from 'node:test'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, exec, nearMs, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 
 const names = Array.from({ length: 9 }, (_, index) => `h${index + 1}`)
-const release = unpackRelease('0.3.0')
+const release = unpackRelease(oldestPeer)
 const lab = await Lab.create(names.map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()
   release[Symbol.dispose]()
 })
-const [h1, h2, h3, older, h5] = lab.hosts as [LabHost, LabHost, LabHost, LabHost, LabHost]
-older.program = release.program
+const [h1, h2, h3, previous, h5] = lab.hosts as [LabHost, LabHost, LabHost, LabHost, LabHost]
+previous.program = release.program
 await lab.foundMesh()
 await apply(
   h1,
@@ -34,18 +35,13 @@ const reachesLast = (host: LabHost): Promise<unknown> =>
     ({ status }) => status === 0
   )
 
-test('the older host fails over with the others while one of the first three hosts lives', async () => {
-  await reachesLast(older)
+test('the host of the previous release fails over with the others while one of the first three hosts lives', async () => {
+  await reachesLast(previous)
   await Promise.all([h1.killAll(), h2.killAll()])
-  await reachesLast(older)
+  await reachesLast(previous)
 })
 
-test('the other hosts keep a vSwitch without the first three', async () => {
+test('both releases keep a vSwitch without the first three', async () => {
   await h3.killAll()
-  await reachesLast(h5)
-})
-
-test('the older host takes part again when one of the first three is back', async () => {
-  await h2.startDaemon()
-  await Promise.all([reachesLast(older), reachesLast(h5)])
+  await Promise.all([reachesLast(previous), reachesLast(h5)])
 })

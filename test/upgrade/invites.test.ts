@@ -1,8 +1,11 @@
-/** Hosts of earlier releases join a mesh of today. rollback.test.ts has the other direction. */
+/** Invites between earlier releases and this one. */
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
+import { isOlderRelease } from '#core/spec/releases.ts'
+import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { nearMs, until } from '../e2e/world.ts'
+import { nearMs, refused, until } from '../e2e/world.ts'
 import { unpackRelease, versions } from './release.ts'
 
 test('a host of each release joins with an invite of today, and is renewed', async () => {
@@ -26,4 +29,38 @@ test('a host of each release joins with an invite of today, and is renewed', asy
       ).length === older.size,
     150_000
   )
+  refused(
+    await lab.host('today').runViolin(['admin', 'v0-3-0', '--yes']),
+    /v0-3-0 runs code of a release before/
+  )
+  await lab.host('today').violin('network', 'list')
+  await lab.host('today').violin('revoke', 'v0-4-0', '--yes')
+  for (const name of ['v0-1-0', 'v0-2-0', 'v0-3-0']) {
+    await until(
+      'the revocation',
+      () => lab.host(name).violin('hosts'),
+      (text) => !/^v0-4-0 /m.test(text)
+    )
+    const rows = (await lab.host('today').json('hosts')) as HostRow[]
+    assert.equal(rows.find((row) => row.name === name)?.state, 'alive')
+  }
 })
+
+for (const version of versions.filter(isOlderRelease))
+  test(`an invite of release ${version} admits a host of today only after the inviter's upgrade`, async () => {
+    using release = unpackRelease(version)
+    await using lab = await Lab.create(['old', 'today'].map((name) => ({ name, delayMs: nearMs })))
+    const [old, today] = [lab.host('old'), lab.host('today')]
+    old.program = release.program
+    await old.violin('init', '--name', 'old')
+    await old.startDaemon()
+    const join = ['join', await lab.invite(1), '--name', 'today']
+    refused(
+      await today.runViolin(join),
+      /^violin: the contacted member runs code of a release before .*; upgrade it/
+    )
+    await old.stopDaemon()
+    old.program = violinProgram()
+    await old.startDaemon()
+    await today.violin(...join)
+  })

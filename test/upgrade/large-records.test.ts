@@ -1,12 +1,13 @@
-/** A VIOLIN whose record exceeds 64 KiB, in a mesh with release 0.2.0. */
+/** A VIOLIN whose record exceeds 64 KiB, in a mesh with the previous release. */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
-import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
+import { apply, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 
 const values = ['a', 'b', 'c'].map(() => randomBytes(15_000).toString('hex'))
@@ -20,8 +21,8 @@ hosts:
   c: { lan: lan1, on: h1, ip: 10.0.0.3, env: { NOISE: x${values[2]} } }
 `
 
-test('a large record is refused with a host of release 0.2.0, is shared and changed without it, and outlasts a rollback and a restore', async () => {
-  using release = unpackRelease('0.2.0')
+test('a large record is shared and changed, and outlasts a rollback and a restore', async () => {
+  using release = unpackRelease(oldestPeer)
   await using lab = await Lab.create(['h1', 'h2', 'spare'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2, spare] = [lab.host('h1'), lab.host('h2'), lab.host('spare')]
   await h1.violin('init', '--name', 'h1')
@@ -46,14 +47,7 @@ test('a large record is refused with a host of release 0.2.0, is shared and chan
   await h1.violin('backup', file)
 
   await restart(h2, release.program)
-  const input = topology.replace('name: big', 'name: other')
-  const tooOld = /h2 would not understand a record of this size; upgrade violin there/
-  await until(
-    'the former release in the record of h2',
-    () => h1.runViolin(['plan', '-'], { input }),
-    ({ stderr }) => tooOld.test(stderr)
-  )
-  refused(await h1.runViolin(['apply', '-'], { input }), tooOld)
+  assert.equal((await show(h2, 'big')).version, version)
   assert.doesNotMatch(readFileSync(h2.log, 'utf8'), /invalid records|cannot compare records/)
 
   // Only its own store can give h2 the record now.

@@ -1,8 +1,9 @@
-/** A member succeeds a founder of release 0.2.0, while another member still runs that release. */
+/** A member succeeds a founder of release 0.2.0, while another member runs the previous release. */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, nearMs, show, succeeded, until } from '../e2e/world.ts'
@@ -21,12 +22,13 @@ const onH3 = (machines: readonly string[]): string =>
     hosts: Object.fromEntries(machines.map((name) => [name, { lan: 'lan', driver: 'netns', on: 'h3' }]))
   })
 
-test('a successor works with members of 0.2.0, and starts after a rollback', async () => {
+test('a successor takes over what release 0.2.0 stored, and starts after a rollback', async () => {
   using release = unpackRelease('0.2.0')
+  using previous = unpackRelease(oldestPeer)
   await using lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
   for (const host of lab.hosts) {
-    if (host !== h2) host.program = release.program
+    host.program = release.program
     mkdirSync(host.folder, { recursive: true, mode: 0o700 })
     writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
   }
@@ -47,23 +49,23 @@ test('a successor works with members of 0.2.0, and starts after a rollback', asy
   await restart(h1, release.program)
   await apply(h1, onH3(['m1', 'm2']))
   const { version } = await show(h1, 'far')
-  await h1.killAll()
+  await Promise.all(lab.hosts.map((host) => host.killAll()))
+  h2.program = violinProgram()
+  await h2.startDaemon()
 
   const { stdout, stderr } = succeeded(await h2.runViolin(['restore', file]))
   assert.match(stdout, /^it owns home$/m)
   assert.match(stderr, /^far waits until h3 confirms/m)
-  await reaches(h3, '10.84.3.2')
 
-  // Without an interface, whose lease would outlast the rollback.
-  await h3.violin('network', 'leave', 'home')
-  await restart(h3, violinProgram())
+  h3.program = previous.program
+  await h3.startDaemon()
   const far = await until(
     'the takeover',
     () => show(h3, 'far'),
     (shown) => shown.version > version
   )
   assert.equal(far.entities.length, 2)
-  await restart(h3, release.program)
+  await h3.violin('network', 'leave', 'home')
   await h2.violin('revoke', 'h1', '--yes')
   await until(
     'the revocation',
@@ -73,6 +75,6 @@ test('a successor works with members of 0.2.0, and starts after a rollback', asy
   await h3.violin('wait', 'far', '--for', 'running')
   await h3.violin('network', 'join', 'home')
   await reaches(h3, '10.84.3.2')
-  await restart(h2, release.program)
+  await restart(h2, previous.program)
   await h2.violin('ping', 'h3')
 })

@@ -1,4 +1,4 @@
-/** Roles of release 0.3.0 after an upgrade, and answers to roles beside that release. */
+/** Roles of release 0.3.0 after an upgrade. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { ListRow } from '#api/results.ts'
@@ -25,7 +25,7 @@ const listOn = async (host: LabHost): Promise<string[]> =>
   )
 
 async function upgrade(host: LabHost): Promise<void> {
-  await host.stopDaemon()
+  await host.killAll()
   host.program = violinProgram()
   await host.startDaemon()
 }
@@ -36,18 +36,18 @@ test('only a role that a command has used for a change counts as accepted', asyn
     await bob.violin('share', name, '--with', 'ada', '--role', 'owner')
   }
   await ada.violin('link', 'set', 'used/a:eth0', '--delay', '1ms')
-  await upgrade(ada)
+  for (const host of [old, ada]) await upgrade(host)
   assert.deepEqual(await listOn(ada), ['unused pending', 'used'])
+  await upgrade(bob)
+  for (const name of ['unused', 'used']) await ada.violin('wait', name, '--for', 'running')
   await ada.violin('link', 'set', 'used/a:eth0', '--delay', '2ms')
   assert.match(await old.violin('link', 'show', 'used'), /2ms/)
 })
 
 test('a pending role of that release keeps its VIOLIN alive until it is declined', async () => {
-  await upgrade(bob)
   await ada.violin('revoke', 'bob', '--yes')
   for (const name of ['unused', 'used']) assert.equal(await inside(ada, `${name}/a`, 'hostname'), 'a')
   await ada.violin('link', 'set', 'used/a:eth0', '--delay', '3ms')
-  await upgrade(old)
   await ada.violin('share', 'unused', '--decline')
   await until(
     'the end of the VIOLIN',

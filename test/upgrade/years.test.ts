@@ -32,7 +32,7 @@ for (const version of ['0.1.0', '0.2.0'] as const)
     await apply(founder, topology)
     await out.killAll()
     await founder.violin('revoke', 'out', '--yes')
-    for (const host of [bob, founder, ada]) await restartOn(0, [host])
+    for (const host of [bob, founder, ada]) await restartOn(0, [host], true)
     const isPermanent = (date: string | null): boolean => date?.startsWith('2106') === true
     await until(
       'permanent memberships',
