@@ -12,9 +12,10 @@ import {
   sessionFrameType,
   type SessionRequest
 } from '#core/base/session.ts'
+import { isOlderRelease } from '#core/spec/releases.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from './contract.ts'
-import type { Progress } from './results.ts'
+import type { About, Progress } from './results.ts'
 import { cancellable } from './cancellable.ts'
 import {
   type Method,
@@ -60,10 +61,13 @@ interface Daemon {
   readonly remedies: () => DaemonRemedies
   /** Called once for each request that the daemon leaves unanswered. */
   readonly onSilent: (text: string) => void
+  /** Whether the daemon has named a release that works with this one. */
+  isRecent: boolean
 }
 
 /**
- * Returns a client of the daemon that serves `path`. Its methods throw `not-running` if no daemon runs or answers.
+ * Returns a client of the daemon that serves `path`. Its methods throw `not-running` if no daemon runs or answers, and
+ * `refused` if its release is too old.
  * `onSilent` is called when an answer is late, before the method throws.
  */
 export function connectApi(
@@ -72,7 +76,7 @@ export function connectApi(
   patience: ResponseTimeouts = defaultTimeouts,
   remedies: () => DaemonRemedies = () => ownDaemonRemedies
 ): Service {
-  const daemon = { path, onSilent, patience, remedies }
+  const daemon = { path, onSilent, patience, remedies, isRecent: false }
   const call = (method: Method) =>
     methods[method] === 'stream'
       ? (request: unknown) => stream(daemon, method, request)
@@ -85,13 +89,30 @@ export function connectApi(
   })
   return {
     ...plain,
+    about: async (request) => checkRelease(daemon, await plain.about(request)),
     plan: async (request) => plain.plan(await uploaded(request)),
     apply: (request) =>
       cancellable(async function* ({ signal }) {
         yield* rowsOf(daemon, 'apply', await uploaded(request), signal) as AsyncIterable<Progress>
       }),
-    session: (request) => openSession(daemon, request)
+    session: (request) => assertRecent(daemon).then(() => openSession(daemon, request))
   }
+}
+
+/** Returns the daemon's answer. Throws ViolinError `refused` if its release is too old. */
+function checkRelease(daemon: Daemon, about: About): About {
+  daemon.isRecent = !isOlderRelease(about.version)
+  if (daemon.isRecent) return about
+  throw new ViolinError(
+    'refused',
+    `the daemon runs release ${about.version}, which is too old for this command`,
+    `restart it: ${daemon.remedies().restart}`
+  )
+}
+
+/** Runs before the first request, because an older daemon would carry out the part of it that it understands. */
+async function assertRecent(daemon: Daemon, signal?: AbortSignal): Promise<void> {
+  if (!daemon.isRecent) checkRelease(daemon, (await unary(daemon, 'about', {}, signal)) as About)
 }
 
 async function unary(
@@ -144,12 +165,13 @@ function connectionLost({ remedies }: Daemon, cause: unknown): ViolinError {
   )
 }
 
-function post(
+async function post(
   daemon: Daemon,
   method: Method,
   request: unknown,
   signal?: AbortSignal
 ): Promise<IncomingMessage> {
+  if (method !== 'about') await assertRecent(daemon, signal)
   return new Promise((resolve, reject) => {
     const { path } = daemon
     const body = encodeBody(request)
@@ -240,12 +262,12 @@ function unwrap(envelope: Envelope): Envelope {
   return envelope
 }
 
-/** Returns whether the daemon of a folder answers. */
+/** Returns whether the daemon of a folder answers, whatever its release. */
 export function isServing(dir: string): Promise<boolean> {
   return connectApi(join(dir, 'api.sock'))
     .about({})
     .then(
       () => true,
-      () => false
+      (error: unknown) => error instanceof ViolinError && error.code === 'refused'
     )
 }

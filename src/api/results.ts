@@ -33,19 +33,18 @@ export interface HostRow {
   readonly rttMs: number | null
   /**
    * Name of the member that relays the connection to this host; null: the connection is direct, or there is none.
-   * Absent in output of older daemons.
    */
-  readonly via?: string | null
+  readonly via: string | null
   readonly load: number | null
   readonly memoryMiB: number | null
   readonly entities: number | null
   readonly version: string | null
-  /** Such as `amd64`; null: its release does not say. Absent in output of older daemons. */
-  readonly architecture?: string | null
-  /** How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU. Absent in output of older daemons. */
-  readonly acceleration?: 'kvm' | 'tcg' | null
-  /** It can run `netns` machines with `users:`. Absent in output of older daemons. */
-  readonly hasUsers?: boolean
+  /** Such as `amd64`; null: its release does not say. */
+  readonly architecture: string | null
+  /** How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU. */
+  readonly acceleration: 'kvm' | 'tcg' | null
+  /** It can run `netns` machines with `users:`. */
+  readonly hasUsers: boolean
   /** The host accepts no new entities and moves its own to other hosts (`violin drain`). */
   readonly draining: boolean
   /**
@@ -53,14 +52,15 @@ export interface HostRow {
    * offset.
    */
   readonly clockAheadMs: number
-  /** Absent in output of older daemons. */
-  readonly role?: 'member' | 'admin'
-  /** Whether the host has written a recovery file; absent in output of older daemons. */
-  readonly hasBackup?: boolean
+  readonly role: 'member' | 'admin'
+  /** Whether the host has written a recovery file. */
+  readonly hasBackup: boolean
   /** Present if the host runs machines without a jail. */
   readonly withoutJail?: true
-  /** Whether the host has been off for over 30 days; absent in output of older daemons. */
-  readonly isAbsent?: boolean
+  /** Present if its daemon, or a VIOLIN that runs there, has a release that does not work with this one. */
+  readonly isTooOld?: true
+  /** Whether the host has been off for over 30 days. */
+  readonly isAbsent: boolean
   /** ISO 8601; a date in 2106 for a permanent membership. */
   readonly membershipEndsAt: string | null
 }
@@ -88,11 +88,10 @@ export interface HostPing {
   readonly rttMs: number | null
   /** Why there is no connection. */
   readonly reason: string | null
-  /** Paths of the frames of each VIOLIN that runs on both hosts; absent in output of older daemons. */
-  readonly frames?: readonly (FrameWay & {
+  /** Paths of the frames of each VIOLIN that runs on both hosts. */
+  readonly frames: readonly (FrameWay & {
     readonly violin: string
-    /** Absent in output of older daemons. */
-    readonly ping?: FramePing
+    readonly ping: FramePing
   })[]
 }
 
@@ -144,9 +143,8 @@ export interface Revoked {
   readonly isKnown: boolean
   /** Members that are also revoked, because the revoked host admitted them or countersigned their joins. */
   readonly others: readonly { readonly id: string; readonly name: string }[]
-  /** What ends with the host, and what the revocation cannot achieve; absent in output of older daemons. */
+  /** What ends with the host, and what the revocation cannot achieve; absent: nothing. */
   readonly warnings?: readonly string[]
-  /** Absent in output of older daemons. */
   readonly leftBehind?: readonly LeftBehind[]
 }
 
@@ -173,7 +171,7 @@ export interface Plan {
   readonly steps: readonly PlanStep[]
   /**
    * Delays and unequal loads caused by the places of the new entities, in ms over all vNICs, and a lower bound for any
-   * places. If they are equal, no better places exist. Absent without such entities, and from older daemons.
+   * places. If they are equal, no better places exist. Absent without such entities.
    */
   readonly placement?: { readonly costMs: number; readonly boundMs: number }
   /** Hosts that run nothing because of their release, each as a sentence; absent: none. */
@@ -251,7 +249,7 @@ export interface NetworkMember {
   readonly address: string | null
   /** Its IPv6 address; absent: the network has no IPv6, or the host has disabled it. */
   readonly ipv6?: string
-  /** Path of the frames to this member; null: it is this host, or an older daemon did not probe it. */
+  /** Path of the frames to this member; null: it is this host. */
   readonly path: ShowPath['path'] | null
   /** Name of the relaying member. */
   readonly via: string | null
@@ -297,8 +295,8 @@ export interface NetworkShow extends Omit<NetworkRow, 'members'> {
   readonly members: readonly NetworkMember[]
   /** Whether this host uses the routes that other members offer. */
   readonly acceptsRoutes: boolean
-  /** The routes that this host has installed, apart from those of exits; absent: the daemon has an older release. */
-  readonly installedRoutes?: readonly InstalledRoute[]
+  /** The routes that this host has installed, apart from those of exits. */
+  readonly installedRoutes: readonly InstalledRoute[]
   /** Its exits, and this host if it offers to be one; absent: none. */
   readonly exits?: readonly ExitRow[]
   /** Absent: this host uses no exit of this network. */
@@ -316,10 +314,10 @@ export interface ListRow {
   readonly running: number
   /** The owner key of this host may change the VIOLIN. */
   readonly mine: boolean
-  /** The role of this host; null: none; absent in output of older daemons. */
-  readonly role?: ShareRole | null
-  /** Whether this host has not accepted its role yet; absent in output of older daemons. */
-  readonly isPending?: boolean
+  /** The role of this host; null: none. */
+  readonly role: ShareRole | null
+  /** Whether this host has not accepted its role yet. */
+  readonly isPending: boolean
 }
 
 /** A host with a role in a VIOLIN. */
@@ -330,8 +328,8 @@ export interface RoleRow {
   /** The owner that gave the role; null: the host has the key that created the VIOLIN. */
   readonly by: string | null
   readonly state: 'reachable' | 'frames-only' | 'unreachable' | 'left' | 'revoked'
-  /** Whether the host has not accepted the role yet; absent in output of older daemons. */
-  readonly isPending?: boolean
+  /** Whether the host has not accepted the role yet. */
+  readonly isPending: boolean
 }
 
 export type ViolinState = 'starting' | 'running' | 'degraded' | 'stopping' | 'gone'
@@ -377,7 +375,7 @@ export interface ShowEntity {
   /** Its script has failed, but its machine accepts `exec`, `console` and `cp`. */
   readonly canEnter?: true
   readonly bootMs: number | null
-  /** Problems of a running entity; absent in output of older daemons. */
+  /** Problems of a running entity; absent: none. */
   readonly warnings?: readonly string[]
   readonly nics: readonly {
     readonly name: string
@@ -428,24 +426,23 @@ export interface Show {
   readonly jetways: readonly ShowJetway[]
   /** vLANs offered to the owners of other hosts. */
   readonly offers: readonly { readonly lan: string; readonly to: string }[]
-  /** Absent in output of older daemons, and on hosts that do not store the records. */
+  /** Absent on hosts that do not store the records. */
   readonly roles?: readonly RoleRow[]
   /** Hosts that did not answer; fields known only to them are null. */
   readonly stale: readonly string[]
   /**
-   * Those of `stale` whose frames pass. Their entities have the state that they last published. Absent in output of older
-   * daemons.
+   * Those of `stale` whose frames pass. Their entities have the state that they last published. Absent like `roles`.
    */
   readonly framesOnly?: readonly string[]
   /** What hosts of an older release prevent, each with its remedy; absent: nothing. */
   readonly restrictions?: readonly string[]
   /** How hosts have recently fallen behind their links, each with its remedy; absent: none reports that. */
   readonly behind?: readonly string[]
-  /** Frames dropped since the slices started; absent in output of older daemons. */
+  /** Frames dropped since the slices started; absent like `roles`. */
   readonly drops?: readonly ShowDrops[]
-  /** Absent in output of older daemons. */
+  /** Absent like `roles`. */
   readonly paths?: readonly ShowPath[]
-  /** What threatens this host's membership or its mesh, each with its remedy; absent in output of older daemons. */
+  /** What threatens this host's membership or its mesh, each with its remedy; absent like `roles`. */
   readonly warnings?: readonly string[]
   /** Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent. */
   readonly trouble?: string
@@ -456,7 +453,7 @@ export interface ShowPath {
   readonly hosts: readonly [string, string]
   /** The vLANs whose unicast frames bypass the vSwitch on this path now. */
   readonly shortcuts?: readonly string[]
-  /** A third host whose vSwitch the frames of a common vLAN pass instead of this path; absent in output of older daemons. */
+  /** A third host whose vSwitch the frames of a common vLAN pass instead of this path. */
   readonly vswitch?: string | null
   /** `relayed`: by another member; `tunnelled`: over TCP, by the daemons; `none`: no frame passes. */
   readonly path: 'direct' | 'relayed' | 'tunnelled' | 'none'
@@ -465,11 +462,11 @@ export interface ShowPath {
   readonly rttMs: number | null
   /** Longest datagram that the path carries. */
   readonly datagramBytes: number | null
-  /** Deviation of the round trip; null: unknown; absent in output of older daemons. */
+  /** Deviation of the round trip; null or absent: unknown. */
   readonly jitterMs?: number | null
-  /** Share of lost datagrams in the worse direction; null: too few were sent; absent in output of older daemons. */
+  /** Share of lost datagrams in the worse direction; null or absent: too few were sent. */
   readonly loss?: number | null
-  /** Measured rate in bits per second, of the slower direction; null: unknown; absent in output of older daemons. */
+  /** Measured rate in bits per second, of the slower direction; null or absent: unknown. */
   readonly rate?: number | null
 }
 
@@ -539,7 +536,7 @@ export interface QueueCounters {
   readonly marks: number
 }
 
-/** Counters of a VIOLIN. Hosts that do not answer, or whose slice is of an older release, are missing. */
+/** Counters of a VIOLIN. Hosts that do not answer are missing. */
 export interface Stats {
   /** ISO 8601. */
   readonly at: string
@@ -571,7 +568,7 @@ export interface Stats {
     /** Rejected datagrams. */
     readonly rejected: number
   })[]
-  /** The totals of each host; null: unknown. Absent in output of older daemons. */
+  /** The totals of each host; null: unknown. Absent in the pages of a class. */
   readonly hosts?: readonly { readonly host: string; readonly timing: Timing | null }[]
   /** As in {@link Show}. */
   readonly behind?: readonly string[]
@@ -617,8 +614,8 @@ export interface ImageRow {
 
 export interface RemovedImage {
   readonly hash: string
-  /** The names that it had on this host; absent: the daemon runs an earlier release. */
-  readonly names?: readonly string[]
+  /** The names that it had on this host. */
+  readonly names: readonly string[]
 }
 
 /** The hosts that currently run the requested entities. */

@@ -33,6 +33,8 @@ import type {
   ViolinState,
   WatchRow
 } from '#api/results.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
+import { plainHost } from './host-row.ts'
 
 export interface MemoryService extends Service {
   /** Every request, in order. */
@@ -67,10 +69,18 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
 
   const service: Service = {
     about: () =>
-      Promise.resolve({ id, name: 'princeton', mesh: 'ab'.repeat(32), version: '0.1.0', pid: 7, listen: [] }),
+      Promise.resolve({
+        id,
+        name: 'princeton',
+        mesh: 'ab'.repeat(32),
+        version: oldestPeer,
+        pid: 7,
+        listen: []
+      }),
     hosts: () =>
       Promise.resolve([
         {
+          ...plainHost,
           id,
           name: 'princeton',
           state: 'alive',
@@ -86,6 +96,7 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
           membershipEndsAt: '2027-11-25T00:00:00.000Z'
         },
         {
+          ...plainHost,
           id: '12D3KooWPurdue',
           name: 'purdue',
           state: 'dead',
@@ -113,7 +124,9 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
         via: 'princeton',
         rttMs: 12,
         reason: null,
-        frames: [{ violin: 'net', ...pathOfFrames }]
+        frames: [
+          { violin: 'net', ...pathOfFrames, ping: { result: 'untested', reason: 'the hosts share no vLAN' } }
+        ]
       }),
     invite: ({ uses, role }) =>
       Promise.resolve({ token: `token-${uses}-${role}`, expiresAt: '2030-01-01T00:00:00.000Z' }),
@@ -206,6 +219,8 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     list: () =>
       Promise.resolve(
         [...violins.values()].map((topology): ListRow => ({
+          role: 'owner',
+          isPending: false,
           name: topology.name,
           id: idOf(topology.name),
           owner: 'princeton',
@@ -276,7 +291,8 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     setJetwayPermission: ({ owner }) =>
       Promise.resolve({ owner, text: `${owner} may open jetways on this host` }),
     networks: () => Promise.resolve([networkRow]),
-    network: () => Promise.resolve({ ...networkRow, members: [networkMember], acceptsRoutes: false }),
+    network: () =>
+      Promise.resolve({ ...networkRow, members: [networkMember], acceptsRoutes: false, installedRoutes: [] }),
     networkRules: ({ name }) => Promise.resolve({ name, access: null }),
     explainAccess: ({ name = 'home', ...question }) =>
       Promise.resolve({
@@ -409,7 +425,8 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
   const noted = Object.entries(service).map(([method, call]) => [
     method,
     (request: never) => {
-      requests.push({ method, request })
+      // Every client begins by asking for the daemon's release.
+      if (method !== 'about') requests.push({ method, request })
       return (call as (request: never) => unknown)(request)
     }
   ])

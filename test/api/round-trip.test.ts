@@ -108,7 +108,7 @@ describe('the API on its socket', () => {
       await all(direct.delete({ name: 'net', timeoutMs: 1 }))
     )
     assert.deepEqual(await all(client.leave({ stop: true })), await all(direct.leave({ stop: true })))
-    assert.deepEqual(new Set(memory.requests.map(({ method }) => method)).size, 16)
+    assert.deepEqual(new Set(memory.requests.map(({ method }) => method)).size, 15)
   })
 
   it('transfers a topology with all bytes of its files', async () => {

@@ -56,7 +56,7 @@ test('a request outlasts its time-out while the daemon computes', async () => {
   const path = join(await folder(stack), 'api.sock')
   // Its event loop is blocked until a file appears.
   const script = `const fs = require('node:fs')
-    require('node:http').createServer((_, response) => response.end('{"ok":[]}')).listen(process.argv[1], () => {
+    require('node:http').createServer((_, response) => response.end('{"ok":{"version":"9.0.0"}}')).listen(process.argv[1], () => {
       fs.writeSync(1, 'up')
       while (!fs.existsSync(process.argv[1] + '.done'));
     })`
@@ -65,7 +65,9 @@ test('a request outlasts its time-out while the daemon computes', async () => {
   await once(daemon.stdout, 'data')
   const giveUpMs = 2_000
   const finishLater = (): void => void setTimeout(() => writeFileSync(`${path}.done`, ''), 2 * giveUpMs)
-  assert.deepEqual(await connectApi(path, finishLater, { ...patience, giveUpMs }).hosts({}), [])
+  assert.deepEqual(await connectApi(path, finishLater, { ...patience, giveUpMs }).about({}), {
+    version: '9.0.0'
+  })
 })
 
 test('a long request continues while the daemon answers probes', async () => {

@@ -43,7 +43,8 @@ describe('the output', () => {
 
   it('of a pinged host is its path and the round trip, also of frames', async () => {
     const { stdout, status } = await bench.violin(['ping', 'purdue'])
-    const frames = 'frames of net: direct, 9.0 ms, 94 Mbit/s, 1472 bytes'
+    const frames =
+      'frames of net: direct, 9.0 ms, 94 Mbit/s, 1472 bytes\n  no frame sent: the hosts share no vLAN'
     assert.deepEqual([stdout, status], [`purdue: relayed by princeton, 12 ms\n${frames}\n`, 0])
   })
 
@@ -244,6 +245,7 @@ describe('with --json a command prints one document', () => {
   it('hosts', async () => {
     const rows = json(await bench.violin(['hosts', '--json'])) as Record<string, unknown>[]
     assert.deepEqual(Object.keys(rows[0] ?? {}), [
+      ...['architecture', 'acceleration', 'hasUsers', 'role', 'hasBackup', 'isAbsent'],
       'id',
       'name',
       'state',

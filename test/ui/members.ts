@@ -2,6 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import type { HostRow, InviteRow } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { plainHost } from '../api/host-row.ts'
 
 export interface ScriptedMesh {
   hosts: HostRow[]
@@ -53,6 +54,7 @@ function unknownHost(host: string): never {
 function hostOf(place: number): HostRow {
   const name = names[place] ?? `student-${place}`
   return {
+    ...plainHost,
     id: idOf(name),
     name,
     state: 'alive',

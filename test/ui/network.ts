@@ -3,6 +3,7 @@ import { watchRow } from '#api/changes.ts'
 import type { EventRow, HostRow, Show, ShowEntity, ShowLan, ShowPath, Stats, WatchRow } from '#api/results.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { createMemoryService, type MemoryService } from '../api/memory-service.ts'
+import { plainHost } from '../api/host-row.ts'
 
 type State = ShowEntity['state']
 
@@ -261,6 +262,7 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
     hosts: async () => {
       const names = new Set([...shows.values()].flatMap(({ hosts }) => hosts))
       return [...names].map((name, place): HostRow => ({
+        ...plainHost,
         id: name,
         name,
         state: 'alive',

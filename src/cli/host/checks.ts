@@ -149,11 +149,8 @@ function membershipCheck({ state, membershipEndsAt }: HostRow): Check {
 /** Returns a limited check while the mesh depends on one host. */
 function adminChecks(rows: readonly HostRow[]): readonly Check[] {
   const members = rows.filter(({ state }) => state !== 'left')
-  // An older daemon reports no roles.
-  if (members.length < 2 || members.some(({ role }) => role === undefined)) return []
-  const admins = members
-    .filter(({ role }) => role === 'admin')
-    .map(({ name, hasBackup = false, isAbsent = false }) => ({ name, hasBackup, isAbsent }))
+  if (members.length < 2) return []
+  const admins = members.filter(({ role }) => role === 'admin')
   const warning = soleAdminWarning(admins, members.length)
   if (warning !== null)
     return [{ name: 'admins', ok: true, limited: true, detail: warning.what, remedy: warning.remedy }]

@@ -2,6 +2,8 @@
 import type { Check, ExitUse, FolderState, HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
+import { olderHostRemedy } from '#core/spec/releases.ts'
 import { describeExposure } from '#core/status/exposure.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
@@ -105,12 +107,18 @@ export function hostProblems(hosts: readonly HostRow[]): Problem[] {
     .filter(({ self, withoutJail }) => !self && withoutJail === true)
     .map(({ name }) => name)
   const unstarted = hosts.filter(({ hasNotStarted }) => hasNotStarted).map(({ name }) => name)
+  const tooOld = hosts.filter(({ isTooOld }) => isTooOld)
   const names = (all: readonly string[]): string =>
     `${all.slice(0, maxNamed).join(', ')}${all.length > maxNamed ? ' and others' : ''}`
   return [
     ...(lost.length === 0
       ? []
       : [{ name: 'mesh', detail: `no contact with ${names(lost)}`, remedy: `violin ping ${lost[0]}` }]),
+    ...tooOld.slice(0, 1).map((first) => ({
+      name: 'mesh',
+      detail: `no frame or machine goes to ${names(tooOld.map(({ name }) => name))}, where code of a release before ${oldestPeer} runs`,
+      remedy: olderHostRemedy(first.name, first.version ?? '')
+    })),
     ...(unstarted.length === 0
       ? []
       : [

@@ -112,7 +112,7 @@ function confirmKeptFiles(name: string, keepers: readonly string[], yes: boolean
   return confirmLoss(fact, 'copy them with `violin cp`, or delete them with --yes', yes)
 }
 
-/** A running daemon of an older release has no such method, and no checkpoints. */
+/** The deletion that follows reports any error. */
 function checkpointsOf({ service }: Context, violin: string): Promise<readonly unknown[]> {
   return service.checkpoints({ violin }).catch(() => [])
 }

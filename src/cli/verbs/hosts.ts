@@ -29,7 +29,7 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     ])
     print(table(['name', 'state', 'rtt', 'load', 'entities', 'memory', 'version'], cells))
     if (!wide) return
-    const machines = rows.map(({ name, architecture = null, acceleration = null, hasUsers = false }) => [
+    const machines = rows.map(({ name, architecture, acceleration, hasUsers }) => [
       name,
       architecture,
       acceleration === 'tcg' ? 'emulated' : acceleration,
@@ -51,7 +51,7 @@ function stateText({ state, draining, hasNotStarted }: HostRow): string {
   return draining ? `${text}, draining` : text
 }
 
-function rttText({ rttMs, via = null }: HostRow): string | null {
+function rttText({ rttMs, via }: HostRow): string | null {
   const text = milliseconds(rttMs)
   return text === null || via === null ? text : `${text} by ${via}`
 }

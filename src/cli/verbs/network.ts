@@ -223,8 +223,7 @@ const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
     })
     if (json === true) return printJson(shown)
     print(textOf(shown))
-    // A daemon of an older release has no devices.
-    const devices = await this.service.devices({ violin: shown.id }).catch(() => [])
+    const devices = await this.service.devices({ violin: shown.id })
     if (devices.length === 0) return
     printLine()
     printDevices(devices)
@@ -249,7 +248,6 @@ export const network: RouteMap<Context> = buildRouteMap({
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 
-/** A daemon of an older release reports neither. */
 function troubleLines({ name, detached, trouble }: Omit<NetworkRow, 'members'>): readonly Styled[] {
   if (detached != null) return [line(`this host is not attached to ${name}: ${detached}`)]
   return trouble === undefined ? [] : problemLines(trouble)
@@ -285,7 +283,7 @@ function textOf(shown: NetworkShow): Styled {
   )
 }
 
-function routeLines({ installedRoutes = [] }: NetworkShow): readonly Styled[] {
+function routeLines({ installedRoutes }: NetworkShow): readonly Styled[] {
   const cells = installedRoutes.map(({ to, via }) => [to, via])
   return cells.length === 0 ? [] : [line(), table(['route of this host', 'via'], cells)]
 }

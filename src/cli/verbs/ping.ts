@@ -54,12 +54,12 @@ export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], C
 })
 
 function printHostPing(answer: HostPing): void {
-  const { frames = [], path } = answer
+  const { frames, path } = answer
   if (path !== 'none' || frames.length > 0) printLine(describeConnection(answer))
   if (path !== 'none' && frames.length === 0) printLine('frames: not tested, because the hosts share no vLAN')
   for (const row of frames) {
     printLine(`frames of ${row.violin}: ${describeFigures(row)}`)
-    if (row.ping !== undefined) printLine(`  ${describePing(row.ping)}`)
+    printLine(`  ${describePing(row.ping)}`)
   }
 }
 
@@ -78,11 +78,12 @@ async function pingEntity(
       `choose one of ${show.entities.map((one) => one.name).join(', ')}`
     )
   const isHere = (await service.hosts({})).some((host) => host.self && host.id === entity.hostId)
-  // An older daemon reports no `framesOnly`, and rejects a request with an entity.
-  const only = show.framesOnly === undefined ? {} : { entity: { violin: show.id, name } }
-  const host = isHere || entity.hostId === null ? null : await service.ping({ host: entity.hostId, ...only })
+  const host =
+    isHere || entity.hostId === null
+      ? null
+      : await service.ping({ host: entity.hostId, entity: { violin: show.id, name } })
   const steps = entitySteps(show, entity)
-  const ping = host?.frames?.[0]?.ping
+  const ping = host?.frames[0]?.ping
   if (json) printJson({ entity: name, host, steps })
   const error = host === null ? null : pingError(host)
   if (error !== null) throw error
@@ -99,15 +100,15 @@ async function pingEntity(
 }
 
 /** Frames decide the result. The connection of the daemons counts only if no frame was sent. */
-function pingError({ name, path, reason, frames = [] }: HostPing): ViolinError | null {
+function pingError({ name, path, reason, frames }: HostPing): ViolinError | null {
   for (const { violin, ping } of frames)
-    if (ping?.result === 'failed')
+    if (ping.result === 'failed')
       return new ViolinError(
         ping.step === 'access-rule' ? 'refused' : 'nobody-reachable',
         `ping of ${name} in ${violin} failed: ${ping.reason}`,
         ping.remedy
       )
-  if (path !== 'none' || frames.some(({ ping }) => ping?.result === 'passed')) return null
+  if (path !== 'none' || frames.some(({ ping }) => ping.result === 'passed')) return null
   return new ViolinError(
     'nobody-reachable',
     `no connection to ${name}: ${reason ?? 'it does not answer'}`,

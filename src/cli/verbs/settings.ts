@@ -152,7 +152,7 @@ async function applyChange(context: Context, name: string): Promise<string> {
     if ((await findDaemon(context)) === null) return 'it applies when the daemon starts'
     await context.service.reloadSettings({})
   } catch {
-    // The file is written. A daemon that is busy or of an earlier release finds it by itself.
+    // The file is written. A daemon that is busy or too old finds it by itself.
     return later
   }
   if (name === 'hostsFile') return `to write the names now, restart: ${restart}`

@@ -54,7 +54,7 @@ export const share: Command<Context> = buildCommand<Flags, [name: string], Conte
       if (json === true) return printJson(rows)
       const cells = rows.map((row) => [
         row.host,
-        row.isPending === true ? `${row.role} (pending)` : row.role,
+        row.isPending ? `${row.role} (pending)` : row.role,
         row.by,
         row.state
       ])

@@ -204,7 +204,7 @@ function staleLines(show: Show): string[] {
 /** Returns one line each for the operators, the viewers, and the owners that have not accepted. */
 function roleLines({ roles = [] }: Show): readonly Styled[] {
   const others = Map.groupBy(
-    roles.filter(({ role, isPending }) => role !== 'owner' || isPending === true),
+    roles.filter(({ role, isPending }) => role !== 'owner' || isPending),
     ({ role }) => (role === 'owner' ? 'pending owner' : role)
   )
   return Array.from(others, ([role, rows]) =>

@@ -1,9 +1,10 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
-import { line, print, printJson, styled } from '#terminal/print.ts'
+import { line, print, printJson, printLine, styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
+import { compareVersions, olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
 import { counted } from '#core/base/list-first.ts'
 
 interface Flags extends JsonFlag {
@@ -29,13 +30,17 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
     const newest = rows
       .map(({ version }) => version ?? '')
       .reduce((a, b) => (compareVersions(a, b) < 0 ? b : a), '')
-    const hosts = rows.map((row) => ({ ...identify(row), isOutdated: row.version !== newest }))
+    const hosts = rows.map((row) => ({
+      ...identify(row),
+      isOutdated: row.version !== newest,
+      isTooOld: row.isTooOld === true
+    }))
     if (json) return printJson({ newest, hosts })
-    const cells = hosts.map(({ name, version, state, isOutdated }) => [
+    const cells = hosts.map(({ name, version, state, isOutdated, isTooOld }) => [
       name,
       version ?? 'unknown',
       state,
-      isOutdated ? `upgrade to ${newest}` : 'current'
+      isTooOld ? 'see below' : isOutdated ? `upgrade to ${newest}` : 'current'
     ])
     print(table(['host', 'version', 'state', 'what to do'], cells))
     const outdated = hosts.filter(({ isOutdated }) => isOutdated).length
@@ -49,14 +54,11 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
         )
       )
     )
+    for (const { name, version } of hosts.filter(({ isTooOld }) => isTooOld))
+      printLine(`${name} ${runsOlderRelease}; ${olderHostRemedy(name, version ?? '')}`)
   }
 })
 
 function identify({ id, name, version, state }: HostRow): Pick<HostRow, 'id' | 'name' | 'version' | 'state'> {
   return { id, name, version, state }
-}
-
-/** Compares versions such as `0.10.2` by their numbers. */
-export function compareVersions(a: string, b: string): number {
-  return a.localeCompare(b, 'en', { numeric: true })
 }

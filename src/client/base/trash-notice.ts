@@ -5,7 +5,7 @@ import { reportLine } from '#terminal/print.ts'
 
 /** Runs a change, and prints one line if it has added to the trash. */
 export async function withTrashNotice<T>(service: Service, change: () => Promise<T>): Promise<T> {
-  // A daemon of an earlier release has no trash.
+  // A trash that cannot be listed must not fail the change.
   const ids = (): Promise<string[]> =>
     service.trash({}).then(
       ({ items }) => items.map(({ id }) => id),

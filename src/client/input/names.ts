@@ -191,7 +191,7 @@ async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
   const parts = rows.map(async (row) => {
     const { name, id, mine } = row
     const violin = distinctName(row, rows)
-    const acceptsRole = row.isPending === true && row.role !== 'viewer' && violin !== name
+    const acceptsRole = row.isPending && row.role !== 'viewer' && violin !== name
     const show = await service.show({ name: id, here: true }).catch((error: unknown) => {
       // It was deleted meanwhile.
       if (error instanceof ViolinError && error.code === 'unknown-violin') return null

@@ -1,12 +1,11 @@
 /**
- * Keeps the shared folders of a lab in sync with its folder: `lab-folder SOCKET VIOLIN LAB-FOLDER [wait]`. It runs as the user
+ * Keeps the shared folders of a lab in sync with its folder: `lab-folder SOCKET VIOLIN LAB-FOLDER`. It runs as the user
  * who applied the lab, and ends with the VIOLIN. `violin save` makes the same pass, and reports what fails.
  */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { dirname } from 'node:path'
-import { setTimeout } from 'node:timers/promises'
 import { connectApi } from '#api/client.ts'
 import { errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
@@ -19,8 +18,6 @@ const minPauseMs = 1_000
 const maxPauseMs = 10_000
 /** Time for which it waits for a daemon that does not answer. */
 const maxDaemonWaitMs = 3_600_000
-/** Time for which `wait` waits for a process of release 0.3.0. That ends after its pause if a co-owner has bound a folder. */
-const maxTakeoverMs = 30_000
 
 /** Returns whether no other process has these arguments. The kernel releases the name when a process ends. */
 function isOnlyOne(args: readonly string[]): Promise<boolean> {
@@ -58,12 +55,7 @@ async function follow(socket: string, violin: string, lab: string): Promise<void
 }
 
 runProgram(async () => {
-  const [socket = '', violin = '', lab = '', wait] = process.argv.slice(2)
-  const endMs = performance.now() + (wait === undefined ? 0 : maxTakeoverMs)
-  while (!(await isOnlyOne([socket, violin, lab]))) {
-    if (performance.now() >= endMs) return 0
-    await setTimeout(minPauseMs)
-  }
-  await follow(socket, violin, lab)
+  const [socket = '', violin = '', lab = ''] = process.argv.slice(2)
+  if (await isOnlyOne([socket, violin, lab])) await follow(socket, violin, lab)
   return 0
 })

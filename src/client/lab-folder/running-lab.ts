@@ -7,7 +7,7 @@ import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import type { Plan, ShowEntity } from '#api/results.ts'
-import { errorData, reasonOf } from '#core/base/errors.ts'
+import { reasonOf } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { type MachineBind, permissionOf } from '#core/files/lab-binds.ts'
 import { printable } from '#core/base/printable.ts'
@@ -98,11 +98,7 @@ export async function withRunningLab(
 
 /** Returns the topology of a VIOLIN, with the folders that this host syncs. Throws ViolinError. */
 export function readRunning(service: Service, name: string): Promise<Topology> {
-  return service.topology({ name, withOwnLab: true }).catch((error: unknown) => {
-    // A daemon of release 0.3.0 rejects the field.
-    if (errorData(error).code !== 'usage') throw error
-    return service.topology({ name })
-  })
+  return service.topology({ name, withOwnLab: true })
 }
 
 export class RunningLab {
@@ -216,8 +212,7 @@ export class RunningLab {
     const { program, args } = programCommand('lab-folder', [
       join(dir, 'api.sock'),
       this.#topology.name,
-      this.folder,
-      ...(this.#topology.ownLab === undefined ? [] : ['wait'])
+      this.folder
     ])
     spawn(program, args, { stdio: 'ignore', detached: true, cwd: '/' })
       .once('error', (error) => notify(`only \`violin save\` copies shared files: ${reasonOf(error)}`))

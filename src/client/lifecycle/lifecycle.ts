@@ -5,7 +5,7 @@
 import type { Service } from '#api/contract.ts'
 import { uploadFiles } from '#api/file-upload.ts'
 import type { Progress } from '#api/results.ts'
-import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
 import { runShutdownScripts } from './shutdown-scripts.ts'
 
@@ -50,11 +50,7 @@ export class Lifecycle {
     const lab = await this.labOf(request.violin)
     this.keepInSync(lab)
     const files = await this.#boundFiles(lab, [request.entity].flat())
-    return this.#power({ ...request, on: true, ...files }).catch((error: unknown) => {
-      // A daemon of release 0.3.0 rejects the field.
-      if (files.filesOf === undefined || errorData(error).code !== 'usage') throw error
-      return this.#power({ ...request, on: true })
-    })
+    return this.#power({ ...request, on: true, ...files })
   }
 
   async #boundFiles(lab: RunningLab, names: readonly string[]): Promise<Pick<Request<'power'>, 'filesOf'>> {

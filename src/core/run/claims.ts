@@ -77,6 +77,8 @@ export interface HostView {
   /** The host left the mesh or was revoked. */
   hasLeft(host: HostId): boolean
   isDraining(host: HostId): boolean
+  /** The release of the host is too old to hand over the files of a machine. Absent: no host is. */
+  isOlder?(host: HostId): boolean
   /** Too many peers were lost at once: this host assumes that it is partitioned itself. */
   readonly isolated: boolean
 }
@@ -361,6 +363,8 @@ function decideStart(input: ClaimInput, view: HostView, rival: EntityClaim | nul
   if (hosts.length > 1 && !isCaughtUp)
     return standDown('waiting for the first synchronisation of records', hostLossTimeoutMs)
   if (view.isDraining(self)) return standDown('this host is draining')
+  if (rival !== null && view.isOlder?.(rival.host) === true)
+    return standDown(`${rival.host} cannot hand it over`, msUntilLost(rival.host, view))
   const isMoving = rival !== null && !view.isDraining(rival.host)
   if (isMoving && generationOf(rival.claim) === generation)
     return standDown(`${rival.host} has claim ${rival.claim}`, msUntilLost(rival.host, view))

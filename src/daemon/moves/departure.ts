@@ -22,6 +22,7 @@ import type { SentFiles } from '../files/sent-files.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import type { TrashCommands } from '../violins/trash-commands.ts'
+import { olderHostProblem } from '../peers/older-host.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000
@@ -60,6 +61,7 @@ export class Departure {
    * Moves this host's entities and vSwitches to other hosts; ends when all that can move have moved. Throws `timeout`.
    */
   async *drain(timeoutMs: number): AsyncGenerator<Progress, void, void> {
+    this.#assertNoOlderSpare()
     yield* this.#warnOfSharedFolders()
     this.draining = true
     await this.#publishState()
@@ -150,6 +152,23 @@ export class Departure {
     )
   }
 
+  /** An older host takes over the machines of a host that drains, although it cannot fetch their files. */
+  #assertNoOlderSpare(): void {
+    const { records, mesh } = this.#parts
+    for (const { violin, entity, name } of this.#runningHere()) {
+      const spare = this.#entityOf(violin, entity)?.hosts.find(
+        (host) => records.isOlderHost(host) && mesh.isMember(host)
+      )
+      const problem = spare && olderHostProblem(records, spare)
+      if (problem)
+        throw new ViolinError(
+          'refused',
+          `${problem.what}, and could take over ${name} without its files`,
+          problem.remedy
+        )
+    }
+  }
+
   /** Returns why no other host can take over an entity; null: another host can. */
   #objectionToMove(violin: ViolinId, name: string): string | null {
     const { view } = this.#parts.records
@@ -165,6 +184,7 @@ export class Departure {
 
   /** Leaves the mesh; `stop` also stops entities that cannot move. Throws `entities-running` otherwise. */
   async *leave(stop: boolean, usesTrash: boolean = true): AsyncGenerator<Progress, void, void> {
+    if (!stop) this.#assertNoOlderSpare()
     const owned = this.#parts.violins.listWithOneOwnerKey()
     const shared = owned.filter(({ others }) => others.length > 0)
     const endingNames = owned.filter(({ others }) => others.length === 0).map(({ name }) => name)

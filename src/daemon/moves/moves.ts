@@ -3,7 +3,12 @@ import { entityOf, withMove } from '#core/layout/edits.ts'
 import { trustedCandidates } from '#core/access/policy.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement/placement.ts'
+import {
+  assertCanHandOver,
+  findHost,
+  hostUnsuitableReason,
+  type PlacementHost
+} from '#core/layout/placement/placement.ts'
 import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
 import { expectedKeeper } from '#core/files/kept-files.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
@@ -53,13 +58,18 @@ export class Moves {
     const deadline = AbortSignal.timeout(timeoutMs)
     const before = violins.findOwned(name)
     entityOf(before.spec as Spec, entityName)
-    const target = await this.#findTarget(to)
+    const { target, members } = await this.#findTarget(to)
     let formerHosts: readonly HostId[] = []
     const violin = await changes.change(name, async (spec, { runs }) => {
       const entity = entityOf(spec, entityName)
       await this.#assertMovable(entity, target)
+      const source = hostWithFiles(runs, entity)
+      assertCanHandOver(
+        entityName,
+        members.find(({ id }) => id === source && peers.stateOf(id) !== 'dead')
+      )
       formerHosts = entity.hosts
-      return withMove(spec, entityName, target.id, hostWithFiles(runs, entity))
+      return withMove(spec, entityName, target.id, source)
     })
     yield* this.#warnOfSharedFolders(before, entityName, target.id)
     yield { kind: 'step', text: `version ${violin.version} is stored` }
@@ -174,10 +184,11 @@ export class Moves {
     return hosts.map((host) => this.#parts.peers.nameOf(host)).join(', ')
   }
 
-  async #findTarget(nameOrId: string): Promise<PlacementHost> {
+  async #findTarget(nameOrId: string): Promise<{ target: PlacementHost; members: readonly PlacementHost[] }> {
     const { peers, loads } = this.#parts
     await peers.connectNamed([nameOrId])
-    return findHost(nameOrId, await loads.placementHosts())
+    const members = await loads.placementHosts()
+    return { target: findHost(nameOrId, members), members }
   }
 
   async #assertMovable(entity: SpecEntity, target: PlacementHost): Promise<void> {
@@ -197,7 +208,9 @@ export class Moves {
     throw new ViolinError(
       'no-placement',
       `${name} cannot move to ${target.name}${why}`,
-      pinned ? 'change `on:` in the file and run `violin up FILE`' : 'choose another host'
+      pinned
+        ? 'change `on:` in the file and run `violin up FILE`'
+        : (target.upgradeRemedy ?? 'choose another host')
     )
   }
 
@@ -220,7 +233,9 @@ export class Moves {
     }
     const target = to === undefined ? null : findMember(to, records).id
     const members = lanMembers(violin.spec as Spec, lan)
-    const eligible = trustedCandidates(violin.spec as Spec, specLan, members)
+    const eligible = trustedCandidates(violin.spec as Spec, specLan, members).filter(
+      (host) => !records.isOlderHost(host)
+    )
     const living = eligible.filter((host) => peers.stateOf(host) !== 'dead')
     const candidates = [...new Set([eligible, living].flatMap((hosts) => switchCandidates(hosts, members)))]
     if (target !== null && !candidates.includes(target)) {

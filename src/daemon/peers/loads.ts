@@ -11,6 +11,7 @@ import type { HostBody } from '#core/records/format/bodies.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { drivers } from '#core/spec/drivers.ts'
+import { olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
 import { hostsPerEntity, jetwayModes, type Spec, type SpecEntity } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -198,13 +199,7 @@ export class Loads {
     const coordinates = await Promise.all(coordinatesOf)
     return members.map(({ host, body }, i) => {
       const load = loads.get(host) ?? null
-      const why = body.left
-        ? 'has left the mesh'
-        : body.draining
-          ? 'is draining'
-          : load === null
-            ? 'does not answer'
-            : ''
+      const why = this.#unavailableWhy(body, load)
       return {
         id: host,
         name: body.name,
@@ -212,6 +207,7 @@ export class Loads {
         unavailableWhy: why,
         isSilent: load === null && !body.left && !body.draining,
         left: body.left,
+        ...(why === runsOlderRelease && { upgradeRemedy: olderHostRemedy(body.name, body.software) }),
         ...this.#driversOf(body),
         images: imageSupportOf(body),
         acceleration: accelerationOf(body),
@@ -220,6 +216,14 @@ export class Loads {
         coordinate: coordinates[i] ?? null
       }
     })
+  }
+
+  /** Returns the empty text for a host that can get entities. */
+  #unavailableWhy({ host, left, draining }: HostBody, load: Load | null): string {
+    if (left) return 'has left the mesh'
+    if (this.#records.isOlderHost(host)) return runsOlderRelease
+    if (draining) return 'is draining'
+    return load === null ? 'does not answer' : ''
   }
 
   /** This host's record can lag behind a driver that has just become available. */

@@ -233,6 +233,7 @@ export class Claims {
       lostForMs: (host) => this.#lostForMs(host),
       hasLeft: (host) => revoked.has(host) || members.get(host)?.body.left === true,
       isDraining: (host) => members.get(host)?.body.draining === true,
+      isOlder: (host) => this.#records.isOlderHost(host),
       isolated: this.#liveness.isolated
     }
   }

@@ -394,7 +394,7 @@ export class Reconciler {
       return [
         {
           violin,
-          part: withoutHosts(part, this.#parts.records.membership.revokedAmong(hosts)),
+          part: withoutHosts(part, this.#parts.records.excludedAmong(hosts)),
           deleted: false
         }
       ]

@@ -77,6 +77,7 @@ export async function hosts({
       isAbsent: !isSelf && !records.view.members.has(id),
       hasBackup: hasBackup({ host }, body),
       ...(records.hasCapability(id, 'withoutJail') ? { withoutJail: true } : {}),
+      ...(records.isOlderHost(id) && !body.left ? { isTooOld: true } : {}),
       membershipEndsAt: new Date(chain.endsAt).toISOString()
     }
   })

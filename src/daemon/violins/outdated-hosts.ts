@@ -11,6 +11,16 @@ import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Statuses } from '../status/statuses.ts'
 
+/** Warns of each host of a VIOLIN with which this release has no trunk. */
+export function olderHostWarnings(spec: Spec, hosts: readonly PlacementHost[]): string[] {
+  const named = new Set(namedHosts(spec))
+  return hosts.flatMap(({ id, name, unavailableWhy, upgradeRemedy }) =>
+    named.has(id) && upgradeRemedy !== undefined
+      ? `no frame passes to ${name}, which ${unavailableWhy}; ${upgradeRemedy}`
+      : []
+  )
+}
+
 export interface Readers {
   /** The hosts for another placement; null: all hosts of the specification read it. */
   readonly hosts: readonly PlacementHost[] | null

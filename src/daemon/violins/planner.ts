@@ -42,7 +42,7 @@ import { isLarge } from '../records/task-thread.ts'
 import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
-import { machinesInOlderSlices, readersOf } from './outdated-hosts.ts'
+import { machinesInOlderSlices, olderHostWarnings, readersOf } from './outdated-hosts.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 
@@ -237,6 +237,7 @@ export class Planner {
     const warnings = [
       ...nameWarnings(topology),
       ...this.#jailWarnings(existing, spec),
+      ...olderHostWarnings(spec, hosts),
       ...accessWarnings(spec),
       ...dnsWarnings(spec),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
@@ -253,7 +254,8 @@ export class Planner {
   ): Pick<SpecRequest, 'gone' | 'stranded' | 'keepers'> {
     const { peers, records } = this.#parts
     const silent = new Set(hosts.flatMap(({ id, isSilent }) => (isSilent === true ? id : [])))
-    const answers = (host: HostId): boolean => peers.isConnected(host) && !silent.has(host)
+    const answers = (host: HostId): boolean =>
+      peers.isConnected(host) && !silent.has(host) && !records.isOlderHost(host)
     const isLost = (host: HostId): boolean => peers.isFormerMember(host) || this.#parts.isLost(host)
     const keeperOf = (entity: SpecEntity): Keeper => {
       const keeper = expectedKeeper(entity, runs)

@@ -26,8 +26,7 @@ export async function revoke({ service }: Host, body: unknown): Promise<Revoked>
     throw new ViolinError('refused', 'the dashboard revokes only listed members', 'run: violin revoke HOST')
   const planned = await service.revoke({ host: host.id, dryRun: true })
   const revoked = new Set([host, ...planned.others].map(({ id }) => id))
-  // An older daemon reports no roles, so each of its hosts may be an admin.
-  const admin = hosts.find(({ id, role }) => revoked.has(id) && role !== 'member')
+  const admin = hosts.find(({ id, role }) => revoked.has(id) && role === 'admin')
   if (admin !== undefined)
     throw new ViolinError(
       'refused',

@@ -37,6 +37,8 @@ export interface PlacementHost extends Located {
   readonly unavailableWhy: string
   /** It is unavailable only because it did not report its load. */
   readonly isSilent?: boolean
+  /** Present if it is unavailable because of its release. */
+  readonly upgradeRemedy?: string
   /** Only entities with `on:` may run there. */
   readonly isExcluded?: true
   /** It left the mesh and will not run anything again. */
@@ -220,6 +222,7 @@ function placeEntity(
     const away = requestedHost.id === first ? stayAway() : null
     if (away !== null) return away
     if (objection !== null) throw cannotPin(entity, room, objection)
+    assertCanHandOver(entity.name, rooms.find(({ host }) => host.id === entity.strandedOn)?.host)
     return take(room, 'pinned by the file')
   }
   const stranded = entity.strandedOn === undefined ? null : stayAway(entity.strandedOn)
@@ -244,6 +247,13 @@ function placeEntity(
   return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest entities, then most memory free`)
 }
 
+/** Throws ViolinError `no-placement` if the host that has a machine is too old to send its files to another one. */
+export function assertCanHandOver(entity: string, host: PlacementHost | undefined): void {
+  if (host?.upgradeRemedy === undefined) return
+  const what = `${entity} cannot move from ${host.name}, which ${host.unavailableWhy}`
+  throw new ViolinError('no-placement', what, host.upgradeRemedy)
+}
+
 function cannotPlace(entity: Candidate, rooms: readonly Room[]): ViolinError {
   const reasons = rooms.map((room) => `${room.host.name} ${unsuitableReason(entity, room)}`).join('; ')
   return new ViolinError(
@@ -262,7 +272,8 @@ function cannotPin(entity: Candidate, room: Room, objection: string): ViolinErro
   return new ViolinError(
     'no-placement',
     `${entity.name} cannot run on ${room.host.name}, which ${objection}`,
-    imageRemedy(entity.needs, [room.host.images]) ??
+    room.host.upgradeRemedy ??
+      imageRemedy(entity.needs, [room.host.images]) ??
       driverRemedy(entity, [room]) ??
       (entity.jetway?.mode === 'ports'
         ? 'correct this, or remove the published ports from the file'

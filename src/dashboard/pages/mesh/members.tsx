@@ -107,7 +107,7 @@ function stateOf({ state, draining, hasNotStarted }: HostRow): string {
   return `${state === 'displaced' ? 'no slot' : state}${draining ? ', draining' : ''}`
 }
 
-function pathOf({ self, state, rttMs, via = null }: HostRow): string {
+function pathOf({ self, state, rttMs, via }: HostRow): string {
   if (self) return 'this host'
   if (state === 'frames-only') return 'daemons not connected'
   if (via === null && rttMs === null) return 'not connected'
