@@ -14,6 +14,7 @@ import { isRuntimeFile } from '#process/native-modules.ts'
 import { moveManual } from './debian-manual.ts'
 import { parts } from './guest-system/assemble.ts'
 import { installPart } from './guest-system/install.ts'
+import { installedDependencies } from './installed-dependencies.ts'
 import manifest from '../package.json' with { type: 'json' }
 
 const root = resolve(import.meta.dirname, '..')
@@ -67,10 +68,10 @@ function packedManifest(more: object = {}): string {
     scripts: _scripts,
     devDependencies: _tools,
     imports: _imports,
-    bundleDependencies: _native,
+    bundleDependencies: _bundled,
     ...kept
   } = manifest
-  return `${JSON.stringify({ ...kept, ...more }, null, 2)}\n`
+  return `${JSON.stringify({ ...kept, dependencies: installedDependencies, ...more }, null, 2)}\n`
 }
 
 /** Returns the path of the Debian package that has the content of the npm package and the Node that runs it. */

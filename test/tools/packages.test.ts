@@ -7,6 +7,15 @@ import { after, test } from 'node:test'
 import { nativeModules } from '#process/native-modules.ts'
 import manifest from '../../package.json' with { type: 'json' }
 import { moveManual } from '../../tools/debian-manual.ts'
+import { installedDependencies } from '../../tools/installed-dependencies.ts'
+import type { ThirdParty } from '../../tools/third-party.ts'
+
+interface LockedPackage {
+  /** Only an alias has it. */
+  readonly name?: string
+  readonly version: string
+  readonly dev?: true
+}
 
 const root = join(import.meta.dirname, '../..')
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
@@ -43,10 +52,32 @@ test('the npm package and the Debian package have all files that the manual uses
   assert.deepEqual(missingIn(doc), [])
 })
 
-test('an installation from git gets only the native modules, and npm unpacks them with the package', () => {
-  assert.deepEqual(Object.keys(manifest.dependencies), nativeModules)
-  // Otherwise npm fills the folder while bin/prepare replaces it.
-  assert.deepEqual(manifest.bundleDependencies, nativeModules)
+test('`dependencies` has the libraries of the bundles, and no others', () => {
+  const bundled = new Set((JSON.parse(read('dist/third-party.json')) as ThirdParty[]).map(({ ref }) => ref))
+  const { packages } = JSON.parse(read('package-lock.json')) as { packages: Record<string, LockedPackage> }
+  const refOf = (path: string): string =>
+    `${packages[path]?.name ?? path.split('node_modules/').at(-1)}@${packages[path]?.version}`
+  const isBundled = (name: string): boolean => bundled.has(refOf(`node_modules/${name}`))
+  assert.deepEqual(Object.keys(manifest.devDependencies).filter(isBundled), [])
+  assert.deepEqual(
+    Object.keys(manifest.dependencies).filter((name) => !isBundled(name)),
+    nativeModules
+  )
+  const audited = new Set(
+    Object.keys(packages)
+      .filter((path) => packages[path]?.dev !== true)
+      .map(refOf)
+  )
+  assert.deepEqual(
+    [...bundled].filter((ref) => !audited.has(ref)),
+    []
+  )
+})
+
+test('an installation gets only the native modules, and from git npm unpacks them with the package', () => {
+  assert.deepEqual(Object.keys(installedDependencies), nativeModules)
+  // Otherwise npm fetches all libraries, and fills the folder while bin/prepare replaces it.
+  assert.equal(manifest.bundleDependencies, true)
 })
 
 test('the Dockerfile reads only files of a fresh clone, and gets all sources of the packages', () => {
