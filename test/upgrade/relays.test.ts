@@ -31,5 +31,8 @@ for (const previous of ['office', 'home'])
       ({ via }) => via === 'office'
     )
     const pair = await tryPair(cafe, home)
-    assert.deepEqual([pair.connection, pair.exec, pair.frames], ['relayed', true, 'relayed'])
+    assert.deepEqual(
+      [pair.connection, pair.exec, pair.frames],
+      ['relayed by office', true, 'relayed by office']
+    )
   })
