@@ -10,6 +10,7 @@ import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeF
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { isRuntimeFile } from '#process/native-modules.ts'
 import { moveManual } from './debian-manual.ts'
 import { parts } from './guest-system/assemble.ts'
@@ -160,6 +161,8 @@ async function addControl(tree: string, arch: string): Promise<void> {
     .replace('@ARCH@', arch)
     .replace('@SIZE@', run('du', ['-sk', '--apparent-size', tree]).split('\t')[0] as string)
   await writeFile(join(folder, 'control'), control)
+  const preinst = join(folder, 'preinst')
+  await writeFile(preinst, (await readFile(preinst, 'utf8')).replace('@OLDEST_PEER@', oldestPeer))
 }
 
 async function report(path: string): Promise<void> {

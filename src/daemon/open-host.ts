@@ -18,6 +18,7 @@ import { nextGeneration } from './local/start-counter.ts'
 import { hostMemoryMiB, type Host, loadHost } from './peers/host.ts'
 import { renewExpiredMembership } from './membership/renewal.ts'
 import { Records } from './records/records.ts'
+import { assertNoOlderSlices } from './recovery/older-slices.ts'
 import { finishRestore } from './recovery/restore.ts'
 import { copyPrograms, type Programs } from './slices/program-copy.ts'
 
@@ -38,7 +39,7 @@ export interface OpenHost {
 
 /**
  * Opens a host; `cleanup` closes it. Throws ViolinError: `not-initialised`, `already-running`, `not-a-member`,
- * `store-damaged`.
+ * `store-damaged`, `refused`.
  */
 export async function openHost(
   dir: string,
@@ -46,6 +47,7 @@ export async function openHost(
   cleanup: AsyncDisposableStack
 ): Promise<OpenHost> {
   const identity = await loadIdentity(dir)
+  await assertNoOlderSlices(dir, identity.mesh)
   const { store, repair } = await openOrRepair(join(dir, 'store'))
   cleanup.adopt(store, (one) => one.close())
   await finishRestore(dir, identity, store)

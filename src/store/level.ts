@@ -40,6 +40,13 @@ export async function openStore(folder: string, signal?: AbortSignal): Promise<S
   return openLevel(folder, signal)
 }
 
+/** Returns the intact values of a section without opening the store, which would rewrite its files. */
+export async function peekSection(folder: string, section: string): Promise<Uint8Array[]> {
+  return [...(await salvage(join(folder, 'db')))]
+    .filter(([key]) => splitKey(Buffer.from(key, 'latin1'))?.section === section)
+    .map(([, value]) => new Uint8Array(value))
+}
+
 async function openLevel(folder: string, signal?: AbortSignal): Promise<LevelStore> {
   signal?.throwIfAborted()
   await makeFolder(folder, 0o700)

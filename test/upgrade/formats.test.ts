@@ -1,6 +1,6 @@
 /**
  * Release 0.2.0 introduced the record formats 2 to 6, 0.3.0 the formats 7 to 19, and 0.4.0 the formats 20 to 22. Their
- * host folders open whole, and their hosts run such records of today.
+ * host folders open whole, and hosts of 0.4.0 run such records of today.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -10,14 +10,14 @@ import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { connectApi } from '#api/client.ts'
 import { readTopology } from '#client/input/topology-file.ts'
-import { type LabHost, violinProgram } from '#lab/host.ts'
+import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
-import { unpackRelease } from './release.ts'
+import { apply, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
+import { rebootUpgraded, unpackRelease } from './release.ts'
 
 /** A topology with words of the formats 2, 5 and 6. Its variables make the record large enough for format 4. */
-const topology = (name: string, port: number): string => `
-name: ${name}
+const topology = `
+name: old
 driver: netns
 threads: 2
 placement: fixed
@@ -26,7 +26,7 @@ hosts:
   a: { lan: lan1, on: h1, ip: 10.0.0.1, env: { ${largeEnvironment()} } }
   b: { lan: lan1, on: h2, ip: 10.0.0.2, env: { ${largeEnvironment()} } }
   c: { lan: lan1, snapshot: 10m, env: { ${largeEnvironment()} } }
-jetways: { web: { lan: lan1, mode: ports, ports: ["${port}:a:80"] } }
+jetways: { web: { lan: lan1, mode: ports, ports: ["8080:a:80"] } }
 `
 
 function largeEnvironment(): string {
@@ -47,73 +47,36 @@ async function contentOf(host: LabHost, name: string): Promise<object> {
   }
 }
 
-test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
+test('records of release 0.2.0 run after an upgrade and a reboot', async () => {
   using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2] = [lab.host('h1'), lab.host('h2')]
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
-  await apply(h1, topology('old', 8080))
+  await apply(h1, topology)
   // The upgraded owner signs the record once more, so that it no longer expires.
   const before = { ...(await contentOf(h1, 'old')), version: 2 }
 
-  await h1.killAll()
-  h1.program = violinProgram()
-  await h1.startDaemon()
+  await rebootUpgraded(lab.hosts)
   await until(
     'the network as before',
     () => contentOf(h1, 'old'),
     (now) => isDeepStrictEqual(now, before)
   )
-  const { stderr } = succeeded(await h1.runViolin(['apply', '-'], { input: topology('old', 8080) }))
+  const { stderr } = succeeded(await h1.runViolin(['apply', '-'], { input: topology }))
   assert.match(stderr, /is unchanged/)
 
-  await apply(h1, topology('new', 8081))
-  for (const name of ['old', 'new']) {
-    await inside(h1, `${name}/a`, 'ping', '-c', '2', '-w', '30', '10.0.0.2')
-    assert.equal(await inside(h2, `${name}/b`, 'sh', '-c', 'echo ${#KEY23}'), '1000')
-    assert.match(await inside(h2, `${name}/b`, 'ip', 'link', 'show', 'eth0'), /mtu 1400/)
-  }
-  // Only its slices restart a machine for a vNIC with an MTU.
-  const restarts = async (machine: string, ...args: string[]): Promise<boolean> => {
-    await inside(h1, machine, 'touch', '/root/note')
-    const isAnnounced = succeeded(await h1.runViolin(['nic', ...args])).stderr.includes('loses its files')
-    assert.equal(await inside(h1, machine, 'ls', '/root'), isAnnounced ? '' : 'note')
-    return isAnnounced
-  }
-  assert.equal(await restarts('new/a', 'add', 'new/a', '--lan', 'lan1'), false)
-  assert.equal(await restarts('new/b', 'add', 'new/b', '--lan', 'lan1'), true)
-  // That release would run the machine without keeping its files.
-  const input =
-    'name: kept\ndriver: netns\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts: { a: { lan: lan1, on: h2, keep: true } }\n'
-  refused(await h1.runViolin(['apply', '-'], { input }), /older release, which does not know `keep:` of a/)
-  refused(
-    await h1.runViolin(['link', 'set', 'new/b:eth0', '--corrupt', '1%']),
-    /h2 would not understand `corrupt: 1%` of b; upgrade violin there, or do without it/
-  )
-
-  await inside(h1, 'new/b', 'touch', '/root/note')
-  await h2.stopDaemon()
-  h2.program = violinProgram()
-  await h2.startDaemon()
-  await h1.violin('wait', 'new', '--for', 'running')
-  await inside(h1, 'new/b', 'ls', '/root/note')
-  const { stdout } = succeeded(await h1.runViolin(['plan', '-', '--json'], { input: topology('new', 8081) }))
-  assert.partialDeepStrictEqual(JSON.parse(stdout), {
-    steps: [
-      { name: 'a', kind: 'change' },
-      { name: 'b', kind: 'restart' }
-    ]
-  })
-  assert.equal(await restarts('new/b', 'remove', 'new/b', 'eth1'), true)
+  await inside(h1, 'old/a', 'ping', '-c', '2', '-w', '30', '10.0.0.2')
+  assert.equal(await inside(h2, 'old/b', 'sh', '-c', 'echo ${#KEY23}'), '1000')
+  assert.match(await inside(h2, 'old/b', 'ip', 'link', 'show', 'eth0'), /mtu 1400/)
 })
 
 /** With its random text, the record is large even when it is packed. */
 const noise = ['a', 'b', 'c'].map(() => `env: { NOISE: x${randomBytes(15_000).toString('hex')} }`)
 
 /** A topology with words of the formats 7, 9 to 12, and 17 to 19. */
-const laterTopology = (name: string): string => `
-name: ${name}
+const laterTopology = `
+name: old
 defaults: { driver: netns, keep: true }
 lans: { lan1: { subnet: 10.0.0.0/24, switching: hub } }
 hosts:
@@ -122,7 +85,7 @@ hosts:
   c: { nics: [{ lan: lan1, link: { corrupt: 1% } }], on: h2, ${noise[2]} }
 `
 
-test('records of release 0.3.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
+test('records of release 0.3.0 run after an upgrade and a reboot', async () => {
   using release = unpackRelease('0.3.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2] = [lab.host('h1'), lab.host('h2')]
@@ -139,7 +102,7 @@ test('records of release 0.3.0 run after an upgrade and a reboot, and its hosts 
     h1,
     `${await h1.violin('network', 'export', 'home')}access: { rules: [{ from: h2, to: h1 }] }\n`
   )
-  await apply(h1, laterTopology('old'))
+  await apply(h1, laterTopology)
   await h1.violin('share', 'old', '--with', 'h2', '--role', 'operator')
   await inside(
     h1,
@@ -152,15 +115,13 @@ test('records of release 0.3.0 run after an upgrade and a reboot, and its hosts 
   await inside(h1, 'old/a', 'sh', '-c', 'echo later >/root/note')
   const before = await contentOf(h1, 'old')
 
-  await h1.killAll()
-  h1.program = violinProgram()
-  await h1.startDaemon()
+  await rebootUpgraded(lab.hosts)
   await until(
     'the network as before',
     () => contentOf(h1, 'old'),
     (now) => isDeepStrictEqual(now, before)
   )
-  const { stderr } = succeeded(await h1.runViolin(['apply', '-'], { input: laterTopology('old') }))
+  const { stderr } = succeeded(await h1.runViolin(['apply', '-'], { input: laterTopology }))
   assert.match(stderr, /is unchanged/)
   const notes = 'cat /root/note /shared/note; stat -c %u /root/note'
   assert.equal(await inside(h2, 'old/a', 'sh', '-ec', notes), 'later\ncommon\n1000')
@@ -172,9 +133,7 @@ test('records of release 0.3.0 run after an upgrade and a reboot, and its hosts 
     ({ status }) => status === 0
   )
   assert.notEqual((await h1.run(['ping', '-c', '1', '-W', '2', '10.84.3.2'])).status, 0)
-
-  await apply(h1, laterTopology('new'))
-  for (const name of ['old', 'new']) await inside(h1, `${name}/a`, 'ping', '-c', '1', '-w', '30', 'B_1')
+  await inside(h1, 'old/a', 'ping', '-c', '1', '-w', '30', 'B_1')
 })
 
 /** Applies a machine with `usr: host`, which is format 20. A new name for it is format 22. */
@@ -212,9 +171,7 @@ test('records of release 0.4.0 run after an upgrade and a reboot, and its hosts 
   await renameMachine('h1')
   const before = await contentOf(h1, 'on-h1')
 
-  await h1.killAll()
-  h1.program = violinProgram()
-  await h1.startDaemon()
+  await rebootUpgraded([h1])
   await until(
     'the network as before',
     () => contentOf(h1, 'on-h1'),

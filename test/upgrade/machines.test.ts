@@ -4,14 +4,15 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { RunningPing } from '#lab/gap.ts'
 import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { inside, jails, nearMs, show, succeeded, until } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { unpackRelease, type Version, versions } from './release.ts'
+import { unpackRelease } from './release.ts'
 
-/** The router runs all services whose generated text differs between the releases. */
+/** The router runs all services whose generated text can differ between the releases. */
 const topology = `
 name: net
 lans:
@@ -29,66 +30,56 @@ hosts:
       files: { /srv/reply: dos.txt, /etc/motd: dos.txt } }
 `
 
-/** Values that a release reads from the file in another way than this one. */
-const keptValues: Partial<Record<Version, string>> = {
-  '0.1.0': 'FLAG=true, RATE=0.5, /etc/motd, run',
-  '0.2.0': '/srv/reply'
-}
+test(`an upgraded daemon adopts the machines of release ${oldestPeer} without a restart`, async () => {
+  await using stack = new AsyncDisposableStack()
+  const release = stack.use(unpackRelease(oldestPeer))
+  const work = mkdtempSync(join(tmpdir(), 'violin-upgrade-'))
+  stack.defer(() => rmSync(work, { recursive: true, force: true }))
+  const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))
+  for (const host of lab.hosts) host.program = release.program
+  await lab.foundMesh()
+  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  await giveRouterImage(h1.folder)
+  writeFileSync(
+    join(work, 'rules.nft'),
+    'table inet filter {\n  chain forward { type filter hook forward priority 0;\n  }\n}\n'
+  )
+  writeFileSync(join(work, 'dos.txt'), '# one\r\n')
+  const apply = async (text: string): Promise<string> => {
+    writeFileSync(join(work, 'net.violin.yaml'), text)
+    return succeeded(await h1.runViolin(['apply'], { cwd: work })).stderr
+  }
+  await apply(topology)
+  const daemons = (): Promise<string> => inside(h1, 'net/r', 'pidof', 'zebra', 'ospfd', 'dnsmasq')
+  const [machines, services] = [jails(h1), await daemons()]
+  const pinging = new RunningPing(h2, 'net/b', '10.0.1.2')
+  await pinging.waitForReplies(50)
 
-for (const version of versions)
-  test(`an upgraded daemon adopts the machines of release ${version} without a restart`, async () => {
-    await using stack = new AsyncDisposableStack()
-    const release = stack.use(unpackRelease(version))
-    const work = mkdtempSync(join(tmpdir(), 'violin-upgrade-'))
-    stack.defer(() => rmSync(work, { recursive: true, force: true }))
-    const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))
-    for (const host of lab.hosts) host.program = release.program
-    await lab.foundMesh()
-    const [h1, h2] = [lab.host('h1'), lab.host('h2')]
-    await giveRouterImage(h1.folder)
-    writeFileSync(
-      join(work, 'rules.nft'),
-      'table inet filter {\n  chain forward { type filter hook forward priority 0;\n  }\n}\n'
-    )
-    writeFileSync(join(work, 'dos.txt'), '# one\r\n')
-    const apply = async (text: string, ...flags: readonly string[]): Promise<string> => {
-      writeFileSync(join(work, 'net.violin.yaml'), text)
-      return succeeded(await h1.runViolin(['apply', ...flags], { cwd: work })).stderr
-    }
-    await apply(topology)
-    const daemons = (): Promise<string> => inside(h1, 'net/r', 'pidof', 'zebra', 'ospfd', 'dnsmasq')
-    const [machines, services] = [jails(h1), await daemons()]
-    const pinging = new RunningPing(h2, 'net/b', '10.0.1.2')
-    await pinging.waitForReplies(50)
+  await h1.stopDaemon()
+  // In place, as people upgrade: the slices that run see the new files.
+  cpSync(dirname(violinProgram()), dirname(release.program), { recursive: true })
+  await h1.startDaemon()
+  const isAdopted = await until(
+    'the state of the adopted machines',
+    () => show(h1, 'net'),
+    ({ state, stale }) => state === 'running' && stale.length === 0
+  )
+  assert.equal(isAdopted.state, 'running')
+  const unchanged = await apply(topology)
+  assert.match(unchanged, /net: nothing to change$/m)
+  assert.doesNotMatch(unchanged, /kept from an earlier release/)
+  // A new version of the record is also compared with the running machines.
+  await apply(`${topology}  c: { lan: inside, on: h2 }\n`)
 
-    await h1.stopDaemon()
-    // In place, as people upgrade: the slices that run see the new files.
-    cpSync(dirname(violinProgram()), dirname(release.program), { recursive: true })
-    await h1.startDaemon()
-    const isAdopted = await until(
-      'the state of the adopted machines',
-      () => show(h1, 'net'),
-      ({ state, stale }) => state === 'running' && stale.length === 0
-    )
-    assert.equal(isAdopted.state, 'running')
-    const kept = keptValues[version]
-    const unchanged = await apply(topology)
-    assert.match(unchanged, /net: nothing to change$/m)
-    assert.equal(/^texts: kept from an earlier release: (.*?);/m.exec(unchanged)?.[1], kept, unchanged)
-    // A new version of the record is also compared with the running machines.
-    await apply(`${topology}  c: { lan: inside, on: h2 }\n`)
+  const { lost, gapMs } = await pinging.finish()
+  assert.equal(lost, 0, `${lost} pings lost, ${gapMs} ms of silence`)
+  assert.deepEqual(jails(h1), machines)
+  assert.equal(await daemons(), services)
 
-    const { lost, gapMs } = await pinging.finish()
-    assert.equal(lost, 0, `${lost} pings lost, ${gapMs} ms of silence`)
-    assert.deepEqual(jails(h1), machines)
-    assert.equal(await daemons(), services)
+  // Its slice is still of the old release.
+  await h1.violin('restart', 'net/a')
+  await inside(h2, 'net/b', 'ping', '-c', '3', '-W', '5', '10.0.1.2')
 
-    // Its slice is still of the old release, and takes workers and the image from the new one.
-    await h1.violin('restart', 'net/a')
-    await inside(h2, 'net/b', 'ping', '-c', '3', '-W', '5', '10.0.1.2')
-
-    if (kept !== undefined)
-      assert.match(await apply(topology, '--update'), /^texts: converted to Unix text .*: \/etc\/motd, run$/m)
-    const values = await inside(h1, 'net/texts', 'sh', '-c', 'cat /srv/reply /etc/motd; echo $FLAG $RATE')
-    assert.equal(values, '# one\r\n# one\nTrue 0.50')
-  })
+  const values = await inside(h1, 'net/texts', 'sh', '-c', 'cat /srv/reply /etc/motd; echo $FLAG $RATE')
+  assert.equal(values, '# one\r\n# one\nTrue 0.50')
+})

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { ImageStore } from '#images/store.ts'
+import { type LabHost, violinProgram } from '#lab/host.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 /** The commit of each earlier release, oldest first. They all run with today's dependencies. */
@@ -68,6 +69,13 @@ function archiveOf(version: Version, folder: string): string {
   const build = ['sh', '-ec', buildScript, 'sh', archive, commit, folder, process.execPath]
   execFileSync('flock', [`${archive}.lock`, ...build], { cwd: root })
   return archive
+}
+
+/** Cuts the power of hosts, and starts them with this release. */
+export async function rebootUpgraded(hosts: readonly LabHost[]): Promise<void> {
+  await Promise.all(hosts.map((host) => host.killAll()))
+  for (const host of hosts) host.program = violinProgram()
+  await Promise.all(hosts.map((host) => host.startDaemon()))
 }
 
 /** Adds the image `small` to a host's folder with the release's own code. */

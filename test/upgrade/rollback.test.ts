@@ -5,10 +5,11 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import type { HostRow, ImageRow } from '#api/results.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
-import { addImage, unpackRelease, versions } from './release.ts'
+import { addImage, unpackRelease } from './release.ts'
 
 /** Every setting of release 0.1.0. */
 const settings = {
@@ -24,10 +25,7 @@ hosts: { a: { lan: lan1, on: h1, ip: 10.0.0.1 }, b: { lan: lan1, on: h2, ip: 10.
 jetways: { out: { lan: lan1, on: h1, mode: nat } }
 `
 
-/**
- * Returns what a host knows of its mesh, its images and the network, as both releases print it. An upgrade changes the
- * ends of memberships, and signs the network again.
- */
+/** Returns what a host knows of its mesh, its images and the network, as both releases print it. */
 async function contentOf(host: LabHost): Promise<object> {
   const hosts = (await host.json('hosts')) as HostRow[]
   const images = (await host.json('image', 'list')) as ImageRow[]
@@ -46,78 +44,58 @@ async function contentOf(host: LabHost): Promise<object> {
   }
 }
 
-for (const version of versions)
-  test(`hosts that are upgraded from ${version}, go back and are upgraded again keep all data and machines`, async () => {
-    using release = unpackRelease(version)
-    const today = violinProgram()
-    await using lab = await Lab.create(
-      ['h1', 'h2', 'lost', 'late'].map((name) => ({ name, delayMs: nearMs }))
-    )
-    const [h1, h2, lost, late] = ['h1', 'h2', 'lost', 'late'].map((name) => lab.host(name)) as [
-      ...[LabHost, LabHost, LabHost, LabHost]
-    ]
-    for (const host of [h1, lost]) host.program = release.program
-    await h1.violin('init', '--name', 'h1')
-    writeFileSync(join(h1.folder, 'settings.json'), JSON.stringify(settings))
-    await addImage(release, h1.folder)
-    await h1.startDaemon()
-    const token = await lab.invite(3)
-    const joining = ['join', '-', '--name', 'h2', '--announce', h2.address]
-    succeeded(await h2.runViolin(joining, { input: token }))
-    await h2.startDaemon()
-    await joinMesh(lost, token)
-    await until(
-      'all hosts',
-      () => h1.json('hosts') as Promise<HostRow[]>,
-      (rows) => rows.filter(({ state }) => state === 'alive').length === 3
-    )
-    await lost.stopDaemon()
-    await h1.violin('revoke', 'lost', '--yes')
-    await apply(h1, topology)
-    await h1.violin('offer', 'net/lan1', '--to', 'h2')
-    await h2.violin('attach', 'net/lan1', '--vhost', 'guest', '--driver', 'netns')
-    await inside(h1, 'net/a', 'touch', '/tmp/mark')
-    await h1.violin('wait', 'net', '--for', 'running')
-    const before = await contentOf(h1)
-    const first = (await show(h1, 'net')).version
+test(`hosts that are upgraded from ${oldestPeer}, go back and are upgraded again keep all data and machines`, async () => {
+  using release = unpackRelease(oldestPeer)
+  const today = violinProgram()
+  await using lab = await Lab.create(['h1', 'h2', 'lost', 'late'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2, lost, late] = ['h1', 'h2', 'lost', 'late'].map((name) => lab.host(name)) as [
+    ...[LabHost, LabHost, LabHost, LabHost]
+  ]
+  for (const host of [h1, lost]) host.program = release.program
+  await h1.violin('init', '--name', 'h1')
+  writeFileSync(join(h1.folder, 'settings.json'), JSON.stringify(settings))
+  await addImage(release, h1.folder)
+  await h1.startDaemon()
+  const token = await lab.invite(3)
+  const joining = ['join', '-', '--name', 'h2', '--announce', h2.address]
+  succeeded(await h2.runViolin(joining, { input: token }))
+  await h2.startDaemon()
+  await joinMesh(lost, token)
+  await until(
+    'all hosts',
+    () => h1.json('hosts') as Promise<HostRow[]>,
+    (rows) => rows.filter(({ state }) => state === 'alive').length === 3
+  )
+  await lost.stopDaemon()
+  await h1.violin('revoke', 'lost', '--yes')
+  await apply(h1, topology)
+  await h1.violin('offer', 'net/lan1', '--to', 'h2')
+  await h2.violin('attach', 'net/lan1', '--vhost', 'guest', '--driver', 'netns')
+  await inside(h1, 'net/a', 'touch', '/tmp/mark')
+  await h1.violin('wait', 'net', '--for', 'running')
+  const before = await contentOf(h1)
+  const first = (await show(h1, 'net')).version
 
-    for (const programs of [
-      [today, release.program],
-      [release.program, today],
-      [today, today]
-    ] as const) {
-      for (const [index, host] of [h1, h2].entries()) {
-        await host.stopDaemon()
-        host.program = programs[index] as string
-        await host.startDaemon()
-      }
-      await until(
-        `the same as ${JSON.stringify(before)}`,
-        () => contentOf(h1),
-        (now) => isDeepStrictEqual(now, before)
-      )
-      await inside(h1, 'net/a', 'ping', '-c', '2', '10.0.0.2')
-      await inside(h1, 'net/a', 'cat', '/tmp/mark')
+  for (const programs of [
+    [today, release.program],
+    [release.program, today],
+    [today, today]
+  ] as const) {
+    for (const [index, host] of [h1, h2].entries()) {
+      await host.stopDaemon()
+      host.program = programs[index] as string
+      await host.startDaemon()
     }
-    // Only a record that would expire is signed again.
-    assert.equal((await show(h1, 'net')).version, version < '0.3.0' ? first + 1 : first)
-    await joinMesh(late, token)
-    await h1.violin('link', 'set', 'net/a:eth0', '--delay', '1ms')
-    await h1.violin('delete', 'net', '--yes')
-  })
-
-test('release 0.3.0 does not start with `mdns`, which it would disobey, and starts once that is unset', async () => {
-  using release = unpackRelease('0.3.0')
-  await using lab = await Lab.create([{ name: 'h1', delayMs: nearMs }])
-  const host = lab.host('h1')
-  await host.violin('init', '--name', 'h1')
-  await host.violin('settings', 'set', 'mdns', 'false')
-  await host.startDaemon()
-  await host.stopDaemon()
-  host.program = release.program
-  await assert.rejects(host.startDaemon(), /settings\.json is not valid: unknown setting mdns/)
-  host.program = violinProgram()
-  await host.violin('settings', 'unset', 'mdns')
-  host.program = release.program
-  await host.startDaemon()
+    await until(
+      `the same as ${JSON.stringify(before)}`,
+      () => contentOf(h1),
+      (now) => isDeepStrictEqual(now, before)
+    )
+    await inside(h1, 'net/a', 'ping', '-c', '2', '10.0.0.2')
+    await inside(h1, 'net/a', 'cat', '/tmp/mark')
+  }
+  assert.equal((await show(h1, 'net')).version, first)
+  await joinMesh(late, token)
+  await h1.violin('link', 'set', 'net/a:eth0', '--delay', '1ms')
+  await h1.violin('delete', 'net', '--yes')
 })

@@ -1,6 +1,7 @@
-/** Ten hosts of release 0.2.0 are upgraded one after the other, as docs/guides/upgrade.md describes. */
+/** Ten hosts of the previous release are upgraded one after the other, as docs/guides/upgrade.md describes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, until } from '../e2e/world.ts'
@@ -15,7 +16,7 @@ hosts: { a: { lan: lan1, on: h1, ip: 10.0.0.1 }, b: { lan: lan1, on: h10, ip: 10
 `
 
 test('an upgrade of ten hosts, one after the other, loses no frame', async () => {
-  using release = unpackRelease('0.2.0')
+  using release = unpackRelease(oldestPeer)
   await using lab = await Lab.create(names.map((name) => ({ name, delayMs: nearMs })))
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
