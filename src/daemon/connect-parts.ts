@@ -110,7 +110,7 @@ export function connectParts(
     reachability: new Reachability({ mesh, peers, ip: host.identity.ports.ip }),
     departure,
     ...createJoining({ ...open, ...plane, ...networks, mesh, departure }, cleanup),
-    sessions: new Sessions(host, records, slices, mesh, () => settings.limits, { ...plane, records })
+    sessions: new Sessions(host, records, slices, mesh, () => settings.limits)
   }
 }
 

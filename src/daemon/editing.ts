@@ -73,7 +73,7 @@ export function createEditing(
   )
   const copies = cleanup.adopt(new SharedCopies({ ...needs, violins, changes }), (one) => one.close())
   const leftovers = new Leftovers({ ...needs, violins, changes })
-  const entityChanges = new EntityChanges({ images, host, peers, violins, changes, statuses, waiting })
+  const entityChanges = new EntityChanges({ images, peers, violins, changes, statuses, waiting })
   return {
     changes,
     topologies: new Topologies({ ...needs, violins, statuses, waiting, kernels }, changes),

@@ -102,8 +102,7 @@ async function readViolin(
   name: string
 ): Promise<ViolinMetrics> {
   const slice = slices.get(id)
-  const counters =
-    slice?.supports('counters') === true ? await slice.call('counters', {}).catch(() => null) : null
+  const counters = slice === null ? null : await slice.call('counters', {}).catch(() => null)
   const running = reconciler.violins.get(id)
   // An election that has never had a vSwitch has not reported yet.
   const switches = (running?.part?.lans ?? []).map(

@@ -51,23 +51,20 @@ export interface SliceStart {
    * addresses in each key share.
    */
   readonly candidates: KeyShare['candidates']
-  /** Folder of the daemon's socket for descriptors; absent: a daemon of an older release, without root. */
-  readonly daemon?: string
-  /**
-   * Folder with the changed files of machines that move here, by the entity's name (copies/archive.ts). Absent:
-   * a daemon of an older release.
-   */
-  readonly moved?: string
-  /** Folder with the stored files of each entity, as ENTITY/HASH. Absent: a daemon of an older release. */
-  readonly contents?: string
-  /** Folder with the files of machines with `keep:`, by `keptName`. Absent: a daemon of an older release. */
+  /** Folder of the daemon's socket for descriptors. */
+  readonly daemon: string
+  /** Folder with the changed files of machines that move here, by the entity's name (copies/archive.ts). */
+  readonly moved: string
+  /** Folder with the stored files of each entity, as ENTITY/HASH. */
+  readonly contents: string
+  /** Folder with the files of machines with `keep:`, by `keptName`. Absent: the slice runs no such machines. */
   readonly kept?: string
   /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH/root`. */
   readonly images: string
-  /** With `kvm`, the jail gets that device with its first `qemu` machine. Absent: a daemon of an older release. */
-  readonly acceleration?: Acceleration
-  /** Whether `netns` machines may use the flow cache. Absent: a daemon of an older release. */
-  readonly hasFlowCache?: boolean
+  /** With `kvm`, the jail gets that device with its first `qemu` machine. */
+  readonly acceleration: Acceleration
+  /** Whether `netns` machines may use the flow cache. */
+  readonly hasFlowCache: boolean
   /** Present if the slice has no jail. It then starts as its daemon's user, and becomes `user` unless that is null. */
   readonly withoutJail?: { readonly user: number | null }
 }
@@ -80,10 +77,7 @@ export interface ThreadSockets {
   readonly own?: number
 }
 
-/**
- * In a request for a TAP, this name stands for the /sys of the namespace (syscalls/jails/enter.ts). No interface can have it, so
- * a daemon of an older release refuses the request.
- */
+/** In a request for a TAP, this name stands for the /sys of the namespace (syscalls/jails/enter.ts). No interface can have it. */
 export const sysfsRequest = '/sys'
 
 /**
@@ -151,10 +145,7 @@ export interface SliceSpec {
 }
 
 interface Uplinks {
-  /**
-   * Indexes of the interfaces that all trunks try while the default route fails; absent: unchanged. Slices before release
-   * 0.4.0 ignore them.
-   */
+  /** Indexes of the interfaces that all trunks try while the default route fails; absent: unchanged. */
   readonly backupUplinks?: readonly number[]
 }
 
@@ -180,7 +171,6 @@ export interface SliceMethods {
   /** Sets the desired state. Replies when the links have their conditions; events report the progress. */
   configure: [SliceSpec, Record<string, never>]
   status: [Record<string, never>, SliceStatus]
-  /** Needs the capability `counters`. */
   counters: [Record<string, never>, SliceCounters]
   /**
    * Creates this side's key share of a new session with `peer`. The key share expires after 30 s without `trunkJoin`. `answers`
@@ -203,22 +193,19 @@ export interface SliceMethods {
   ]
   /**
    * Extends the session with `peer` to `authForMs` from now; 0 ends the session. The daemon has checked the peer's
-   * membership before. Also adds `paths` to the peer; slices of release 0.1.0 ignore them.
+   * membership before. Also adds `paths` to the peer.
    */
   trunkRenew: [
     { readonly peer: HostId; readonly authForMs: number; readonly paths?: readonly TrunkPath[] } & Uplinks,
     Record<string, never>
   ]
-  /**
-   * Measures the rate of the path to `peer`; statuses contain it after three seconds. Needs the capability
-   * `measureRate`.
-   */
+  /** Measures the rate of the path to `peer`; statuses contain it after three seconds. */
   measureRate: [{ readonly peer: HostId }, Record<string, never>]
-  /** Sends a datagram to the daemon of `peer`, unless the trunk is down. Needs the capability `trunkStreams`. */
+  /** Sends a datagram to the daemon of `peer`, unless the trunk is down. */
   sendDatagram: [{ readonly peer: HostId; readonly datagram: Uint8Array }, Record<string, never>]
-  /** Asks for shortcuts to these hosts, as frames to them would. Needs the capability `shortcuts`. */
+  /** Asks for shortcuts to these hosts, as frames to them would. */
   tryShortcuts: [{ readonly peers: readonly HostId[] }, Record<string, never>]
-  /** Sends frames from a local port to another one until a reply arrives, or `peer` refuses them. Needs the capability `pingFrames`. */
+  /** Sends frames from a local port to another one until a reply arrives, or `peer` refuses them. */
   ping: [PingRoute & { readonly timeoutMs: number; readonly peer?: HostId }, PingOutcome]
   /** Hands the vSwitch of `lan` over to `to`, or to the next candidate. Replies when the new term is active. */
   handoff: [
@@ -228,7 +215,6 @@ export interface SliceMethods {
   /**
    * Answers the event `tap-wanted`: the daemon has sent the TAP's descriptor to `fd.sock`, in a datagram with the text
    * `tap VIOLIN ENTITY NIC`. For a door with a lease, `lease VIOLIN ENTITY NIC` with a pipe comes first (tap-leases.ts).
-   * Slices before release 0.3.0 close the pipe.
    */
   tapReady: [{ readonly entity: string; readonly nic: string }, Record<string, never>]
   /** Answers `tap-wanted` with an error. The entity then fails with this error. */
@@ -238,10 +224,10 @@ export interface SliceMethods {
   ]
   /**
    * Runs a step of a checkpoint or a rollback, and renews the lease of its hold. The daemon repeats the request until the
-   * step is done. Needs the capability `checkpoints`.
+   * step is done.
    */
   hold: [{ readonly id: string; readonly step: HoldStep }, { readonly isDone: boolean }]
-  /** Continues a machine whose move has failed, if it still has this freeze. Needs the capability `treeCopies`. */
+  /** Continues a machine whose move has failed, if it still has this freeze. */
   thaw: [{ readonly entity: string; readonly freeze: string }, Record<string, never>]
   /** Shuts down all entities, then the slice. */
   stop: [Record<string, never>, Record<string, never>]

@@ -94,12 +94,12 @@ export class Slice {
     this.#tapRequests = new TapRequests({
       violin: start.violin,
       folder: start.folder,
-      daemon: start.daemon ?? null,
+      daemon: start.daemon,
       onLease: (entity, fd) => this.#tapLeases.add(entity, fd),
       emit: (event) => this.#control.emit(event)
     })
     this.#veths = new Veths({
-      isEnabled: start.hasFlowCache === true,
+      isEnabled: start.hasFlowCache,
       threads: this.#sockets.length,
       tap: (request) => this.#tapRequests.request(request),
       log: parts.log
@@ -201,9 +201,9 @@ export class Slice {
       folder: join(start.folder, sliceFiles.entities),
       images: start.images,
       acceleration: start.acceleration,
-      moved: start.moved ?? null,
+      moved: start.moved,
       kept: start.kept ?? null,
-      contents: start.contents ?? '',
+      contents: start.contents,
       shared: new SharedFolders(start.kept ?? join(start.folder, sliceFiles.shared)),
       machines,
       log,
@@ -406,10 +406,7 @@ export class Slice {
     })
     return {
       contract: contractVersion,
-      ...sliceFlags([
-        ...(this.#parts.start.kept === undefined ? (['keptFiles', 'checkpoints'] as const) : []),
-        ...(this.#parts.start.contents === undefined ? (['storedFiles'] as const) : [])
-      ]),
+      ...sliceFlags(this.#parts.start.kept === undefined ? ['keptFiles', 'checkpoints'] : []),
       pid: process.pid,
       version: this.#spec?.version ?? 0,
       port: boundPort(this.#parts.start.socket),

@@ -8,7 +8,6 @@ import type { DeepReadonly } from '#core/base/fields.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { maxHistoryRuns, runIdPattern } from '#core/files/file-history.ts'
-import { sliceCapabilities, type SliceFlags } from '#core/spec/capabilities.ts'
 import { linkDirections } from '#core/spec/link.ts'
 import { maxThreads } from '#core/spec/words.ts'
 import { maxHostNics, maxWarnings } from '#core/spec/limits.ts'
@@ -45,7 +44,7 @@ const entityRun = z.object({
   origin: fileHistory.nullable(),
   /** The kept files that it uses; absent: none. */
   keptSince: count.exactOptional(),
-  /** That archive was one instant of the whole tree; absent: release 0.3.0 has packed it, or there was none. */
+  /** That archive was one instant of the whole tree. Without this, a daemon of release 0.4.0 looks for later changes. */
   isFromTree: z.literal(true).exactOptional(),
   /** It is frozen, because a host has got its copy for a move. */
   freeze: z.object({ id: runId, movesTo: hostId }).exactOptional()
@@ -77,11 +76,11 @@ export const entityStatus = z.object({
   canEnter: z.literal(true).exactOptional(),
   /** Its first process, in the slice's PID namespace; absent: its memory cannot be saved. */
   firstProcess: z.int().positive().exactOptional(),
-  /** Absent: it has no machine now, or the slice is of an older release. Other hosts do not get it. */
+  /** Absent: it has no machine now. Other hosts do not get it. */
   run: entityRun.exactOptional(),
   /** It has continued with the memory of a checkpoint; absent: it has booted. */
   isRestored: z.literal(true).exactOptional(),
-  /** Its machine has not finished a change, live or by a restart; absent: it has, or the slice is of an older release. */
+  /** Its machine has not finished a change, live or by a restart; absent: it has. */
   isChanging: z.literal(true).exactOptional(),
   bootMs: z.number().nullable(),
   /** Problems of an entity that runs, one line each; absent: none. */
@@ -200,16 +199,13 @@ export const sliceCounters = z.object({
   trunks: trunkStatuses,
   /** Processor time of each forwarding thread since its start; absent: a slice of an older release. */
   threadsCpuMs: z.array(count).max(maxThreads).exactOptional(),
-  /** Absent: unknown, as for a slice of release 0.3.0. */
+  /** Absent: no thread has reported yet. */
   timing: z.object({ total: timing, recent: timing }).exactOptional()
 })
 
-const flags = Object.values(sliceCapabilities).map(({ flag }) => [flag, z.literal(true).exactOptional()])
-
-export type SliceStatus = Infer<typeof sliceStatus> & SliceFlags
+export type SliceStatus = Infer<typeof sliceStatus>
 export const sliceStatus = z.object({
   contract: count,
-  ...(Object.fromEntries(flags) as object),
   /** Process id in the slice's own PID namespace. */
   pid: count,
   version: count,
@@ -219,7 +215,7 @@ export const sliceStatus = z.object({
   entities: z.array(entityStatus).max(maxRows),
   switches: z.array(switchStatus).max(maxRows),
   trunks: trunkStatuses,
-  /** Absent: a slice of release 0.1.0, or the forwarder did not answer in time. */
+  /** Absent: the forwarder did not answer in time. */
   drops: dropStatuses.exactOptional()
 })
 
@@ -228,7 +224,7 @@ export type SliceEvent = Infer<typeof sliceEvent>
 export const sliceEvent = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('entity'), entity: entityStatus }),
   z.object({ kind: z.literal('switch'), status: switchStatus }),
-  // `direct`: no third host and no daemon forwards the datagrams; absent: a slice of release 0.1.0.
+  // `direct`: no third host and no daemon forwards the datagrams.
   z.object({ kind: z.literal('trunk'), peer: hostId, up: z.boolean(), direct: z.boolean().exactOptional() }),
   // The slice needs a new session with a peer.
   z.object({ kind: z.literal('trunk-wanted'), peer: hostId }),
@@ -246,7 +242,7 @@ export const sliceEvent = z.discriminatedUnion('kind', [
     nic: word,
     mac: word,
     mtu: count,
-    /** Whether its frames have offloads; absent: a slice of an older release, which accepts none. */
+    /** Whether its frames have offloads; absent: they have none. */
     offload: z.boolean().exactOptional()
   })
 ])

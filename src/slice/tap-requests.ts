@@ -18,8 +18,8 @@ export interface TapRequestsOptions {
   readonly violin: ViolinId
   /** The slice's folder. */
   readonly folder: string
-  /** The daemon's folder; null: no daemon provides TAPs. */
-  readonly daemon: string | null
+  /** The daemon's folder. */
+  readonly daemon: string
   readonly emit: (event: SliceEvent) => void
   /** Receives the pipe of a door's lease, and owns its descriptor. */
   readonly onLease: (entity: string, fd: number) => void
@@ -51,15 +51,9 @@ export class TapRequests {
     this.#socket = bindDescriptorSocket(join(options.folder, sliceFiles.descriptors))
   }
 
-  /** Requests a TAP. Throws ViolinError: the daemon's refusal, `timeout` or `needs-root`. */
+  /** Requests a TAP. Throws ViolinError: the daemon's refusal, or `timeout`. */
   async request(request: TapRequest): Promise<number> {
     const { entity, nic } = request
-    if (this.#options.daemon === null)
-      throw new ViolinError(
-        'needs-root',
-        `${entity} needs a TAP, but an earlier release has started its VIOLIN on this host without root`,
-        'use `driver: uml`, or run `violin down`, then `violin up`'
-      )
     const { promise, resolve, reject } = Promise.withResolvers<number>()
     const key = keyOf(entity, nic)
     const timer = setTimeout(() => {
@@ -125,7 +119,6 @@ export class TapRequests {
 
   #send(pending: PendingTap): void {
     const { violin, daemon, emit } = this.#options
-    if (daemon === null) return
     const { entity, nic, mac, mtu, offload = true, namespaceFd } = pending
     try {
       const path = join(daemon, sliceFiles.descriptors)

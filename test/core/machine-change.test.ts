@@ -68,12 +68,6 @@ test('text that another release generates for the same services restarts nothing
   )
 })
 
-test('a rollback to a daemon of release 0.1.0 restarts nothing', () => {
-  const { services: _services, generated: _generated, ...old } = { ...runs, start: 'old', retold: [frr.path] }
-  assert.ok(needsSameMachine(runs, old) && needsSameMachine(old, runs))
-  assert.ok(!needsSameMachine(runs, { ...old, memoryMiB: runs.memoryMiB + 1 }))
-})
-
 test('fields of a later release restart nothing', () => {
   const later = { claim: 2, priority: 5 }
   assert.equal(effectOf(later), 'none')

@@ -68,7 +68,7 @@ class Host implements Disposable {
     }
     const slice = {
       violin,
-      supports: () => false,
+      hasTrunkTo: () => false,
       call: async (method: 'status' | 'trunkJoin' | 'trunkRenew', joined: Joined) => {
         if (method === 'trunkJoin') this.joined.push({ peer: joined.peer, half: joined.half })
         return { trunks: this.joined.map(({ peer }) => ({ peer })) }
@@ -95,6 +95,7 @@ class Host implements Disposable {
       records: {
         view,
         membership: { revokedAmong: () => [] },
+        excludedAmong: () => [],
         now: Date.now()
       } as unknown as Records,
       slices: { get: () => slice, all: () => [slice] } as unknown as Slices,

@@ -103,11 +103,9 @@ export class FakeSlices {
   #slice(violin: ViolinId): unknown {
     return {
       violin,
-      supports: (capability: string) =>
-        capability === 'counters' || (capability === 'storedFiles' && this.contentsFolder !== null),
       movedFolder: '/nonexistent',
       contentsFolder: this.contentsFolder ?? '/nonexistent',
-      // As a machine of an older release, whose files do not move.
+      // As a machine that cannot tell which files have changed.
       session: (): Promise<Duplex> => {
         const exit = encodeSessionFrame(sessionFrameType.exit, Uint8Array.of(0, 0, 0, 3))
         return Promise.resolve(Duplex.from([exit]))

@@ -18,7 +18,15 @@ test('the status of a slice has a change of the vSwitch that happens during the 
   await using cleanUp = new AsyncDisposableStack()
   const folder = cleanUp.use(mkdtempDisposableSync(join(tmpdir(), 'violin-status-'))).path
   const slice = new Slice({
-    start: { violin, self, folder, images: folder, socket: openUdp(0, 0).fd, candidates: [] },
+    start: {
+      violin,
+      self,
+      folder,
+      images: folder,
+      socket: openUdp(0, 0).fd,
+      candidates: [],
+      ...{ daemon: '', moved: '', contents: '', acceleration: 'tcg', hasFlowCache: false }
+    },
     machines: {},
     program: new URL('./scripted-worker.ts', import.meta.url),
     log: createLog(ignore, false),

@@ -34,10 +34,8 @@ export interface SessionRequest {
   readonly argv: readonly string[]
   /** Starts a terminal of this size, which combines stdout and stderr. */
   readonly terminal?: { readonly rows: number; readonly columns: number }
-  /** For release 0.3.0: the program packs the changed files. A machine with a disk image sends its overlay instead. */
+  /** The program packs the changed files for an older host. Only a daemon of release 0.4.0 asks for that. */
   readonly changedFiles?: true
-  /** The overlay is for a move, and the new host accepts this size. Absent: it is for a copy. */
-  readonly diskRoomMiB?: number
 }
 
 /**

@@ -31,7 +31,6 @@ export interface SpecRequest {
   readonly needs: ReadonlyMap<string, ImageNeeds>
   readonly programs: Programs
   readonly stranded: ReadonlyMap<string, HostId>
-  readonly inOlderSlices: ReadonlySet<string>
   /** The hosts of the VIOLIN that have left the mesh or are lost. */
   readonly gone: ReadonlySet<HostId>
   /** The state of the host with the kept files, by the name of each current entity. */
@@ -68,7 +67,7 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
   const resolved = resolveTopology(wanted, placement, former, request.images)
   const loaded = withBoundDns(withBoundAccess(resolved, former), former)
-  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf, request.inOlderSlices)
+  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf)
   // A machine that restarts anyway gets the current values.
   const started = startedBy(changes)
   const staying = inherited.filter(({ entity }) => !started.has(entity.name))

@@ -8,13 +8,7 @@ import { isDeepEqual } from '../spec/equality.ts'
 import { inherits, type Spec, type SpecEntity, type SpecLan, withoutLinkSettings } from '../spec/spec.ts'
 import type { WordTable } from '../spec/word-types.ts'
 import { entityWords, lanWords, violinWords } from '../spec/words.ts'
-import {
-  hasNewMtu,
-  isLiveChange,
-  type MachineSpec,
-  restartCauses,
-  restartsInOlderSlice
-} from '../run/machine-change.ts'
+import { hasNewMtu, isLiveChange, type MachineSpec, restartCauses } from '../run/machine-change.ts'
 import { machineSpecOf } from '../run/reconcile.ts'
 import { lostSharedPaths } from '../run/shared-folders.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
@@ -31,7 +25,7 @@ export interface Change {
   readonly keptFiles?: 'kept' | 'deleted'
 }
 
-/** `gone`: it is no longer a member. `older`: its release has no trash. */
+/** `gone`: it is no longer a member. `older`: it is an older host, which may have no trash. */
 export type Keeper = 'member' | 'older' | 'gone'
 
 /** Part of the reason of a change whose host has no trash. */
@@ -43,16 +37,14 @@ const maxNamed = 3
 /**
  * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
  * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
- * `keeperOf` describes the host with its kept files. `inOlderSlices`: the entities that a slice of
- * release 0.2.0 runs.
+ * `keeperOf` describes the host with its kept files.
  */
 export function planChanges(
   before: Spec | null,
   after: Spec,
   placement: Placement,
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null,
-  keeperOf: (entity: SpecEntity) => Keeper = () => 'member',
-  inOlderSlices: ReadonlySet<string> = new Set()
+  keeperOf: (entity: SpecEntity) => Keeper = () => 'member'
 ): Change[] {
   const changes = violinChanges(before, after)
   for (const lan of after.lans)
@@ -66,13 +58,7 @@ export function planChanges(
     else {
       const machines = [machineSpecOf(before, former, noMac), machineSpecOf(after, entity, noMac)] as const
       const values = isDeepEqual(former, entity) ? {} : { values: entityValueChanges(former, entity) }
-      const change = entityChange(
-        [former, entity],
-        machines,
-        placed,
-        runnerOf(former),
-        inOlderSlices.has(entity.name)
-      )
+      const change = entityChange([former, entity], machines, placed, runnerOf(former))
       const withFiles = withKeptFiles({ ...base, ...change, ...values }, former, entity, keeperOf)
       const step = withSharedLosses(withFiles, former, entity, runnerOf(former))
       changes.push(
@@ -150,16 +136,14 @@ function withSharedLosses(
 }
 
 /** Returns a warning for each machine that an edit without a plan restarts, such as `violin nic add`. */
-export function restartWarnings(before: Spec, after: Spec, inOlderSlices: ReadonlySet<string>): string[] {
+export function restartWarnings(before: Spec, after: Spec): string[] {
   const placement = { entities: new Map(), lans: new Map() }
-  return planChanges(before, after, placement, undefined, undefined, inOlderSlices).flatMap(
-    ({ kind, name, why }) => {
-      const entity = kind === 'restart' ? findByName(after.entities, name) : undefined
-      if (entity === undefined || !isMachine(entity) || entity.stopped === true) return []
-      const isSaved = entity.keptSince !== undefined || entity.snapshotSeconds !== undefined
-      return [`${name} restarts${isSaved ? '' : ' and loses its files'}: ${why}`]
-    }
-  )
+  return planChanges(before, after, placement).flatMap(({ kind, name, why }) => {
+    const entity = kind === 'restart' ? findByName(after.entities, name) : undefined
+    if (entity === undefined || !isMachine(entity) || entity.stopped === true) return []
+    const isSaved = entity.keptSince !== undefined || entity.snapshotSeconds !== undefined
+    return [`${name} restarts${isSaved ? '' : ' and loses its files'}: ${why}`]
+  })
 }
 
 /** Returns the entities that get a new machine. */
@@ -222,8 +206,7 @@ function entityChange(
   [before, after]: readonly [SpecEntity, SpecEntity],
   [running, desired]: readonly [MachineSpec, MachineSpec],
   { why, away = false }: { readonly why: string; readonly away?: boolean },
-  runner: HostId | null,
-  isInOlderSlice: boolean
+  runner: HostId | null
 ): Pick<Change, 'kind' | 'why'> {
   const leavesHost = runner !== null && !after.hosts.includes(runner)
   if (leavesHost) {
@@ -243,8 +226,6 @@ function entityChange(
   if (hasNewMtu(running.nics, desired.nics)) return { kind: 'restart', why: 'the MTU of a vNIC changed' }
   if (causes.includes('nics')) return { kind: 'restart', why: 'its scripts must configure a changed vNIC' }
   if (causes.length > 0) return { kind: 'restart', why: 'its services changed' }
-  if (isInOlderSlice && restartsInOlderSlice(running, desired))
-    return { kind: 'restart', why: 'an older release runs it, and cannot add or remove a vNIC with `mtu:`' }
   if (!isDeepEqual(before, after)) return { kind: 'change', why: changed }
   if (isLiveChange(running, desired))
     return { kind: 'change', why: 'configuration of its running services changed' }

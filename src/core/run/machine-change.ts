@@ -13,9 +13,9 @@ import { type EntityWords, entityWords } from '../spec/words.ts'
 export interface MachineSpec extends SpecEntity {
   /** Shell script that starts its services, after its network and files are set up; absent: none. */
   readonly start?: string
-  /** Paths of the `files` that the daemon generated from the topology; absent: none, or a daemon of release 0.1.0. */
+  /** Paths of the `files` that the daemon generated from the topology; absent: none. */
   readonly generated?: readonly string[]
-  /** The services that the topology requests (`Services.services`); absent: a daemon of release 0.1.0. */
+  /** The services that the topology requests (`Services.services`); absent: none. */
   readonly services?: readonly string[]
 }
 
@@ -69,7 +69,7 @@ const restartFields: readonly (keyof MachineSpec)[] = [
  * and `nics` for {@link restartsForNics}.
  */
 export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyof MachineSpec)[] {
-  const [a, b] = comparable(running, desired)
+  const [a, b] = [comparable(running), comparable(desired)]
   const changed = restartFields.filter((field) => !isDeepEqual(a[field], b[field]))
   if (!isDeepEqual(ownFiles(a), ownFiles(b))) changed.push('files')
   if (restartsForNics(a.nics, b)) changed.push('nics')
@@ -101,11 +101,6 @@ export function hasNewMtu(before: readonly NicSettings[], after: readonly NicSet
   return after.some((nic) => before.some((former) => isSameNic(former, nic) && former.mtu !== nic.mtu))
 }
 
-/** Returns whether a slice of release 0.2.0 restarts the machine for its services, which include each vNIC with an MTU. */
-export function restartsInOlderSlice(running: MachineSpec, desired: MachineSpec): boolean {
-  return !isDeepEqual(running.services, desired.services)
-}
-
 /**
  * Returns the values whose change restarts the machine, apart from {@link restartsForNics}. A word that a later release adds
  * does not change them.
@@ -130,25 +125,12 @@ export function isLiveChange(running: MachineSpec, desired: MachineSpec): boolea
 }
 
 function hasSameLivePart(one: MachineSpec, other: MachineSpec): boolean {
-  const [a, b] = comparable(one, other)
-  return isDeepEqual(livePart(a), livePart(b))
+  return isDeepEqual(livePart(one), livePart(other))
 }
 
-/**
- * A daemon of release 0.1.0 sends neither `services` nor `generated`. Machines must keep running after a rollback to
- * that release. So services are not compared then, and the list of generated files on one side is used for both.
- */
-function comparable(a: MachineSpec, b: MachineSpec): readonly [MachineSpec, MachineSpec] {
-  if (a.services !== undefined && b.services !== undefined)
-    return [
-      { ...a, services: servicesWithoutMtus(a) },
-      { ...b, services: servicesWithoutMtus(b) }
-    ]
-  const common = { services: [], generated: a.generated ?? b.generated ?? [] }
-  return [
-    { ...a, ...common },
-    { ...b, ...common }
-  ]
+/** Leaves out the MTUs, because a running machine can gain and lose a vNIC with an MTU. */
+function comparable(machine: MachineSpec): MachineSpec {
+  return { ...machine, services: servicesWithoutMtus(machine) }
 }
 
 /** The live part: vNICs, routes, the limit of programs, and the generated files that services read again. */

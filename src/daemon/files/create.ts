@@ -1,6 +1,7 @@
 /** Creates the parts that keep, copy and move the files of machines. */
 import { join } from 'node:path'
-import type { HostId } from '#core/base/ids.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { imageFolder } from '../local/build.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { CheckpointSteps } from './checkpoints/steps.ts'
@@ -13,7 +14,6 @@ import { KeptStore } from './kept-store.ts'
 import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
-import { PackedMoves } from './release-0.3/packed-moves.ts'
 import { openSharedNotes, SharedFiles } from './shared-files.ts'
 import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
@@ -34,7 +34,8 @@ interface Runtime {
   isLost(host: HostId): boolean
   claimOf: KeptHandoverParts['claimOf']
   runsHere: SnapshotsParts['runsHere']
-  entitiesOf: MachineFilesParts['entitiesOf']
+  /** Returns the entities with which the slice is configured. */
+  entitiesOf: (violin: ViolinId) => readonly SpecEntity[]
   isUnused: KeptHandoverParts['isUnused']
   freezeOf: FrozenMachinesParts['freezeOf']
   /** Returns whether this daemon has adopted the running slices. */
@@ -43,7 +44,6 @@ interface Runtime {
 }
 
 export interface Files {
-  readonly packedMoves: PackedMoves
   readonly movedFiles: MovedFiles
   readonly frozenMachines: FrozenMachines
   readonly sentFiles: SentFiles
@@ -70,8 +70,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
     isConnected: (one: HostId): boolean => mesh.isMember(one)
   }
-  const packedMoves = new PackedMoves()
-  const files = new MachineFiles({ ...common, dir, packedMoves, entitiesOf })
+  const files = new MachineFiles({ ...common, dir })
   const snapshots = cleanup.adopt(
     new Snapshots({
       ...common,
@@ -121,5 +120,5 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
   const stores = { keptFiles, sharedFiles, checkpoints, replacedEdits: new ReplacedEdits(common) }
   const trashRequests = new TrashRequests({ ...common, ...stores })
-  return { ...stores, packedMoves, movedFiles, frozenMachines, sentFiles, checkpointSteps, trashRequests }
+  return { ...stores, movedFiles, frozenMachines, sentFiles, checkpointSteps, trashRequests }
 }

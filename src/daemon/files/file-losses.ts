@@ -118,11 +118,6 @@ export class FileLosses {
     return last !== undefined && last.isStarting !== true
   }
 
-  /** Returns whether {@link started} has handled a run. */
-  knowsRun(violin: ViolinId, entity: string, { id }: EntityRun): boolean {
-    return this.#ownRun(violin, entity)?.id === id
-  }
-
   /** Returns whether the record lets a machine run on this host. */
   mayStartHere(violin: ViolinId, name: string): boolean {
     const { records, self } = this.#parts

@@ -113,13 +113,10 @@ export class KeptFiles {
   /** Returns why an entity must not run here now, even if it does; null: it may. Starts to get its files. */
   waitsFor(violin: ViolinView, entity: SliceEntity, isStarted: boolean): string | null {
     if (entity.keptSince === undefined) return null
-    const { store, handover, slices, nameOf } = this.#parts
+    const { store, handover, nameOf } = this.#parts
     const id = { violin: violin.id, entity: entity.name, since: entity.keptSince }
     const receiver = handover.receiverOf(id)
     if (receiver !== null) return `sends its files to ${nameOf(receiver)}`
-    const slice = slices.get(violin.id)
-    if (slice?.supports('keptFiles') === false)
-      return `an older release started ${violin.name} on this host, and cannot keep files; run \`violin down ${violin.name}\`, then \`violin up\``
     const rival = this.#duplicates.rivalOf(id, isStarted)
     if (rival !== undefined) return `waits for ${nameOf(rival.host)}, which may have newer files`
     if (store.has(id)) return this.#removals.has(keyOf(id)) ? 'prepares its files' : null
@@ -225,7 +222,7 @@ export class KeptFiles {
     const { self, mesh, records, isConnected } = this.#parts
     if (await this.#reclaim(id, self)) return true
     for (const host of sharing === null ? [] : new Set([keptOn ?? self, ...hosts])) {
-      if (host === self || !isConnected(host) || !records.hasCapability(host, 'trash')) continue
+      if (host === self || !isConnected(host) || records.isOlderHost(host)) continue
       const signal = AbortSignal.timeout(askTimeoutMs)
       await records.sync.run(host, [id.violin], signal)
       if (await reclaimProtocol.ask(mesh, host, id, signal)) return true

@@ -21,10 +21,9 @@ import { sendOutput } from '#process/sessions/send-output.ts'
 import { firstLine } from '../local/first-line.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
-import { type KeptFormat, keptKindOf, treeFormat } from './kept-formats.ts'
+import { keptKindOf, treeFormat } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
-import { openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
-import { packedFormat } from './release-0.3/packed-formats.ts'
+import { olderFormatError, openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
 import type { SentFiles } from './sent-files.ts'
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
@@ -119,11 +118,12 @@ export class KeptHandover {
   /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */
   async fetch(from: HostId, id: KeptId, entity: SpecEntity, maxBytes: number): Promise<void> {
     const { mesh, store, records, claimOf } = this.#parts
+    // An older host would stop the machine, and then send another format.
+    if (records.isOlderHost(from)) throw olderFormatError('that host')
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
     const transfer = randomBytes(8).toString('hex')
-    const isTree = records.hasCapability(from, 'treeCopies')
-    const request = { ...id, transfer, claim: claimOf(id.violin, id.entity), isTree }
+    const request = { ...id, transfer, claim: claimOf(id.violin, id.entity), isTree: true }
     await store.inTurn(id, async () => {
       const stream = await openMachineStream(mesh, from, filesProtocol, request)
       try {
@@ -131,7 +131,9 @@ export class KeptHandover {
         await store.add(
           id,
           (entry) =>
-            formatOf(entity, isTree).unpack(entry, sessionOutput(stream, maxBytes), () => stream.write('\n')),
+            treeFormat(keptKindOf(entity)).unpack(entry, sessionOutput(stream, maxBytes), () =>
+              stream.write('\n')
+            ),
           note
         )
       } finally {
@@ -165,6 +167,7 @@ export class KeptHandover {
   ): Promise<void> {
     const { store, claimOf, isUnused, onChange, sentFiles } = this.#parts
     const entity = this.#assertMayRun(id, to)
+    if (!isTree) throw olderFormatError('the receiver')
     const hold = { to, transfer }
     const assertMoves = (): void => {
       if (!store.has(id) || claim <= claimOf(id.violin, id.entity))
@@ -187,7 +190,7 @@ export class KeptHandover {
       void (await firstLine(stream, AbortSignal.timeout(storeTimeoutMs)))
     try {
       assertMoves()
-      const copy = formatOf(entity, isTree).pack(store.entryOf(id), { stored, freeze })
+      const copy = treeFormat(keptKindOf(entity)).pack(store.entryOf(id), { stored, freeze })
       await sendOutput(stream, copy, sentFiles.begin(id.violin, id.entity))
       setTimeout(() => this.#endHold(id, hold), holdTimeoutMs).unref()
     } catch (error: unknown) {
@@ -229,8 +232,4 @@ export class KeptHandover {
     if (entity?.keptSince === since && entity.hosts.includes(host)) return entity
     throw new ViolinError('refused', `the record there does not list this host for ${name}`, 'it is retried')
   }
-}
-
-function formatOf(entity: SpecEntity, isTree: boolean): KeptFormat {
-  return (isTree ? treeFormat : packedFormat)(keptKindOf(entity))
 }

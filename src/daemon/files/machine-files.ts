@@ -4,7 +4,6 @@ import { splice } from '#api/splice.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { RunState } from '#core/records/format/bodies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
@@ -18,12 +17,12 @@ import {
   type MachineRequest,
   machineRequest,
   minRoomBytes,
+  olderFormatError,
   openMachineStream,
   type Room,
   serveMachineStream
 } from './machine-streams.ts'
-import { digestOfFiles, packFiles } from './release-0.3/pack-files.ts'
-import type { PackedMoves } from './release-0.3/packed-moves.ts'
+import { acceptsTreeUnasked } from './release-0.4/packed-requests.ts'
 import type { SentFiles } from './sent-files.ts'
 import type { Trash } from './trash.ts'
 
@@ -40,11 +39,8 @@ export interface MachineFilesParts {
   readonly dir: string
   /** Returns the most space for the files of one machine on its disk, MiB. */
   readonly limitMiB: () => number
-  readonly packedMoves: PackedMoves
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
-  /** Returns the entities with which the slice is configured. */
-  readonly entitiesOf: (violin: ViolinId) => readonly SpecEntity[]
 }
 
 export class MachineFiles {
@@ -62,13 +58,13 @@ export class MachineFiles {
     })
   }
 
-  /** Returns the other hosts that run an entity or prepare to, the highest claim first, without those of an old release. */
+  /** Returns the other hosts that run an entity or prepare to, the highest claim first. */
   otherHosts({ id }: ViolinView, entity: SpecEntity, isWanted: (host: HostId) => boolean): HostId[] {
-    const { records, self } = this.#parts
+    const { self } = this.#parts
     return (isMachine(entity) ? this.#activeRuns(id, entity.name) : [])
       .toSorted((a, b) => b.claim - a.claim)
       .map(({ host }) => host)
-      .filter((host) => host !== self && isWanted(host) && records.hasCapability(host, 'movedFiles'))
+      .filter((host) => host !== self && isWanted(host))
   }
 
   /** Returns whether an entity moves: two connected hosts run it or prepare to. */
@@ -81,20 +77,11 @@ export class MachineFiles {
 
   /** Returns whether the record of a host says that an entity runs there. */
   ranOn(host: HostId, violin: ViolinId, entity: string): boolean {
-    return this.#stateOn(host, violin, entity) === 'running'
+    const entities = this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? []
+    return findByName(entities, entity)?.state === 'running'
   }
 
-  /** Returns whether the record of a host says that an entity runs or boots there. */
-  hasMachine(host: HostId, violin: ViolinId, entity: string): boolean {
-    return this.ranOn(host, violin, entity) || this.#stateOn(host, violin, entity) === 'booting'
-  }
-
-  #stateOn(host: HostId, violin: ViolinId, entity: string): RunState | undefined {
-    return findByName(this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? [], entity)
-      ?.state
-  }
-
-  /** Returns the connected other host that runs an entity; null: there is none, or it has an old release. */
+  /** Returns the connected other host that runs an entity; null: there is none. */
   connectedHost(violin: ViolinView, entity: SpecEntity): HostId | null {
     return this.otherHosts(violin, entity, (host) => this.#parts.mesh.isMember(host))[0] ?? null
   }
@@ -104,36 +91,21 @@ export class MachineFiles {
     from: HostId,
     violin: ViolinId,
     entity: SpecEntity,
-    options: { readonly diskRoomMiB: number | undefined } | { readonly packedAt: number | null }
+    diskRoomMiB: number | undefined
   ): Promise<Duplex> {
-    const { mesh, records } = this.#parts
-    const startsWith = records.hasCapability(from, 'movedEdits') ? digestOfFiles(entity) : undefined
-    const tree = 'diskRoomMiB' in options && this.canUseTrees(violin, [from]) ? 'move' : undefined
-    return openMachineStream(mesh, from, protocol, {
+    return openMachineStream(this.#parts.mesh, from, protocol, {
       violin,
       entity: entity.name,
-      ...options,
-      startsWith,
-      tree
+      diskRoomMiB,
+      tree: 'move'
     })
   }
 
   /** Opens a session with a copy of the changed files of an entity on a host, which may be this one. Throws ViolinError. */
-  open(from: HostId, violin: ViolinId, { name, hosts }: SpecEntity): Promise<Duplex> {
+  open(from: HostId, violin: ViolinId, { name }: SpecEntity): Promise<Duplex> {
     const { mesh, self } = this.#parts
-    // Each of these hosts may have to start from the copy.
-    const tree = this.canUseTrees(violin, [from, ...hosts]) ? ({ tree: 'snapshot' } as const) : {}
-    const request = { violin, entity: name, ...tree }
+    const request = { violin, entity: name, tree: 'snapshot' } as const
     return from === self ? this.#copy(request, self) : openMachineStream(mesh, from, protocol, request)
-  }
-
-  /** Returns whether the slice here and these hosts have a release that copies whole trees. */
-  canUseTrees(violin: ViolinId, hosts: readonly HostId[]): boolean {
-    const { slices, records } = this.#parts
-    return (
-      slices.get(violin)?.supports('treeCopies') !== false &&
-      hosts.every((host) => !records.view.members.has(host) || records.hasCapability(host, 'treeCopies'))
-    )
   }
 
   /** Returns the space that this host has for an archive of a machine. The trash yields to it. */
@@ -159,16 +131,16 @@ export class MachineFiles {
   }
 
   /** Starts to copy a machine for a host that may run it. */
-  async #copy({ tree, ...request }: MachineRequest, to: HostId): Promise<Duplex> {
+  async #copy(request: MachineRequest, to: HostId): Promise<Duplex> {
     const { records, slices, specOf } = this.#parts
-    const { violin, entity: name, diskRoomMiB } = request
+    const { violin, entity: name, diskRoomMiB, tree } = request
     const view = records.view.violins.get(violin as ViolinId)
     const entity = findByName((view && specOf(view))?.entities ?? [], name)
     const slice = slices.get(violin as ViolinId)
-    const copiesTrees = slice?.supports('treeCopies') ?? null
-    if (entity === undefined || !entity.hosts.includes(to) || slice === null || copiesTrees === null)
+    if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    if (tree === undefined || !copiesTrees) return packFiles(this.#parts, { slice, entity, to }, request)
+    if (tree === undefined && !acceptsTreeUnasked(request, records.view.members.get(to)))
+      throw olderFormatError('the receiver')
     const room = diskRoomMiB === undefined ? {} : { diskRoomMiB }
     return slice.session({ violin, copyOf: name, ...(tree === 'move' ? { movesTo: to, ...room } : {}) })
   }

@@ -130,7 +130,7 @@ export class MachineMemory {
     const { firstProcess = null, claim = 0 } = entities.find((one) => one.name === name) ?? {}
     if (firstProcess === null || slice.user === null)
       throw new ViolinError('refused', 'its memory cannot be saved', 'its programs start again')
-    // A host of release 0.3.0 compares the discipline with that of its TAPs.
+    // The next host may have TAPs, which get the default discipline.
     const qdisc = await readFile('/proc/sys/net/core/default_qdisc', 'utf8').catch(() => 'pfifo_fast')
     await runInside(networkStateScript(tools, qdisc.trim()), archiveNames.network)
     const frozen = await freezeMachine({ slice: slice.pid, user: slice.user, first: firstProcess }, folder)

@@ -1,12 +1,16 @@
 /** The streams in which hosts send the files and the memory of a machine: a request, and then session frames. */
+import { createReadStream } from 'node:fs'
 import { chmod, open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { createGunzip } from 'node:zlib'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { sessionFrames, sessionFrameType } from '#core/base/session.ts'
+import { runsOlderRelease } from '#core/spec/releases.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
 import { makeFolder, renameDurably, syncPath } from '#process/durable.ts'
@@ -14,7 +18,6 @@ import { failSession } from '#process/sessions/fail-session.ts'
 import { isTreeArchive } from '#slice/copies/archive.ts'
 import { firstLine } from '../local/first-line.ts'
 import { parseJsonBytes } from '../local/wire.ts'
-import { assertWhole, noMarkStatus } from './release-0.3/pack-script.ts'
 
 /** An archive of this size may use the reserve of the disk. */
 export const minRoomBytes: number = 64 * 2 ** 20
@@ -22,18 +25,18 @@ const roomStepBytes = 8 * 2 ** 20
 export const openTimeoutMs: number = 5_000
 /** Part of the error output of a failed program that is reported. */
 const maxProblemLength = 200
+/** Exit status of a packing script in a machine that cannot tell which files have changed. */
+const noMarkStatus = 3
 
 export interface MachineRequest {
   readonly violin: string
   readonly entity: string
-  /** As in a session's request. Only hosts that run disk images get it. */
+  /** As in a slice's `CopyRequest`. Only hosts that run disk images get it. */
   readonly diskRoomMiB?: number
-  /** The purpose of a copy of the whole tree; absent: the receiver reads only the archives of release 0.3.0. */
+  /** The purpose of the copy; absent: the receiver asks for an archive of cpio, which this release does not write. */
   readonly tree?: 'move' | 'snapshot'
-  /** For these archives, in a move: the digest of the topology's files on the new host. If they are the same, their edits move, too. */
+  /** Release 0.4.0 sends this digest in every move. */
   readonly startsWith?: string
-  /** Asks for the changes after the archive whose history ends with this time; null: this host has sent no archive. */
-  readonly packedAt?: number | null
 }
 
 export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
@@ -41,9 +44,13 @@ export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
   entity: z.string().max(128),
   diskRoomMiB: z.int().min(0).exactOptional(),
   tree: z.enum(['move', 'snapshot']).exactOptional(),
-  startsWith: z.string().regex(hex256).exactOptional(),
-  packedAt: z.int().min(0).nullable().exactOptional()
+  startsWith: z.string().regex(hex256).exactOptional()
 })
+
+/** Returns the error for a transfer in which one side has only the archives of an older release. */
+export function olderFormatError(side: 'that host' | 'the receiver'): ViolinError {
+  return new ViolinError('refused', `${side} ${runsOlderRelease}`, 'see `violin upgrade --check`')
+}
 
 /** Sends a request about a machine to a host. The stream returns session frames. Throws ViolinError. */
 export async function openMachineStream(
@@ -115,6 +122,16 @@ export async function receiveArchive(
   }
 }
 
+/** Throws ViolinError if an archive of cpio lacks its last entry, as a copy that release 0.2.0 has stored can. */
+async function assertWhole(path: string): Promise<void> {
+  let end = Buffer.alloc(0)
+  await pipeline(createReadStream(path), createGunzip(), async (chunks: AsyncIterable<Buffer>) => {
+    for await (const chunk of chunks) end = Buffer.concat([end, chunk.subarray(-1_024)]).subarray(-1_024)
+  })
+  if (!/070701[0-9A-Fa-f]{104}TRAILER!!!\0+$/.test(end.toString('latin1')))
+    throw new ViolinError('refused', 'their archive is incomplete', 'it is retried')
+}
+
 /**
  * Writes the standard output of a session to a file. Returns false if the machine is not running yet or
  * cannot tell what changed. Throws ViolinError if the program fails or sends too much.
@@ -143,11 +160,7 @@ export async function receive(
  * Returns the standard output of a session. Throws ViolinError if the program fails or sends too much, with the code
  * `not-running-here` if the machine is not running yet or cannot tell what changed.
  */
-export async function* sessionOutput(
-  stream: Duplex,
-  maxBytes: number,
-  job: 'packed' | 'unpacked' = 'packed'
-): AsyncGenerator<Uint8Array> {
+export async function* sessionOutput(stream: Duplex, maxBytes: number): AsyncGenerator<Uint8Array> {
   let bytes = 0
   let problem = ''
   for await (const { type, payload } of sessionFrames(stream, sentError)) {
@@ -156,7 +169,7 @@ export async function* sessionOutput(
       if (status === 0) return
       const why = printable(problem.split('\n')[0] || `status ${status}`, maxProblemLength)
       const code = status === noMarkStatus ? 'not-running-here' : 'refused'
-      throw new ViolinError(code, `they could not be ${job} (${why})`, 'it is retried')
+      throw new ViolinError(code, `they could not be packed (${why})`, 'it is retried')
     }
     if (type === sessionFrameType.stderr)
       problem = (problem + Buffer.from(payload).toString()).slice(0, maxProblemLength)

@@ -3,6 +3,7 @@
  * a copy from there, which freezes it. Otherwise a machine with `snapshot:` gets the newest copy of any host
  * (snapshots.ts).
  */
+import { createHash } from 'node:crypto'
 import { existsSync, linkSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
@@ -17,14 +18,13 @@ import { fetchFailedReason, fetchingReason } from '#core/status/reasons.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { copyName, movedMemoryName } from '#slice/contract.ts'
+import { isTreeArchive } from '#slice/copies/archive.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
-import type { MachineFiles, MachineFilesParts } from './machine-files.ts'
+import type { MachineFiles } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
-import { receiveArchive } from './machine-streams.ts'
-import { LateTransfers } from './release-0.3/late-transfers.ts'
-import { digestOfFiles } from './release-0.3/pack-files.ts'
+import { olderFormatError, receiveArchive } from './machine-streams.ts'
 import type { Snapshots } from './snapshots.ts'
 
 const retryMs = 5_000
@@ -41,7 +41,6 @@ export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'>
   readonly losses: FileLosses
   /** Folder for the files until the machine runs. */
   readonly folder: string
-  readonly specOf: MachineFilesParts['specOf']
   readonly hasDiskImage: (entity: SpecEntity) => Promise<boolean>
   /** Returns the most space for the overlay of a disk image, MiB. */
   readonly limitMiB: () => number
@@ -58,8 +57,6 @@ interface Transfer {
   reason: string
   /** The archive from the machine that ran on another host; null: there is none. */
   path: string | null
-  /** The host that has sent that archive. */
-  from?: HostId
   /** The claim of the start for which it is. A later one follows a failed move, during which the machine kept running. */
   readonly claim: number
   /** The digest of the topology's files for which it was packed. */
@@ -71,13 +68,11 @@ interface Transfer {
 export class MovedFiles {
   readonly #parts: MovedFilesParts
   readonly #transfers = new Map<string, Transfer>()
-  readonly #late: LateTransfers
   /** The lost host from which each entity was taken over. Its record still lists the entity at later starts. */
   readonly #lostHosts = new Map<string, HostId>()
 
   constructor(parts: MovedFilesParts) {
     this.#parts = parts
-    this.#late = new LateTransfers({ ...parts, transfers: this.#transfers })
     // Left by an earlier daemon.
     rmSync(parts.folder, { recursive: true, force: true })
     parts.records.onChange((changed) => {
@@ -143,11 +138,6 @@ export class MovedFiles {
     }
   }
 
-  /** Returns the status that this host reports for a status of its slice. */
-  reportedStatus(violin: ViolinId, status: EntityStatus): EntityStatus {
-    return this.#late.reportedStatus(violin, status)
-  }
-
   /** Returns whether the last attempt to fetch the files of a machine has failed. */
   hasFailed(violin: ViolinId, entity: string): boolean {
     return this.#transfers.get(`${violin} ${entity}`)?.hasFailed === true
@@ -159,7 +149,6 @@ export class MovedFiles {
     const { losses, snapshots } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
-    this.#late.started(violin.id, status)
     const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
     // An earlier daemon may have fetched the files.
     const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
@@ -194,7 +183,6 @@ export class MovedFiles {
   #forget(key: string): void {
     const path = this.#transfers.get(key)?.path ?? null
     this.#transfers.delete(key)
-    this.#late.forget(key)
     for (const one of path === null ? [] : [path, memoryPath(path)]) rmSync(one, { force: true })
   }
 
@@ -212,7 +200,8 @@ export class MovedFiles {
       for (from of [...sources, ...sources.slice(0, -1).toReversed()]) {
         transfer.path = await this.#fetchFromMachine(from, violin, entity)
         if (transfer.path === null) continue
-        transfer.from = from
+        // Release 0.4.0 packs the files of an older slice while the machine keeps writing.
+        if (!isTreeArchive(transfer.path)) throw olderFormatError('that host')
         losses.expectNone(violin, name)
         break
       }
@@ -243,7 +232,7 @@ export class MovedFiles {
     // From here on the programs do not change their files.
     await memory.fetch(from, violin, entity, memoryPath(path))
     const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
-    const open = (): Promise<Duplex> => files.openForMove(from, violin, entity, { diskRoomMiB: roomMiB })
+    const open = (): Promise<Duplex> => files.openForMove(from, violin, entity, roomMiB)
     if (await receiveArchive(open, path, { room: await files.roomFor(entity), isTemporary: true }))
       return path
     rmSync(memoryPath(path), { force: true })
@@ -291,4 +280,12 @@ function setLink(path: string, file: string | null): void {
 /** Returns the path of the archive with a machine's programs, next to that with its files. */
 function memoryPath(path: string): string {
   return join(dirname(path), movedMemoryName(basename(path)))
+}
+
+/** Returns a digest of the files that the topology gives a machine. */
+function digestOfFiles({ files }: SpecEntity): string {
+  const hash = createHash('sha256')
+  for (const { path, mode, data, stored } of files)
+    hash.update(JSON.stringify([path, mode, stored?.hash, data.length])).update(data)
+  return hash.digest('hex')
 }

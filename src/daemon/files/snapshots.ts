@@ -109,24 +109,14 @@ export class Snapshots {
    * transfer fails.
    */
   async fetchNewest(violin: ViolinId, entity: SpecEntity, hosts: readonly HostId[]): Promise<void> {
-    const { mesh, records, files, self } = this.#parts
-    const requestTo = (host: HostId): MachineRequest => ({
-      violin,
-      entity: entity.name,
-      ...(files.canUseTrees(violin, [host]) ? { tree: 'snapshot' } : {})
-    })
-    const path = this.#pathOf(violin, entity)
-    const ask = async (host: HostId): Promise<Copy | null> =>
-      host === self
-        ? this.#settledCopy(path)
-        : snapshotHistoryProtocol.ask(mesh, host, requestTo(host), AbortSignal.timeout(openTimeoutMs))
-    const asked = [self, ...hosts.filter((host) => records.hasCapability(host, 'storedCopies'))]
-    const copies = await Promise.all(asked.map(async (host) => ({ host, copy: await ask(host) })))
+    const { mesh, self } = this.#parts
+    const request = { violin, entity: entity.name, tree: 'snapshot' } as const
+    const ask = (host: HostId): Promise<Copy | null> =>
+      host === self ? this.#settledCopy(this.#pathOf(violin, entity)) : this.#copyOn(host, request)
+    const copies = await Promise.all([self, ...hosts].map(async (host) => ({ host, copy: await ask(host) })))
     const newest = newestCopy(copies.flatMap(({ host, copy }) => (copy === null ? [] : [{ host, ...copy }])))
     if (newest === undefined || newest.host === self) return
-    await this.#store(violin, entity, () =>
-      openMachineStream(mesh, newest.host, protocol, requestTo(newest.host))
-    )
+    await this.#store(violin, entity, () => openMachineStream(mesh, newest.host, protocol, request))
   }
 
   /** Deletes the copies of machines that are stopped or removed, or no longer run or fail over here. */
@@ -144,6 +134,17 @@ export class Snapshots {
       const unused = paths.filter((path) => !kept.some((one) => `${path}.`.startsWith(`${one}.`)))
       for (const path of kept.length === 0 ? [join(folder, id)] : unused)
         rmSync(path, { recursive: true, force: true })
+    }
+  }
+
+  async #copyOn(host: HostId, request: MachineRequest): Promise<Copy | null> {
+    const { mesh, records } = this.#parts
+    try {
+      return await snapshotHistoryProtocol.ask(mesh, host, request, AbortSignal.timeout(openTimeoutMs))
+    } catch (error: unknown) {
+      // An older host may never understand the request, and must not block a failover.
+      if (records.isOlderHost(host)) return null
+      throw error
     }
   }
 

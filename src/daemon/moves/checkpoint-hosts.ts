@@ -5,7 +5,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { holdLeaseMs } from '#core/files/checkpoints.ts'
-import { hostCapabilities } from '#core/spec/capabilities.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { type CheckpointSteps, queueMs, type Step } from '../files/checkpoints/steps.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -56,15 +56,14 @@ export class CheckpointHosts implements AsyncDisposable {
     const { self, records, peers } = this.#parts
     const { id, hash, version, holders } = this.#violin
     const hosts = [...machinesOn.keys()]
-    const older = [...holders].filter((host) => {
-      const isMember = host !== self && records.view.members.has(host) && !peers.isFormerMember(host)
-      return isMember && !records.hasCapability(host, 'checkpoints')
-    })
+    const older = [...holders].filter(
+      (host) => host !== self && !peers.isFormerMember(host) && records.isOlderHost(host)
+    )
     if (older.length > 0)
       throw new ViolinError(
         'refused',
-        `${older.map((host) => peers.nameOf(host)).join(', ')} would not understand checkpoints`,
-        `upgrade violin there to release ${hostCapabilities.checkpoints.release}`
+        `a release before ${oldestPeer} runs on ${older.map((host) => peers.nameOf(host)).join(', ')}`,
+        'see `violin upgrade --check`'
       )
     const begin = async (host: HostId): Promise<void> => {
       if (peers.isFormerMember(host))
@@ -85,9 +84,7 @@ export class CheckpointHosts implements AsyncDisposable {
 
   /** Runs a step on all hosts at once. Returns the size of each host's part. Throws ViolinError. */
   async *all(step: Step, text: string): AsyncGenerator<Progress, Map<HostId, number>, void> {
-    const knowsStep = (host: HostId): boolean =>
-      step.step !== 'copy' || this.#parts.records.hasCapability(host, 'treeCopies')
-    const answers = [...this.#active].filter(knowsStep).map(async (host) => {
+    const answers = [...this.#active].map(async (host) => {
       if (step.step === 'finish') this.#active.delete(host)
       return [host, await this.#naming(host, this.#ask(host, step, this.signal))] as const
     })

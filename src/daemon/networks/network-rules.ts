@@ -16,8 +16,7 @@ export async function showRules(parts: Parts, name: string | undefined): Promise
   const { id, spec } = networkOf(parts, name)
   if (spec.access === undefined) return { name: spec.name, access: null }
   const { groups = {}, rules = [], vswitch = null } = spec.access
-  const slice = parts.slices.get(id)
-  const counters = slice?.supports('accessRules') === true ? await slice.call('counters', {}) : null
+  const counters = await parts.slices.get(id)?.call('counters', {})
   const counted = counters?.lans.find(({ access }) => access !== undefined)?.access
   return {
     name: spec.name,

@@ -10,7 +10,6 @@ import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoints/steps.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import { createFiles, type Files } from '../files/create.ts'
-import type { PackedMoves } from '../files/release-0.3/packed-moves.ts'
 
 interface Needs extends HostParts<
   'dir' | 'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
@@ -24,7 +23,6 @@ export interface Runtime extends Pick<Files, 'keptFiles' | 'trashRequests'> {
   readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
   readonly checkpointSteps: CheckpointSteps
-  readonly packedMoves: PackedMoves
   readonly isLost: (host: HostId) => boolean
 }
 
@@ -71,7 +69,6 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   return {
     reconciler,
     isLost: (one) => claims.isLost(one),
-    packedMoves: files.packedMoves,
     sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
     keptFiles: files.keptFiles,

@@ -11,14 +11,11 @@ import type { MovedFiles } from '../files/moved-files.ts'
 import type { Images } from '../images/images.ts'
 import type { WantedImage } from '../images/wanted-images.ts'
 import type { Host } from '../peers/host.ts'
-import { olderSliceProblem } from '../slices/legacy-spec.ts'
-import type { Slices } from '../slices/slices.ts'
 import type { Claims } from './claims.ts'
 import type { RunningViolins } from './running-violins.ts'
 
 interface ReadinessParts {
   readonly host: Host
-  readonly slices: Slices
   readonly claims: Claims
   readonly violins: RunningViolins
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
@@ -36,7 +33,6 @@ interface Assigned {
 
 export class Readiness {
   readonly #parts: ReadinessParts
-  readonly #untouched = new Set<ViolinId>()
 
   constructor(parts: ReadinessParts) {
     this.#parts = parts
@@ -44,7 +40,6 @@ export class Readiness {
 
   /** Returns the parts with only those entities that can run now. The others become pending, each with its reason. */
   restrict(assigned: readonly Assigned[]): DesiredViolin[] {
-    this.#untouched.clear()
     const missing = this.#parts.images.setWanted(this.#wantedImages(assigned))
     return assigned.map(({ violin, part }) => ({
       violin: violin.id,
@@ -52,11 +47,6 @@ export class Readiness {
         part === null ? null : this.#readyToStart(violin, this.#withFiles(violin, part, missing), missing),
       deleted: violin.spec === null
     }))
-  }
-
-  /** Returns whether an adopted slice of an older release keeps running unchanged, because files of its machines are missing. */
-  staysUntouched(violin: ViolinId): boolean {
-    return this.#untouched.has(violin)
   }
 
   /** Returns the images of entities that do not run yet, and the file sets that this host needs now or after a failover. */
@@ -84,19 +74,13 @@ export class Readiness {
    * the configuration then keeps its former version.
    */
   #withFiles(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
-    const isOldSlice = this.#parts.slices.get(violin.id)?.supports('storedFiles') === false
-    const problemOf = (entity: LocalPart['entities'][number]): string | null => {
-      const { fileSets, shared, driver } = entity
-      if (isOldSlice && driver === 'qemu') return olderSliceProblem(violin.name, '`driver: qemu`')
-      if (fileSets !== undefined)
-        return (
-          fileSets.flatMap((set) => missing.get(set) ?? [])[0] ??
-          this.#parts.images.topologyFiles.problemOf(violin, fileSets) ??
-          'reading its files'
-        )
-      return isOldSlice && (shared !== undefined || storedContentsOf(entity).length > 0)
-        ? olderSliceProblem(violin.name, 'large files and `shared:`')
-        : null
+    const problemOf = ({ fileSets }: LocalPart['entities'][number]): string | null => {
+      if (fileSets === undefined) return null
+      return (
+        fileSets.flatMap((set) => missing.get(set) ?? [])[0] ??
+        this.#parts.images.topologyFiles.problemOf(violin, fileSets) ??
+        'reading its files'
+      )
     }
     const staying = new Map<string, string>()
     const entities = part.entities.flatMap((entity) => {
@@ -107,10 +91,7 @@ export class Readiness {
         return []
       }
       staying.set(entity.name, problem)
-      if (!isOldSlice) return [entity]
-      const configured = this.#parts.violins.configured(violin.id, entity.name)
-      if (configured === undefined) this.#untouched.add(violin.id)
-      return [{ ...(configured ?? entity), claim: entity.claim }]
+      return [entity]
     })
     const [reason] = staying.values()
     this.#parts.violins.setDelay(violin.id, reason === undefined ? '' : `it runs as before: ${reason}`)

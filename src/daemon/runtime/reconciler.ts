@@ -6,7 +6,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { SliceCapability } from '#core/spec/capabilities.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import {
   type LocalPart,
@@ -33,7 +32,6 @@ import type { Images } from '../images/images.ts'
 import type { Doors } from '../doors/doors.ts'
 import { Readiness } from './readiness.ts'
 import { RunStatePublisher } from './run-state-publisher.ts'
-import { describeSliceGap } from '../slices/legacy-spec.ts'
 import type { SliceMessage } from '../slices/connection.ts'
 import { localJailRemedy } from '#process/confinement/jail-gap.ts'
 import type { Slice } from '../slices/slice.ts'
@@ -124,8 +122,7 @@ export class Reconciler {
         // While the record is missing, a slice that this daemon has not configured keeps running unchanged.
         .filter(([violin, part]) => part !== null || !this.#isRecordAwaited(violin))
     )
-    for (const step of reconcile(desired, running))
-      if (!this.#readiness.staysUntouched(step.violin)) this.#startStep(step)
+    for (const step of reconcile(desired, running)) this.#startStep(step)
   }
 
   /** Returns the names of a VIOLIN's entities that run or will run here. */
@@ -139,11 +136,6 @@ export class Reconciler {
   failureOf(violin: ViolinId, entity: string): string | null {
     const entry = this.#parts.claims.entities(violin).get(entity)
     return entry?.state === 'failed' ? entry.reason : null
-  }
-
-  /** Returns whether the slice of a VIOLIN has a release without a capability. */
-  sliceLacks(violin: ViolinId, capability: SliceCapability): boolean {
-    return this.#parts.slices.get(violin)?.supports(capability) === false
   }
 
   hasTrunk(host: HostId): boolean {
@@ -252,7 +244,7 @@ export class Reconciler {
   /** Adopts a slice that kept running without a daemon. */
   adopt(violin: ViolinId, status: SliceStatus): void {
     const running = this.violins.getOrAdd(violin)
-    const entities = status.entities.map((entity) => this.#parts.movedFiles.reportedStatus(violin, entity))
+    const { entities } = status
     // `part` stays null, so that the slice is configured again even for the same version: blocked owners or revocations
     // may have changed which entities it may run.
     for (const entity of entities) running.entities.set(entity.name, entity)
@@ -299,8 +291,7 @@ export class Reconciler {
     for (const status of switches) this.violins.updateSwitch(violin, status)
   }
 
-  #handleEntity(violin: ViolinId, status: EntityStatus): void {
-    const entity = this.#parts.movedFiles.reportedStatus(violin, status)
+  #handleEntity(violin: ViolinId, entity: EntityStatus): void {
     // A machine whose files are sent stays pending, so that it keeps its claim and starts again if the transfer fails.
     const wanted = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], entity.name)
     if (
@@ -422,21 +413,6 @@ export class Reconciler {
     })
   }
 
-  /** A slice of an older release would ignore access rules. */
-  async #replaceUnfilteredSlice(violin: ViolinId, { lans }: LocalPart): Promise<void> {
-    const rules = lans.find(({ access }) => access !== undefined)?.access?.access
-    if (
-      rules === undefined ||
-      !this.sliceLacks(violin, rules.sites === undefined ? 'accessRules' : 'siteRules')
-    )
-      return
-    this.#closeUnusedDoors(violin, null)
-    await this.#parts.slices.remove(violin)
-    const reason = 'an older release started it, which cannot enforce access rules; it starts again'
-    this.#parts.eventLog.add('slice-ended', this.violins.subject(violin), reason)
-    this.violins.get(violin)?.entities.clear()
-  }
-
   async #ensureSlice(violin: ViolinId, { threads, name, version }: LocalPart): Promise<Slice> {
     try {
       const slice = await this.#parts.slices.ensure(violin, threads, name)
@@ -479,7 +455,6 @@ export class Reconciler {
       this.violins.changed(violin)
       return
     }
-    await this.#replaceUnfilteredSlice(violin, part)
     await this.#parts.sharedFiles.prune(violin)
     const slice = await this.#ensureSlice(violin, part)
     this.#publisher.signClaims(violin, part.entities)
@@ -496,7 +471,6 @@ export class Reconciler {
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
     await this.#parts.doors.waitIdle(violin)
     running.part = part
-    running.gap = describeSliceGap(slice, part)
     const toRun = this.#parts.claims.entities(violin)
     for (const name of running.entities.keys())
       if (findByName(part.entities, name) === undefined && !toRun.has(name)) running.entities.delete(name)

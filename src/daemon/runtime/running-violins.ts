@@ -19,8 +19,6 @@ export interface Running {
   readonly switches: Map<string, SwitchStatus>
   /** Reason why the slice does not run; empty: the slice runs. */
   error: string
-  /** Describes a setting that the slice's older release ignores; absent or empty: there is none. */
-  gap?: string
   /** Reason why the slice keeps a former version; absent or empty: it does not. */
   delay?: string
 }

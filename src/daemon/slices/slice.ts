@@ -5,12 +5,10 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
-import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
 import { openKeptFolder } from './kept-folder.ts'
-import { legacySpec } from './legacy-spec.ts'
 import { linkQemuKernel } from '#images/tiny.ts'
 import { isAlive, killProcess, type ProcessId, waitForExit } from '#process/process-id.ts'
 import {
@@ -84,11 +82,6 @@ export class Slice {
   /** Folder from which the slice reads the files of machines that move here. */
   get movedFolder(): string {
     return join(pathsOf(this.#options).home, 'daemon', movedFolder)
-  }
-
-  /** Returns whether the slice's release has a capability. Null: the daemon reconnects, and does not know. */
-  supports(capability: SliceCapability): boolean | null {
-    return this.#hello === null ? null : this.#hello[sliceCapabilities[capability].flag] === true
   }
 
   /** Returns whether the slice's trunk to a host is up. */
@@ -186,7 +179,7 @@ export class Slice {
     return this.#connection.call(method, params)
   }
 
-  /** Sends the desired state in the format of the slice's release. Throws as {@link call} does. */
+  /** Sends the desired state. Throws as {@link call} does. */
   async configure(spec: SliceSpec): Promise<void> {
     const { home } = pathsOf(this.#options)
     const setView = spec.entities.some(({ usr }) => usr === 'host') ? showView : hideView
@@ -195,7 +188,7 @@ export class Slice {
       showView(join(home, 'daemon'), 'qemu')
       linkQemuKernel(join(this.#options.images, 'tiny'), join(home, 'tiny'))
     }
-    await this.#request('configure', this.supports('services') === true ? spec : legacySpec(spec))
+    await this.#request('configure', spec)
   }
 
   /**

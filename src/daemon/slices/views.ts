@@ -17,7 +17,7 @@ export function hideView(daemon: string, view: View): void {
   if (existsSync(join(daemon, view))) renameSync(join(daemon, view), join(dirname(daemon), view))
 }
 
-/** Returns a view to the jail. Does nothing if it has that, or if an older release has started it. */
+/** Returns a view to the jail. Does nothing if the jail has the view. */
 export function showView(daemon: string, view: View): void {
   const hidden = join(dirname(daemon), view)
   if (existsSync(hidden)) renameSync(hidden, join(daemon, view))

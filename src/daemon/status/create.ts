@@ -45,7 +45,7 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
   const counters = new SliceReports({
     ...reporting,
     protocol: countersProtocol,
-    read: async (slice) => (slice.supports('counters') === true ? [await slice.call('counters', {})] : [])
+    read: async (slice) => [await slice.call('counters', {})]
   })
   const files = needs.images.topologyFiles
   const frameContacts = new FrameContacts({ ...needs, statuses })

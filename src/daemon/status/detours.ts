@@ -51,7 +51,7 @@ export async function findDetours(
       )
     })
     const tried = detours.filter(({ peer, switching }) => switching === undefined && tries(peer, status))
-    if (tried.length === 0 || slice.supports('shortcuts') !== true || performance.now() > endsAt)
+    if (tried.length === 0 || performance.now() > endsAt)
       return { status, vswitches: new Map(detours.map(({ peer, active }) => [peer, active])) }
     await slice.call('tryShortcuts', { peers: tried.map(({ peer }) => peer) })
     await setTimeout(pollMs)

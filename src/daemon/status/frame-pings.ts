@@ -108,9 +108,7 @@ function targetsOf(
         ? 'the hosts have no ports on a common vLAN'
         : records.isOlderHost(peer)
           ? `${peers.nameOf(peer)} ${runsOlderRelease}`
-          : slice.supports('pingFrames') === true
-            ? null
-            : `a release before 0.4.0 started ${violin.name} here`
+          : null
     return [{ slice, violin: { ...violin, spec }, peer, entity, routes, obstacle }]
   })
 }

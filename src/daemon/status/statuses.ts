@@ -34,8 +34,6 @@ export interface HostStatus {
   readonly ownerRefusal?: string | null
   readonly entities: readonly EntityStatus[]
   readonly switches: readonly SwitchStatus[]
-  /** Whether its slice has the capability `hotplugMtu`; absent: a daemon of an older release. */
-  readonly hotplugsMtu?: boolean
   /** Digest of all other fields, for requests that wait for a change. */
   readonly digest: string
 }
@@ -48,7 +46,6 @@ const status: z.ZodType<HostStatus> = z.object({
   ownerRefusal: text.nullable().exactOptional(),
   entities: z.array(entityStatus).max(specLimits.entities),
   switches: z.array(switchStatus).max(specLimits.lans),
-  hotplugsMtu: z.boolean().exactOptional(),
   digest: text
 })
 
@@ -188,11 +185,10 @@ export class Statuses {
       trouble: this.#records.clockIsWrong ? clockIsWrong : running?.error || (running?.delay ?? ''),
       startFailure: this.#reconciler.startFailures.of(violin),
       ownerRefusal: this.#reconciler.ownerRefusalOf(violin),
-      entities: this.#reconciler.violins
-        .entities(violin)
-        .map((entity) => withWarning(entity, running?.gap ?? '')),
+      entities: this.#reconciler.violins.entities(violin),
       switches: [...(running?.switches.values() ?? [])],
-      hotplugsMtu: !this.#reconciler.sliceLacks(violin, 'hotplugMtu')
+      // Without this field, release 0.4.0 plans a restart for each new vNIC with an MTU.
+      hotplugsMtu: true
     }
     return { ...content, digest: hex(crypto.sha256(encodeJson(content)).subarray(0, 8)) }
   }
@@ -204,10 +200,6 @@ function pauseAfter({ entities, switches }: HostStatus): number {
     pause.maxMs,
     pause.perRowMs * (entities.length + switches.length) + pause.perPendingMs * pending
   )
-}
-
-function withWarning(entity: EntityStatus, warning: string): EntityStatus {
-  return warning === '' ? entity : { ...entity, warnings: [warning, ...(entity.warnings ?? [])] }
 }
 
 const clockIsWrong =

@@ -64,7 +64,6 @@ export class PathRates {
     const { signal } = this.#ended
     await wait(settleMs, undefined, { signal, ref: false })
     for (const slice of this.#slices.all()) {
-      if (slice.supports('measureRate') !== true) continue
       const { trunks } = await slice.call('status', {})
       for (const { peer, up } of trunks) {
         const now = performance.now()

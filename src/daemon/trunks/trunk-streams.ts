@@ -70,11 +70,7 @@ export class TrunkStreams {
 
   #sliceFor(peer: HostId): Slice | undefined {
     const { slices, accepts } = this.#options
-    return slices
-      .all()
-      .find(
-        (one) => one.supports('trunkStreams') === true && one.hasTrunkTo(peer) && accepts(one.violin, peer)
-      )
+    return slices.all().find((one) => one.hasTrunkTo(peer) && accepts(one.violin, peer))
   }
 
   #add(violin: ViolinId, peer: HostId, id: number): TrunkStream {
@@ -93,7 +89,7 @@ export class TrunkStreams {
   /** Returns false if the slice has ended. */
   async #send(violin: ViolinId, peer: HostId, segment: Segment): Promise<boolean> {
     const slice = this.#options.slices.get(violin)
-    if (slice?.supports('trunkStreams') !== true) return false
+    if (slice === null) return false
     return slice.call('sendDatagram', { peer, datagram: encodeSegment(segment) }).then(
       () => true,
       () => false

@@ -20,13 +20,16 @@ import { failedChanges, hasConfigured, hostsBehind } from '../status/applied-ver
 import { bootError, withRetry } from '../status/start-errors.ts'
 import { conflictError, formatSeconds, namesAre, type StateWaiter } from '../status/state-waiter.ts'
 import { entityState, type StatusMap } from '../status/show.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
-import { machinesInOlderSlices, type OlderSlicesParts } from './outdated-hosts.ts'
 
 /** Entities that an error names. */
 const maxNamed = 3
 
-export interface EntityChangesParts extends OlderSlicesParts {
+export interface EntityChangesParts {
+  readonly peers: Peers
+  readonly statuses: Statuses
   readonly changes: ViolinEditor
   readonly violins: Violins
   readonly waiting: StateWaiter
@@ -143,19 +146,18 @@ export class EntityChanges {
     { violin: name, entity, timeoutMs }: Omit<Parameters<Service['removeNic']>[0], 'nic'>,
     change: NicSpec | string
   ): AsyncGenerator<Progress, void, void> {
-    const { changes, statuses, violins, peers } = this.#parts
+    const { changes, statuses, peers } = this.#parts
     const deadline = AbortSignal.timeout(timeoutMs)
     const removed = typeof change === 'string' ? change : null
     let added = null as SpecNic | null
     let warnings: readonly Progress[] = []
-    const inOlderSlices = await machinesInOlderSlices(this.#parts, violins.findOwned(name))
     const violin = await changes.change(name, (spec) => {
       const { spec: changed, nic } =
         typeof change === 'string'
           ? { spec: removeNic(spec, entity, change), nic: null }
           : addNic(spec, entity, change)
       added = nic
-      warnings = restartWarnings(spec, changed, inOlderSlices).map((text) => ({ kind: 'warning', text }))
+      warnings = restartWarnings(spec, changed).map((text) => ({ kind: 'warning', text }))
       return changed
     })
     yield* warnings

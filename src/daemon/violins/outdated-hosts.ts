@@ -1,15 +1,11 @@
-/** Finds hosts whose release does not read the record of a VIOLIN, and machines that an older release runs. */
+/** Finds hosts whose release does not read the record of a VIOLIN. */
 import type { HostId } from '#core/base/ids.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
-import type { Member, ViolinView } from '#core/records/view.ts'
+import type { Member } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import type { LanWords } from '#core/spec/words.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Statuses } from '../status/statuses.ts'
 
 /** Warns of each host of a VIOLIN with which this release has no trunk. */
 export function olderHostWarnings(spec: Spec, hosts: readonly PlacementHost[]): string[] {
@@ -50,28 +46,4 @@ export function readersOf(
     ),
     skipped: skipped.map(({ name }) => `${name} runs no part of ${spec.name}: it ${why}`)
   }
-}
-
-export interface OlderSlicesParts {
-  readonly host: Host
-  readonly peers: Peers
-  readonly statuses: Statuses
-}
-
-/**
- * Returns the machines that a slice of release 0.2.0 runs, if a present or new vLAN has an MTU: nothing else makes a plan
- * depend on that. Such a slice outlives the upgrade of its host, so the host's capabilities do not show it.
- */
-export async function machinesInOlderSlices(
-  { host: { identity }, peers, statuses }: OlderSlicesParts,
-  violin: ViolinView | null,
-  newLans: readonly LanWords[] = []
-): Promise<Set<string>> {
-  if (violin?.spec == null || [...violin.spec.lans, ...newLans].every(({ mtu }) => mtu === undefined))
-    return new Set()
-  const hosts = namedHosts(violin.spec).filter((host) => host === identity.id || peers.isConnected(host))
-  const older = [...(await statuses.ofAll(hosts, violin.id)).values()].filter(
-    (one) => one?.hotplugsMtu !== true
-  )
-  return new Set(older.flatMap((status) => status?.entities.map(({ name }) => name) ?? []))
 }

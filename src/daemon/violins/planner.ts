@@ -42,7 +42,7 @@ import { isLarge } from '../records/task-thread.ts'
 import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
-import { machinesInOlderSlices, olderHostWarnings, readersOf } from './outdated-hosts.ts'
+import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 
@@ -211,7 +211,6 @@ export class Planner {
       ...keptImages.map((hash) => [hash, hash] as const)
     ])
     const programs = await this.#parts.images.programsOf(topology.entities, images)
-    const inOlderSlices = await machinesInOlderSlices(this.#parts, existing, topology.lans)
     const { view, thread } = this.#parts.records
     const runs = (existing && view.runs.get(existing.id)) ?? new Map()
     const place = (
@@ -220,7 +219,7 @@ export class Planner {
     ): Promise<PlannedSpec> =>
       thread.runIf(isLarge(topology) || isLarge(formerSpec), 'planSpec', {
         ...{ topology: completeTopology, former: formerSpec, hosts: candidates, inherited: staying },
-        ...{ fileSets, runs, images, needs, programs, inOlderSlices },
+        ...{ fileSets, runs, images, needs, programs },
         ...this.#stateOfHosts(formerSpec, runs, hosts)
       })
     const first = await place(hosts, inherited)
@@ -261,7 +260,7 @@ export class Planner {
       const keeper = expectedKeeper(entity, runs)
       if (keeper === undefined) return 'member'
       if (peers.isFormerMember(keeper)) return 'gone'
-      return records.hasCapability(keeper, 'trash') ? 'member' : 'older'
+      return records.isOlderHost(keeper) ? 'older' : 'member'
     }
     return {
       gone: new Set([...runs.keys(), ...(spec === null ? [] : namedHosts(spec))].filter(isLost)),

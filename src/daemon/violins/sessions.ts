@@ -22,7 +22,6 @@ import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import { guardAgainstMoves, type MoveGuardParts } from './release-0.3/move-guard.ts'
 
 const openTimeoutMs = 5_000
 /** Time for a host that has lost its right to read the reason. */
@@ -43,17 +42,8 @@ export class Sessions {
   readonly #mesh: Mesh
   readonly #verifier: RequestVerifier
   readonly #limits: () => Limits
-  readonly #moves: MoveGuardParts
 
-  constructor(
-    host: Host,
-    records: Records,
-    slices: Slices,
-    mesh: Mesh,
-    limits: () => Limits,
-    moves: MoveGuardParts
-  ) {
-    this.#moves = moves
+  constructor(host: Host, records: Records, slices: Slices, mesh: Mesh, limits: () => Limits) {
     this.#limits = limits
     this.#host = host
     this.#records = records
@@ -82,15 +72,8 @@ export class Sessions {
         'see `violin show` for the hosts of its entities'
       )
     }
-    if ('probeMark' in request && slice.supports('probes') === false)
-      throw new ViolinError(
-        'refused',
-        'a release before 0.3.0 started the VIOLIN there',
-        'run `violin down`, then `violin up`'
-      )
     // Send the VIOLIN's id, so that a slice can reject a session for another VIOLIN.
-    const session = await slice.session({ ...request, violin })
-    return 'entity' in request ? guardAgainstMoves(this.#moves, slice, request.entity, session) : session
+    return slice.session({ ...request, violin })
   }
 
   async #serve(stream: Duplex, from: HostId): Promise<void> {

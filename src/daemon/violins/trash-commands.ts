@@ -230,7 +230,7 @@ export class TrashCommands {
   async #ask(question: TrashQuestion, among?: readonly HostId[]): Promise<Answers> {
     const { self, records, peers, trashRequests } = this.#parts
     const hosts = [...new Set(among ?? [self, ...records.view.members.keys()])].filter(
-      (host) => host === self || (records.hasCapability(host, 'trash') && !peers.isFormerMember(host))
+      (host) => host === self || !peers.isFormerMember(host)
     )
     const answers = new Map<HostId, readonly TrashItem[]>()
     const asked = hosts

@@ -12,7 +12,7 @@ export const contentsMount: string = `${mounts}/contents`
 const pathsPerCommand = 200
 
 /**
- * Files count as changed from the second of the start mark on, which follows (daemon/files/release-0.3/pack-script.ts). Times of files
+ * Files count as changed from the second of the start mark on, which follows (`startedPath`). Times of files
  * can lag a tick behind the clock.
  */
 const untilNextSecond = 'copied=$(date +%s); while [ $(date +%s) = $copied ]; do sleep 0.1; done; sleep 0.02'

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, Mac } from '#core/base/ids.ts'
 import { withLink } from '#core/layout/edits.ts'
-import { losesUnknownFields, recordVersionOf, wordsNeeding } from '#core/records/format/versions.ts'
+import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
 import { localPart, namedHosts } from '#core/run/reconcile.ts'
 import { announcements, hostCapabilities, readsFormat } from '#core/spec/capabilities.ts'
@@ -144,12 +144,10 @@ test('a hub needs version 9 of the format and a slice of this release, but centr
     lans: spec.lans.map((lan) => ({ ...lan, switching }))
   })
   assert.deepEqual(recordVersionOf(having('hub')), { version: 9, words: ['`switching: hub` of lan1'] })
-  assert.deepEqual(wordsNeeding('labWiring', having('hub')), ['`switching: hub` of lan1'])
   assert.equal(recordVersionOf(having('central')).version, 2)
-  assert.deepEqual(wordsNeeding('labWiring', having('central')), [])
 })
 
-test('the directions and later conditions of a link need a host and a slice that know them', () => {
+test('the directions and later conditions of a link need a host that knows them', () => {
   const spec = specOn([self])
   const { name: entity, nics } = spec.entities[0] ?? assert.fail('no entity')
   const having = (set: LinkChange): Spec => withLink(spec, { entity, nic: nics[0]?.name ?? '', set })
@@ -161,7 +159,6 @@ test('the directions and later conditions of a link need a host and a slice that
   ] as const) {
     const words = [`\`${word}\` of ${entity}`]
     assert.deepEqual(recordVersionOf(having(set)), { version: hostCapabilities.linkModels.version, words })
-    assert.deepEqual(wordsNeeding('linkModels', having(set)), words)
   }
 })
 

@@ -2,7 +2,7 @@
  * Finds the version of the record format that a VIOLIN needs, so that owners sign no record that a holder would reject
  * or misread. core/spec/capabilities.ts lists the versions.
  */
-import { type HostCapability, hostCapabilities, type SliceCapability } from '../../spec/capabilities.ts'
+import { type HostCapability, hostCapabilities } from '../../spec/capabilities.ts'
 import { formatLinkSettings } from '../../spec/link.ts'
 import { formerMaxNics, type Spec, type SpecEntity } from '../../spec/spec.ts'
 import { wordList, type Words } from '../../spec/word-types.ts'
@@ -38,19 +38,6 @@ export function recordVersionOf(
     version: needs[0]?.version ?? 1,
     words: needs.flatMap(({ version, word }) => (isKnown(version) ? [] : word))
   }
-}
-
-/** Returns the settings in a host's part of a VIOLIN that a slice without a capability cannot run. */
-export function wordsNeeding(
-  capability: HostCapability & SliceCapability,
-  { lans, entities }: Pick<Spec, 'lans' | 'entities'>
-): string[] {
-  return [
-    ...lans.flatMap((lan) => needsOfWords(lanWords, lan, ` of ${lan.name}`)),
-    ...entities.flatMap(needsOfEntity)
-  ]
-    .filter(({ version }) => version === hostCapabilities[capability].version)
-    .map(({ word }) => word)
 }
 
 /** A setting of a topology file, and the first version of the format that can store it. */

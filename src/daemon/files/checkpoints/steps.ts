@@ -129,12 +129,6 @@ export class CheckpointSteps {
       throw new ViolinError('refused', 'it has another version of the VIOLIN', 'try again')
     if (slices.isUnjailed(violin))
       throw new ViolinError('refused', 'checkpoints need a jail, which it lacks', 'run `violin doctor` there')
-    if (slices.get(violin)?.supports('checkpoints') === false)
-      throw new ViolinError(
-        'refused',
-        `an older release started ${view.name} there`,
-        `run \`violin down ${view.name}\`, then \`violin up\``
-      )
     if (checkpoints.running.has(violin))
       throw new ViolinError('refused', 'another checkpoint or rollback is running', 'try again after it')
     const cancel = new AbortController()

@@ -38,8 +38,8 @@ import { keptFilesFolder } from '../../slices/kept-folder.ts'
 import { storedViolins } from '../last-runs.ts'
 import { type KeptEntry, keptKindOf, removeEntry, treeFormat } from '../kept-formats.ts'
 import type { KeptId, KeptStore } from '../kept-store.ts'
-import { packedFormat } from '../release-0.3/packed-formats.ts'
 import { checkpointManifest, originOf, type Trash } from '../trash.ts'
+import { packedFormat } from './packed-formats.ts'
 
 /** The free space of the disk is read again after this many bytes. */
 const spaceCheckBytes = 8 * 2 ** 20

@@ -45,7 +45,7 @@ import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { hostFolders, storedFilesScript } from '../stored-files.ts'
 import { commandCheck, programScript, programStopMs } from '../program-script.ts'
-import { installScripts } from '../release-0.3/unpack-scripts.ts'
+import { installScripts } from '../unpack-scripts.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
@@ -219,7 +219,7 @@ class NetnsMachine implements Machine {
       return void (await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step))
     }
     const descriptor = await sysfs?.(jail.network).catch((error: unknown) => {
-      // A daemon of an older release refuses, and so does the kernel in some containers.
+      // The kernel refuses in some containers.
       process.stderr.write(`/sys of ${entity.name}: ${errorData(error).message}\n`)
       return undefined
     })

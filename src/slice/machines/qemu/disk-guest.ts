@@ -8,6 +8,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { stallTimer } from '#process/stall.ts'
@@ -20,7 +21,6 @@ import { GuestAgent, sessionScript } from './guest-agent.ts'
 import type { Connections, Guest, LiveState } from './guest.ts'
 import { overlayLayer } from './overlay-layer.ts'
 import { PortAgent } from './port-agent.ts'
-import { OverlaySender } from './release-0.3/overlay-sender.ts'
 import type { GuestState } from './saving/saved-folder.ts'
 import type { Seed } from './seed.ts'
 import { SerialConsole } from './serial-console.ts'
@@ -53,7 +53,6 @@ export class DiskGuest implements Guest {
   readonly #console: SerialConsole
   readonly sessions: Sessions
   readonly layer: Layer
-  readonly #sender: OverlaySender
   /** The process of each session of QEMU's guest agent, which leads its group. */
   readonly #processes = new Map<string, Promise<unknown>>()
   /** The ids of those that have started. */
@@ -66,7 +65,6 @@ export class DiskGuest implements Guest {
     this.#parts = parts
     this.#qemuAgent = new GuestAgent(connections, setup.entity)
     this.layer = overlayLayer(parts.overlay, connections.pauses, () => this.#sync())
-    this.#sender = new OverlaySender(parts.overlay, connections.pauses, () => this.#sync())
     const saved = connections.saved?.guest
     this.#agent = new PortAgent(connections, this.#agentEvents())
     this.#hasAgent = saved?.hasAgent === true
@@ -97,20 +95,12 @@ export class DiskGuest implements Guest {
 
   session(request: SessionRequest, stream: Duplex): void {
     if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
-    const { changedFiles, diskRoomMiB, entity } = request
-    if (changedFiles !== true && !this.#sender.isMoving)
+    if (request.changedFiles !== true)
       return this.sessions.serve(this.#hasAgent ? request : withoutTerminal(request), stream)
+    // The packing script would find no changes, and the machine would move without its disk.
     stream.on('error', () => stream.destroy()).resume()
-    if (changedFiles !== true)
-      return failSession(
-        stream,
-        new ViolinError('refused', `${entity} is paused while it moves`, 'see violin show')
-      )
-    const sending =
-      diskRoomMiB === undefined
-        ? this.#sender.sendCopy(stream)
-        : this.#sender.sendForMove(stream, diskRoomMiB)
-    sending.catch((error: unknown) => failSession(stream, error))
+    const problem = `the disk of ${request.entity} cannot be copied for a release before ${oldestPeer}`
+    failSession(stream, new ViolinError('refused', problem, 'see `violin upgrade --check`'))
   }
 
   saved(): GuestState {

@@ -12,7 +12,7 @@ export function overlayLayer(overlay: string, pauses: Pauses, sync: () => Promis
   return {
     async send(roomMiB = Infinity) {
       await sync()
-      await assertFits(overlay, roomMiB, 'the new host', 'raise keptMiB there, or free some space')
+      await assertFits(overlay, roomMiB)
       return senderOf(startInFolder(dirname(overlay), ['send', basename(overlay)]))
     },
     freeze: () => sync().then(() => pauses.begin()),
@@ -20,17 +20,13 @@ export function overlayLayer(overlay: string, pauses: Pauses, sync: () => Promis
   }
 }
 
-/** Throws ViolinError `too-large` unless a receiver has room for an overlay. */
-export async function assertFits(
-  overlay: string,
-  roomMiB: number,
-  receiver: string,
-  remedy: string
-): Promise<void> {
+/** Throws ViolinError `too-large` unless the new host has room for an overlay. */
+async function assertFits(overlay: string, roomMiB: number): Promise<void> {
   const sizeMiB = Math.ceil((await stat(overlay)).size / 2 ** 20)
   if (sizeMiB <= roomMiB) return
+  const remedy = 'raise keptMiB there, or free some space'
   // Only the message reaches the user.
-  const problem = `its disk has ${sizeMiB} MiB, and ${receiver} has room for ${roomMiB}; ${remedy}`
+  const problem = `its disk has ${sizeMiB} MiB, and the new host has room for ${roomMiB}; ${remedy}`
   throw new ViolinError('too-large', problem, remedy)
 }
 

@@ -6,7 +6,7 @@ import { constants, createReadStream, createWriteStream } from 'node:fs'
 import { chmod, copyFile, open, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
-import { createGunzip, createGzip } from 'node:zlib'
+import { createGunzip } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
 import type { StoredDisk } from '#images/disk/find.ts'
 import { newcArchive } from '#images/newc.ts'
@@ -24,7 +24,7 @@ interface MovedOverlay {
   readonly limitMiB: number
 }
 
-/** Hosts accept the files of a machine only if they end as an archive of cpio does. */
+/** A copy that release 0.3.0 has stored ends as an archive of cpio does. */
 const trailer = newcArchive([])
 /** Offsets in the header of qcow2 (docs/interop/qcow2.txt of QEMU). The name of the image is in its first cluster. */
 const header = { magic: 'QFI\xfb', nameOffset: 8, nameLength: 16, bytes: 65_536 } as const
@@ -76,18 +76,6 @@ export async function keptOverlay(base: BaseDisk, folder: string, kept: string):
     'its kept files belong to another image',
     'use its former image, or give them up with violin reset'
   )
-}
-
-/** Returns an overlay as the compressed files of a machine that moves. */
-export function packOverlay(path: string): AsyncIterable<Buffer> {
-  const bytes = async function* (): AsyncGenerator<Uint8Array> {
-    yield* createReadStream(path) as AsyncIterable<Buffer>
-    yield trailer
-  }
-  const packed = createGzip({ level: 1 })
-  // An error also reaches the reader of the result.
-  pipeline(bytes, packed).catch(() => undefined)
-  return packed
 }
 
 async function unpackOverlay({ archive, limitMiB }: MovedOverlay, path: string): Promise<void> {

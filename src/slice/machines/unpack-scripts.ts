@@ -1,4 +1,4 @@
-/** The scripts that install the files from a former host or a copy. Each reads the archive as input, and needs busybox. */
+/** The scripts that install a copy that a release before 0.4.0 has stored with cpio. Each reads the archive as input, and needs busybox. */
 import { quote } from '#core/base/shell.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 
