@@ -3,69 +3,46 @@
  * in daemon.ts.
  */
 import { join } from 'node:path'
-import type { DeviceService } from '#api/devices.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { Classes } from './classes/classes.ts'
+import { createProbing, type Probing } from './checks/create.ts'
+import { createTeaching, type Teaching } from './classes/create.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
-import { ClassPages } from './classes/pages.ts'
-import { createDeviceService } from './devices/create.ts'
-import { Portals } from './devices/portals.ts'
+import type { Portals } from './devices/portals.ts'
 import { Doors } from './doors/doors.ts'
+import { createEntrances, type Entrances } from './entrances.ts'
 import { portRanges } from './local/ports.ts'
-import { HolderConnections } from './peers/holder-connections.ts'
-import { createJoining, createNetworks, type HostNetworks } from './networks/create.ts'
+import type { DepartureCallbacks } from './moves/create.ts'
 import { Reachability } from './nat/reachability.ts'
 import type { OpenHost } from './open-host.ts'
-import { PathRates } from './trunks/path-rates.ts'
-import { createTrunks } from './trunks/create.ts'
-import { Confirmation } from './recovery/confirmation.ts'
+import { HolderConnections } from './peers/holder-connections.ts'
+import type { Basics } from './peers/host-parts.ts'
+import { Peers } from './peers/peers.ts'
+import { createRecovery, type HostRecovery } from './recovery/create.ts'
 import { ControlGroups } from './slices/control-groups.ts'
 import { Slices, type SlicesOptions } from './slices/slices.ts'
-import { Departure } from './moves/departure.ts'
-import { Sessions } from './violins/sessions.ts'
+import { createTrunks } from './trunks/create.ts'
+import { PathRates } from './trunks/path-rates.ts'
 
-export interface DaemonParts extends OpenHost, ControlPlane, HostNetworks, ReturnType<typeof createJoining> {
-  readonly mesh: Mesh
+export interface DaemonParts {
   readonly doors: Doors
-  readonly slices: Slices
-  readonly pathRates: PathRates
-  readonly deviceService: DeviceService
-  readonly classes: Classes
-  readonly classPages: ClassPages
-  readonly confirmation: Confirmation
+  readonly plane: ControlPlane
+  readonly entrances: Entrances
+  readonly teaching: Teaching
+  readonly probing: Probing
+  readonly recovery: HostRecovery
   readonly reachability: Reachability
-  readonly departure: Departure
-  readonly sessions: Sessions
-}
-
-export interface DepartureCallbacks {
-  /** Called when the host has left. Stops everything except the API, and deletes the identity. */
-  readonly onLeft: () => Promise<void>
-  /** Called last. Stops the daemon. */
-  readonly shutdown: () => void
 }
 
 /** Creates and connects the parts; `cleanup` closes them. */
 export function connectParts(
   open: OpenHost,
   mesh: Mesh,
-  callbacks: DepartureCallbacks,
+  { onLeft, shutdown }: DepartureCallbacks,
   cleanup: AsyncDisposableStack
 ): DaemonParts {
-  const { dir, host, records, settings, programs, eventLog, log } = open
+  const { dir, host, records, store, settings, imageStore, programs, eventLog, log } = open
   const { identity } = host
-  const self = identity.id
-  const doors: Doors = new Doors({
-    store: open.store,
-    self,
-    folder: dir,
-    ownPorts: portRanges(host.identity),
-    records,
-    limits: () => settings.limits,
-    isRevoked: () => records.set.isRevoked(host.chain),
-    portals: () => portals,
-    eventLog
-  })
+  const doors: Doors = openDoors(open, () => entrances.devices.portals)
   const slices = openSlices(open, doors, (event) => {
     if (event.kind === 'died') reconciler.handleSliceEnd(event.violin, event.reason)
     else if (event.event.kind === 'trunk-wanted') trunks.want(event.violin, event.event.peer)
@@ -74,7 +51,7 @@ export function connectParts(
     else {
       const { violin, event: sliceEvent } = event
       if (sliceEvent.kind === 'trunk')
-        trunks.pathChanged(violin, sliceEvent.peer, sliceEvent.direct ?? sliceEvent.up)
+        trunks.pathChanged(violin, sliceEvent.peer, sliceEvent.direct)
       if (sliceEvent.kind === 'trunk' && sliceEvent.up) pathRates.pathFound()
       reconciler.handleSliceEvent(violin, sliceEvent)
     }
@@ -82,44 +59,46 @@ export function connectParts(
   cleanup.adopt(slices, (one) => one.close())
   cleanup.defer(() => doors.close())
   const pathRates = cleanup.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
-  const plane = createControlPlane({ ...open, mesh, doors, slices, pathRates }, cleanup)
-  const { reconciler, peers } = plane
+  const peers = cleanup.adopt(new Peers({ host, records, store, mesh, eventLog, log }), (one) => one.close())
+  const basics: Basics = { dir, host, records, store, mesh, peers, slices, settings, eventLog, log }
+
+  const plane = createControlPlane({ basics, doors, pathRates, imageStore, onLeft, shutdown }, cleanup)
+  const { reconciler } = plane.runtime
+  const { violins } = plane.status
+  const { changes, topologies, sessions } = plane.editing
   const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
-  cleanup.adopt(new HolderConnections({ self, records, peers, log }), (one) => one.close())
-  const portals: Portals = cleanup.adopt(
-    new Portals({
-      ...open,
-      peers,
-      reconciler,
-      firewalls: doors.firewalls,
-      exits: () => networks.exits.upkeep,
-      withOwnerNames: (...args) => networks.joined.withOwnerNames(...args)
-    }),
-    (one) => one.close()
-  )
-  const networks: HostNetworks = createNetworks({ ...open, ...plane, mesh, doors, portals }, plane, cleanup)
-  const departure = new Departure({ ...open, ...plane, mesh, slices, ...callbacks })
-  return {
-    ...open,
-    ...plane,
-    ...networks,
-    ...{ mesh, doors, slices, pathRates },
-    deviceService: createDeviceService({ ...open, ...plane, mesh, portals, firewalls: doors.firewalls }),
-    ...createClasses(open, cleanup),
-    confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
-    reachability: new Reachability({ mesh, peers, ip: host.identity.ports.ip }),
-    departure,
-    ...createJoining({ ...open, ...plane, ...networks, mesh, departure }, cleanup),
-    sessions: new Sessions(host, records, slices, mesh, () => settings.limits)
-  }
+  cleanup.adopt(new HolderConnections({ self: identity.id, records, peers, log }), (one) => one.close())
+  const entrances = createEntrances(plane, doors, cleanup)
+  const teaching = createTeaching({ dir, log }, cleanup)
+  const probing = createProbing({ host, records, peers, violins, topologies, sessions })
+  const recovery = createRecovery({
+    ...basics,
+    violins,
+    changes,
+    departure: plane.moving.departure,
+    networks: entrances.hostNetworks.networks,
+    memberships: entrances.hostNetworks.memberships,
+    classes: teaching.classes
+  })
+  const reachability = new Reachability({ mesh, peers, ip: identity.ports.ip })
+  return { doors, plane, entrances, teaching, probing, recovery, reachability }
 }
 
-function createClasses(
-  { dir, log }: OpenHost,
-  cleanup: AsyncDisposableStack
-): Pick<DaemonParts, 'classes' | 'classPages'> {
-  const classPages = cleanup.adopt(new ClassPages(dir, log), (one) => one.close())
-  return { classPages, classes: new Classes(dir, () => classPages.update()) }
+function openDoors(
+  { dir, host, records, store, settings, eventLog }: OpenHost,
+  portals: () => Portals
+): Doors {
+  return new Doors({
+    store,
+    self: host.identity.id,
+    folder: dir,
+    ownPorts: portRanges(host.identity),
+    records,
+    limits: () => settings.limits,
+    isRevoked: () => records.set.isRevoked(host.chain),
+    portals,
+    eventLog
+  })
 }
 
 function openSlices(

@@ -7,13 +7,12 @@ import { serveApi } from '#api/server.ts'
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { connectParts, type DaemonParts } from './connect-parts.ts'
-import { createHostMesh } from './control-plane.ts'
 import { isGuarded, removeGuard } from './exits/guard.ts'
 import { deleteIdentity, type Identity } from './local/identity.ts'
 import { startMaintenance } from './maintenance.ts'
 import { PortMappings } from './nat/port-mappings.ts'
 import { openHost } from './open-host.ts'
-import { withRedirectErrors } from './redirect-errors.ts'
+import { createHostMesh } from './peers/host-mesh.ts'
 import { createService } from './service.ts'
 
 export interface DaemonOptions {
@@ -67,27 +66,19 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
     await running.disposeAsync()
     if (isGuarded(dir)) await removeGuard(dir)
     await deleteIdentity(dir)
-    await parts.slices.removeGroups()
+    await parts.plane.basics.slices.removeGroups()
   }
   const parts = connectParts(open, mesh, { onLeft, shutdown: hasLeft.resolve }, running)
   await adoptSlices(parts)
-  cleanup.adopt(await serve(parts), (api) => api.close())
+  cleanup.adopt(await serveApi(join(dir, 'api.sock'), createService(parts)), (api) => api.close())
   // The pages end before the API, which their last hand-ins need.
-  cleanup.defer(() => parts.classPages.close())
-  parts.records.attach(mesh)
-  await startMaintenance(parts, mappings, running)
+  cleanup.defer(() => parts.teaching.pages.close())
+  open.records.attach(mesh)
+  await startMaintenance(parts.plane, mappings, running)
   // Only now, because a service that fails to start every second would displace all earlier events.
   storing.use(open.eventLog.store())
   storing.defer(() => open.eventLog.add('daemon-stopped', null, 'the daemon stopped'))
-  parts.reconciler.reconcile()
-  parts.upkeep.check()
-  parts.confirmation.start(running)
-  parts.ownName.start()
-  void parts.classPages.update()
-  void parts.pendingJoins.start()
-  void parts.attachments.removeStale((violin) => parts.memberships.get(violin)?.entity === null)
-  void parts.images.sweep(Date.now())
-  void parts.pointers.publishAll()
+  resumeWork(parts, running)
   const owned = cleanup.move()
   return { identity, mesh, left: hasLeft.promise, close: () => owned.disposeAsync() }
 }
@@ -96,13 +87,19 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
  * Adopts the running slices and their doors. Must run before the daemon handles records and requests, or entities would
  * start twice.
  */
-async function adoptSlices({ doors, slices, reconciler }: DaemonParts): Promise<void> {
+async function adoptSlices({ doors, plane }: DaemonParts): Promise<void> {
+  const { reconciler } = plane.runtime
   await doors.adopt()
-  for (const { violin, hello } of await slices.adopt()) reconciler.adopt(violin, hello)
+  for (const { violin, hello } of await plane.basics.slices.adopt()) reconciler.adopt(violin, hello)
   await reconciler.start()
 }
 
-function serve(parts: DaemonParts): ReturnType<typeof serveApi> {
-  const service = withRedirectErrors(createService(parts), (name) => parts.pointers.find(name))
-  return serveApi(join(parts.dir, 'api.sock'), service)
+/** Continues what waited for this daemon. Must run after this host has published its record. */
+function resumeWork({ plane, entrances, recovery, teaching }: DaemonParts, running: AsyncDisposableStack): void {
+  plane.runtime.reconciler.reconcile()
+  recovery.confirmation.start(running)
+  entrances.hostNetworks.start()
+  void teaching.pages.update()
+  void plane.hostImages.images.sweep(Date.now())
+  void plane.status.pointers.publishAll()
 }

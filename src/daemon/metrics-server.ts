@@ -2,15 +2,19 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
-import type { DaemonParts } from './connect-parts.ts'
+import type { HostParts } from './peers/host-parts.ts'
+import type { Reconciler } from './runtime/reconciler.ts'
+import type { Status } from './status/create.ts'
 import { softwareVersion } from './peers/host.ts'
 import { adminWarning } from './status/mesh-warnings.ts'
 import { formatMetrics, type HostMetrics, type ViolinMetrics } from './metrics.ts'
 
-type Parts = Pick<
-  DaemonParts,
-  'host' | 'frameContacts' | 'violins' | 'records' | 'mesh' | 'peers' | 'reconciler' | 'slices' | 'settings'
->
+interface Parts
+  extends
+    HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings'>,
+    Pick<Status, 'violins' | 'frameContacts'> {
+  readonly reconciler: Reconciler
+}
 
 export class MetricsServer {
   readonly #parts: Parts

@@ -67,7 +67,7 @@ for (const [command, verbs] of Object.entries({
   })
 
 test('`status` checks the folder itself if the daemon has another release or another path', async () => {
-  assert.ok((await loadedBy(['status'], '0.3.0')).includes('runDaemonTask'))
+  assert.ok((await loadedBy(['status'], '0.4.0')).includes('runDaemonTask'))
   assert.ok((await loadedBy(['status'], version, '/elsewhere')).includes('runDaemonTask'))
 })
 

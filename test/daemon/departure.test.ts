@@ -8,7 +8,6 @@ import type { Progress } from '#api/results.ts'
 import { SentFiles } from '#daemon/files/sent-files.ts'
 import { Departure } from '#daemon/moves/departure.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
-import { blockOwner } from '#daemon/share/owner-policy.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import { hosts } from '#daemon/status/host-rows.ts'
 import { collect, unpinned, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
@@ -72,7 +71,7 @@ test('without other members, `leave` names the command that stops the remaining 
   const back = await startHost(away.dir, away.slices)
   stack.defer(() => back.close())
   await back.reconciled(() => back.slices.specs.size === 1)
-  await blockOwner(back, { owner: 'net', undo: false, everywhere: false })
+  await back.api.refuse({ owner: 'net', undo: false, everywhere: false })
   await back.reconciled(() => back.slices.specs.size === 0)
 })
 

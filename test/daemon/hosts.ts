@@ -17,7 +17,9 @@ import { Doors } from '#daemon/doors/doors.ts'
 import { withSettings } from '#daemon/peers/drivers.ts'
 import { hostMemoryMiB, loadHost, publishHostRecord, type Host } from '#daemon/peers/host.ts'
 import { loadIdentity, saveName } from '#daemon/local/identity.ts'
-import { createControlPlane, createHostMesh, type ControlPlane } from '#daemon/control-plane.ts'
+import { createControlPlane, type ControlPlane } from '#daemon/control-plane.ts'
+import { createHostMesh } from '#daemon/peers/host-mesh.ts'
+import { Peers } from '#daemon/peers/peers.ts'
 import { PathRates } from '#daemon/trunks/path-rates.ts'
 import type { Reconciler } from '#daemon/runtime/reconciler.ts'
 import { Records } from '#daemon/records/records.ts'
@@ -34,7 +36,24 @@ import { openStore } from '#store/level.ts'
 
 const quiet = (): void => {}
 
-export interface TestHost extends ControlPlane {
+/** Returns the objects and the API methods of all folders side by side. */
+function flatten({
+  basics,
+  loads,
+  membership,
+  hostImages,
+  runtime,
+  status,
+  editing,
+  rights,
+  moving
+}: ControlPlane) {
+  const api = { ...membership.api, ...status.api, ...editing.api, ...rights.api, ...moving.api }
+  const parts = { ...membership, ...hostImages, ...runtime, ...status, ...editing, ...rights, ...moving }
+  return { ...parts, peers: basics.peers, loads, api }
+}
+
+export interface TestHost extends ReturnType<typeof flatten> {
   readonly host: Host
   readonly dir: string
   readonly records: Records
@@ -57,6 +76,7 @@ export class FakeSlices {
   readonly specs: Map<ViolinId, SliceSpec> = new Map<ViolinId, SliceSpec>()
   /** Trunks that every slice reports. */
   trunks: SliceStatus['trunks'] = []
+  readonly applyLimits = quiet
   /** With this folder, the slices accept large files. */
   contentsFolder: string | null = null
   /** Entities that have not finished their boot. */
@@ -247,14 +267,16 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   })
   const slices = fakeSlices as unknown as Slices
   const imageStore = new ImageStore(joinPath(dir, 'images'))
-  const plane = createControlPlane(
-    {
-      ...{ dir, host, store, eventLog, records, mesh, settings, doors, slices, imageStore, log },
-      pathRates: undo.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
-    },
-    undo
+  const pathRates = undo.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
+  const peers = undo.adopt(new Peers({ host, records, store, mesh, eventLog, log }), (one) => one.close())
+  const basics = { dir, host, records, store, mesh, peers, slices, settings, eventLog, log }
+  const plane = flatten(
+    createControlPlane(
+      { basics, doors, pathRates, imageStore, onLeft: async () => {}, shutdown: quiet },
+      undo
+    )
   )
-  const { reconciler, peers } = plane
+  const { reconciler } = plane
   fakeSlices.onEvent = (violin, event) => reconciler.handleSliceEvent(violin, event)
   const say = (): Promise<boolean> =>
     publishHostRecord(host, records, { addresses: mesh.addresses(), draining: false, left: false })

@@ -9,7 +9,6 @@ import { findReadableSecrets } from '#daemon/local/key-permissions.ts'
 import { Departure } from '#daemon/moves/departure.ts'
 import { checkFolder } from '#daemon/doctor/folder.ts'
 import { deleteIdentity, rootKeyFile } from '#daemon/local/identity.ts'
-import { blockOwner } from '#daemon/share/owner-policy.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withLink } from '#core/layout/edits.ts'
@@ -374,7 +373,7 @@ test('an admin above an owner can end its VIOLINs without the owner key', async 
   await using stack = new AsyncDisposableStack()
   const [founder, owner] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
   await collect(owner.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
-  await blockOwner(founder, { owner: 'net', undo: false, everywhere: true })
+  await founder.api.refuse({ owner: 'net', undo: false, everywhere: true })
   await founder.reconciled(() => founder.slices.specs.size === 0)
 })
 

@@ -5,7 +5,6 @@ import { join as joinPath } from 'node:path'
 import { test } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId } from '#core/base/ids.ts'
-import { blockOwner, machinesStoppedBy, reloadSettings } from '#daemon/share/owner-policy.ts'
 import { Settings } from '#daemon/local/settings.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
@@ -32,7 +31,7 @@ test('blocking an owner stops its entities on this host, also after a restart, u
   await collect(owner.topologies.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const { id, ownerKey } = await owner.violins.show('net')
   assert.deepEqual(entitiesOf(host, id), ['vhost2'])
-  await blockOwner(host, { owner: ownerKey, undo: false, everywhere: false })
+  await host.api.refuse({ owner: ownerKey, undo: false, everywhere: false })
   await host.reconciled(() => reason(host, id, 'vhost2').startsWith('refused: '))
   await host.reconciled(() => entitiesOf(host, id).length === 0)
   assert.equal(host.slices.specs.has(id as ViolinId), false, 'no empty slice remains')
@@ -45,7 +44,7 @@ test('blocking an owner stops its entities on this host, also after a restart, u
   await again.reconciled(() => again.reconciler.violins.get(id as ViolinId)?.part != null)
   assert.equal(again.slices.specs.has(id as ViolinId), false)
   assert.match(reason(again, id, 'vhost2'), /^refused: /)
-  await blockOwner(again, { owner: ownerKey, undo: true, everywhere: false })
+  await again.api.refuse({ owner: ownerKey, undo: true, everywhere: false })
   await again.reconciled(() => entitiesOf(again, id).length === 1)
 })
 
@@ -55,8 +54,8 @@ test('an admin can revoke an owner key below it, which ends its VIOLINs and keep
   await collect(owner.topologies.apply(oneLan('net', ['princeton', 'washington']), true, 20_000))
   const { id, ownerKey } = await owner.violins.show('net')
   const everywhere = { owner: 'net', undo: false, everywhere: true }
-  await assert.rejects(blockOwner(host, everywhere), refusal('refused'))
-  await blockOwner(founder, everywhere)
+  await assert.rejects(host.api.refuse(everywhere), refusal('refused'))
+  await founder.api.refuse(everywhere)
   await host.reconciled(() => !host.slices.specs.has(id as ViolinId))
   await founder.reconciled(() => !founder.slices.specs.has(id as ViolinId))
   await until([owner], () => !owner.records.view.violins.has(id as ViolinId))
@@ -78,10 +77,10 @@ test('an admin can revoke an owner key below it, which ends its VIOLINs and keep
     owner.warnings.map((text) => revokedMessage.test(text)),
     [true]
   )
-  const again = await blockOwner(founder, { ...everywhere, owner: ownerKey })
+  const again = await founder.api.refuse({ ...everywhere, owner: ownerKey })
   assert.match(again.text, /is already revoked/)
   await assert.rejects(
-    blockOwner(founder, { ...everywhere, owner: 'ab'.repeat(32) }),
+    founder.api.refuse({ ...everywhere, owner: 'ab'.repeat(32) }),
     refusal('unknown-violin')
   )
 })
@@ -92,14 +91,14 @@ test('an owner key can be revoked by the name of its host, before and after its 
   await collect(other.topologies.apply(oneLan('net', ['princeton', 'washington']), true, 20_000))
   const { id } = await other.violins.show('net')
   const everywhere = { undo: false, everywhere: true }
-  await blockOwner(founder, { ...everywhere, owner: 'washington' })
+  await founder.api.refuse({ ...everywhere, owner: 'washington' })
   await founder.reconciled(() => !founder.slices.specs.has(id as ViolinId))
   // This owner has no records yet; its key is revoked in whatever chain it shows later.
   await assert.rejects(
-    blockOwner(other, { ...everywhere, owner: 'purdue' }),
+    other.api.refuse({ ...everywhere, owner: 'purdue' }),
     (error) => error instanceof ViolinError && /the owner of purdue/.test(error.message)
   )
-  const { text } = await blockOwner(founder, { ...everywhere, owner: 'purdue' })
+  const { text } = await founder.api.refuse({ ...everywhere, owner: 'purdue' })
   assert.match(text, /the owner of purdue \([0-9a-f]{64}\): this host knows none of its VIOLINs/)
   await until([owner], () => owner.warnings.length > 0)
   await assert.rejects(
@@ -116,14 +115,14 @@ test('an owner can be unblocked by any of its names, and a needless request is r
   const names = ['princeton', owner.host.identity.id, ownerKey, 'alpha']
   for (const [index, name] of names.entries()) {
     const back = names[(index + 1) % names.length] as string
-    await blockOwner(host, { owner: name, undo: false, everywhere: false })
+    await host.api.refuse({ owner: name, undo: false, everywhere: false })
     await host.reconciled(() => !host.slices.specs.has(id as ViolinId))
-    const { text } = await blockOwner(host, { owner: back, undo: true, everywhere: false })
+    const { text } = await host.api.refuse({ owner: back, undo: true, everywhere: false })
     assert.match(text, / is unblocked on this host$/)
     await host.reconciled(() => entitiesOf(host, id).length === 1)
     assert.deepEqual(host.settings.limits.refuse, [])
   }
-  const nothing = await blockOwner(host, { owner: 'alpha', undo: true, everywhere: false })
+  const nothing = await host.api.refuse({ owner: 'alpha', undo: true, everywhere: false })
   assert.equal(nothing.text, 'princeton was not blocked on this host')
 })
 
@@ -135,7 +134,7 @@ test("a host cannot block its own operator's owner key under any name", async ()
   for (const name of ['princeton', ownerKey, 'alpha'])
     for (const everywhere of [false, true])
       await assert.rejects(
-        blockOwner(owner, { owner: name, undo: false, everywhere }),
+        owner.api.refuse({ owner: name, undo: false, everywhere }),
         (error) => error instanceof ViolinError && /owner of this host/.test(error.message)
       )
 })
@@ -147,12 +146,12 @@ test('a host applies changed settings, and keeps the former ones if the file is 
   const { id } = await host.violins.show('net')
   const path = joinPath(host.dir, 'settings.json')
   await writeFile(path, '{"vms": 0}')
-  await reloadSettings(host)
+  await host.reloadSettings()
   await host.reconciled(() => /1 entities exceed the limit of 0/.test(reason(host, id, 'vhost1')))
   await host.reconciled(() => entitiesOf(host, id).length === 0)
   for (const wrong of ['{"vms": -1}', '{"vmz": 1}', '{', '{"refuse": ["x"]}', '{"jetways": ["out"]}']) {
     await writeFile(path, wrong)
-    for (let round = 0; round < 3; round++) await reloadSettings(host)
+    for (let round = 0; round < 3; round++) await host.reloadSettings()
     assert.equal(host.settings.limits.vms, 0)
   }
   const texts: string[] = []
@@ -241,8 +240,8 @@ test('blocking an owner keeps the other settings in the file, which only its use
   const path = joinPath(host.dir, 'settings.json')
   await writeFile(path, '{"memoryMiB": 512}')
   const key = 'ab'.repeat(32)
-  await blockOwner(host, { owner: key, undo: false, everywhere: false })
-  await blockOwner(host, { owner: key, undo: false, everywhere: false })
+  await host.api.refuse({ owner: key, undo: false, everywhere: false })
+  await host.api.refuse({ owner: key, undo: false, everywhere: false })
   assert.deepEqual(JSON.parse(await readFile(path, 'utf8')), { memoryMiB: 512, refuse: [key] })
   assert.equal((await stat(path)).mode & 0o777, 0o600)
   const { limits } = await Settings.load(host.dir, 4_096)

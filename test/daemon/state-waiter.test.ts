@@ -176,7 +176,7 @@ for (const [index, name] of ['one', 'two'].entries())
     const ensure = t.mock.method((hosts[index] as TestHost).slices, 'ensure', noSlice)
     const apply = () => collect(hosts[0].topologies.apply(oneLan('net', [name, name]), true, 20_000))
     const power = (on: boolean) =>
-      hosts[0].entityChanges.power({ violin: 'net', entity: 'vhost1', on, timeoutMs: 20_000 })
+      hosts[0].api.power({ violin: 'net', entity: 'vhost1', on, timeoutMs: 20_000 })
     const error = {
       code: 'boot-failed',
       message: `net cannot start on ${name}: no jail`,

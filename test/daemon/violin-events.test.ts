@@ -5,7 +5,7 @@ import { withEntity, withOffer } from '#core/layout/doors.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
-import { type ViolinEvents, mergeEvents, type HostEvents } from '#daemon/status/violin-events.ts'
+import { mergeEvents, type HostEvents } from '#daemon/status/violin-events.ts'
 import { collect, meshOf, oneLan, type TestHost, until } from './hosts.ts'
 
 const at = (ms: number): string => new Date(1_700_000_000_000 + ms).toISOString()
@@ -54,7 +54,7 @@ test('the events of a VIOLIN come from all its hosts, and unreachable ones are n
   )
   const read = async (): Promise<string[]> => {
     const rows: string[] = []
-    for await (const row of purdue.violinEvents.read(violin)) rows.push(`${row.host} ${row.kind}`)
+    for await (const row of purdue.api.events({ follow: false, violin: violin.id })) rows.push(`${row.host} ${row.kind}`)
     return rows
   }
   const rows = await read()
@@ -107,14 +107,14 @@ test('a guest sees only its own machines and events of a VIOLIN', async () => {
   )
   owner.eventLog.add('door-open', changed, 'vhost1 runs')
   guest.eventLog.add('door-shut', changed, 'web runs')
-  const ownTexts = async (histories: ViolinEvents): Promise<string[]> => {
+  const ownTexts = async ({ api }: typeof owner): Promise<string[]> => {
     const rows = []
-    for await (const { text } of histories.read(changed)) rows.push(text)
+    for await (const { text } of api.events({ follow: false, violin: changed.id })) rows.push(text)
     return rows.filter((text) => text.endsWith(' runs'))
   }
   // Neither event is known to the other host, so the clocks determine their order.
-  assert.deepEqual((await ownTexts(owner.violinEvents)).toSorted(), ['vhost1 runs', 'web runs'])
-  assert.deepEqual(await ownTexts(guest.violinEvents), ['web runs'])
+  assert.deepEqual((await ownTexts(owner)).toSorted(), ['vhost1 runs', 'web runs'])
+  assert.deepEqual(await ownTexts(guest), ['web runs'])
   const question = new TextEncoder().encode(JSON.stringify({ violin: changed.id }))
   const readEvents = async (): Promise<string> => {
     const signal = AbortSignal.timeout(5_000)

@@ -1,4 +1,6 @@
 /** Creates the parts that admit and revoke hosts. */
+import type { Service } from '#api/contract.ts'
+import type { Progress } from '#api/results.ts'
 import { AdmittedHosts } from '../peers/admitted-hosts.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { Admins } from './admins.ts'
@@ -22,7 +24,9 @@ export interface Membership {
   readonly joinTimes: JoinTimes
   readonly revocations: Revocations
   readonly corrections: Corrections
-  readonly cloneCheck: CloneCheck
+  /** Makes a change, unless it would also apply to another daemon with this host's key. */
+  readonly unlessCloned: (change: AsyncIterable<Progress>) => AsyncGenerator<Progress, void, void>
+  readonly api: Pick<Service, 'invite' | 'invites' | 'cancelInvite' | 'admins'>
 }
 
 export function createMembership(needs: Needs): Membership {
@@ -34,14 +38,25 @@ export function createMembership(needs: Needs): Membership {
   const joinServer = new JoinServer({ ...needs, admins, admittedHosts, knownJoins, joinTimes })
   const revocations = new Revocations({ ...needs, admittedHosts, joinServer, knownJoins })
   const corrections = new Corrections()
+  const cloneCheck = new CloneCheck({ ...needs, corrections })
+  const invites = new Invites({ ...needs, revocations, joinServer })
   return {
     admins,
     admittedHosts,
     joinTimes,
     corrections,
-    cloneCheck: new CloneCheck({ ...needs, corrections }),
-    invites: new Invites({ ...needs, revocations, joinServer }),
-    revocations
+    invites,
+    revocations,
+    async *unlessCloned(change) {
+      await cloneCheck.assertUnique()
+      yield* change
+    },
+    api: {
+      invite: (request) => invites.create(request),
+      invites: async ({ cancel }) => (cancel === undefined ? invites.list() : invites.cancelById(cancel)),
+      cancelInvite: ({ token }) => invites.cancel(token).then(() => ({})),
+      admins: async ({ add }) => (add === undefined ? admins.list() : admins.promote(add))
+    }
   }
 }
 

@@ -31,7 +31,7 @@ const maxNamed = 5
 const maxNotifiedMembers = 8
 const notifyTimeoutMs = 3_000
 
-interface DepartureParts extends HostParts<'host' | 'records' | 'slices' | 'mesh' | 'eventLog'> {
+export interface DepartureParts extends HostParts<'host' | 'records' | 'slices' | 'mesh' | 'eventLog'> {
   readonly reconciler: Reconciler
   readonly violins: Violins
   readonly topologies: Topologies

@@ -1,78 +1,69 @@
-/** Creates the parts that connect real hosts to vLANs. */
+/** Creates the parts that make this host a member of private networks. */
+import type { Service } from '#api/contract.ts'
+import type { Progress } from '#api/results.ts'
+import type { Attaching } from '../attach/create.ts'
 import { NameService } from '../dns/name-service.ts'
 import type { Doors } from '../doors/doors.ts'
-import type { Images } from '../images/images.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
-import type { ViolinEditor } from '../violins/editor.ts'
-import { Attachments } from '../attach/attachments.ts'
-import type { Topologies } from '../violins/topologies.ts'
+import type { Status } from '../status/create.ts'
+import type { Editing } from '../violins/create.ts'
 import { Exits } from './exits.ts'
 import { JoinedNetworks } from './joined-networks.ts'
-import { memberPassages } from './member-passages.ts'
+import { finishJoin } from './joins/finish-join.ts'
 import { NetworkAdmission } from './joins/network-admission.ts'
+import { PendingJoins } from './joins/pending-joins.ts'
+import { memberPassages } from './member-passages.ts'
 import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
+import { explainAccess, showRules } from './network-rules.ts'
+import { listNetworks, showNetwork } from './network-show.ts'
 import { NetworkUpkeep } from './network-upkeep.ts'
 import { Networks, type NetworksParts } from './networks.ts'
-import { Offers } from '../attach/offers.ts'
 import { OwnEntries } from './own-entries.ts'
 import { OwnName } from './own-name.ts'
-import { PendingJoins } from './joins/pending-joins.ts'
 import type { RenameParts } from './rename.ts'
-import type { Status } from '../status/create.ts'
 
-interface Needs extends HostParts<
-  'dir' | 'host' | 'records' | 'store' | 'settings' | 'mesh' | 'peers' | 'eventLog'
-> {
+interface Needs
+  extends
+    HostParts<'dir' | 'host' | 'records' | 'store' | 'settings' | 'mesh' | 'peers' | 'slices' | 'eventLog'>,
+    Pick<Status, 'violins' | 'statuses' | 'pointers' | 'frameContacts'>,
+    Pick<Editing, 'changes' | 'topologies'>,
+    Pick<Attaching, 'offers' | 'attachments'> {
   readonly doors: Doors
-  readonly portals: NetworksParts['portals']
-  readonly images: Images
   readonly reconciler: Reconciler
-  readonly changes: ViolinEditor
-  readonly topologies: Topologies
+  readonly portals: NetworksParts['portals']
+  readonly departure: RenameParts['departure']
+  readonly unlessCloned: (change: AsyncIterable<Progress>) => AsyncGenerator<Progress, void, void>
 }
 
+type ChangeMethod =
+  | 'createNetwork'
+  | 'joinNetwork'
+  | 'finishJoin'
+  | 'leaveNetwork'
+  | 'enableNetworkIpv6'
+  | 'rename'
+type ReportMethod = 'networks' | 'network' | 'firewalls' | 'networkRules' | 'explainAccess'
+type ExitMethod = 'exit' | 'useExit' | 'stopExit' | 'offerExit' | 'allowExit'
+
 export interface HostNetworks {
-  readonly offers: Offers
-  readonly attachments: Attachments
   readonly networks: Networks
   readonly joined: JoinedNetworks
   readonly exits: Exits
-  readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
-  readonly upkeep: NetworkUpkeep
-  readonly entries: OwnEntries
+  /** Finishes what an earlier daemon has left open. Must run after this host has published its record. */
+  start(): void
+  readonly api: Pick<Service, ChangeMethod | ReportMethod | ExitMethod>
 }
 
 /** Must run before the first reconciliation, because it reserves the attachments of this host's private networks. */
-export function createNetworks(
-  needs: Needs,
-  { violins, statuses, pointers }: Status,
-  cleanup: AsyncDisposableStack
-): HostNetworks {
-  const { dir, host, records, store, settings, mesh, doors, peers, images, reconciler, changes, eventLog } =
-    needs
+export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): HostNetworks {
+  const { dir, host, store, settings, doors, eventLog, topologies, attachments, unlessCloned } = needs
   const self = host.identity.id
-  const offers = new Offers({ self, violins, changes, records, peers, mesh, images })
-  const attaching = {
-    host,
-    records,
-    doors,
-    violins,
-    offers,
-    pointers,
-    peers,
-    mesh,
-    statuses,
-    reconciler,
-    eventLog
-  }
-  const attachments = new Attachments(attaching)
   const memberships = new NetworkMemberships(store)
-  const admission = new NetworkAdmission({ self, records, peers, mesh, changes, violins, memberships })
-  const upkeep = new NetworkUpkeep({ records, peers, violins, changes, memberships, eventLog })
-  cleanup.defer(() => upkeep.close())
+  const admission = new NetworkAdmission({ ...needs, self, memberships })
+  const upkeep = cleanup.adopt(new NetworkUpkeep({ ...needs, memberships }), (one) => one.close())
   const names = new NetworkNames(() => settings.hostsFile, dir)
   const nameService = new NameService({
     dnsServers: () => settings.dnsServers,
@@ -80,36 +71,41 @@ export function createNetworks(
     onFailure: (message) => eventLog.add('network-failed', null, message)
   })
   cleanup.defer(() => nameService.close())
-  const entries = cleanup.adopt(new OwnEntries(attaching), (one) => one.close())
-  const joined = new JoinedNetworks({ ...attaching, dir, memberships, names, nameService, entries })
+  const entries = cleanup.adopt(new OwnEntries(needs), (one) => one.close())
+  const joined = new JoinedNetworks({ ...needs, memberships, names, nameService, entries })
   cleanup.defer(() => joined.close())
-  needs.topologies.onApplied((violin) => joined.acceptSubnets(violin))
-  const exits = cleanup.adopt(
-    new Exits({ ...attaching, dir, settings, memberships, changes, joined, admission }),
-    (one) => one.upkeep.close()
-  )
+  topologies.onApplied((violin) => joined.acceptSubnets(violin))
+  const parts = { ...needs, memberships, admission, entries, joined }
+  const exits = cleanup.adopt(new Exits(parts), (one) => one.upkeep.close())
   doors.firewalls.declare(() => memberPassages({ self, memberships, joined, exits: exits.upkeep }))
-  const networks = new Networks({
-    ...attaching,
-    attachments,
-    admission,
-    memberships,
-    joined,
-    changes,
-    topologies: needs.topologies,
-    entries,
-    exits: exits.upkeep,
-    portals: needs.portals
-  })
-  return { offers, attachments, networks, joined, exits, admission, memberships, upkeep, entries }
-}
-
-/** Creates the parts that finish the joins of this host. The daemon starts them once it has published its record. */
-export function createJoining(
-  parts: RenameParts & Pick<HostNetworks, 'networks'> & Pick<Needs, 'dir'>,
-  cleanup: AsyncDisposableStack
-): { readonly ownName: OwnName; readonly pendingJoins: PendingJoins } {
+  const networks = new Networks({ ...parts, exits: exits.upkeep })
   const ownName = cleanup.adopt(new OwnName(parts), (one) => one.close())
-  const pendingJoins = cleanup.adopt(new PendingJoins({ ...parts, ownName }), (one) => one.close())
-  return { ownName, pendingJoins }
+  const pendingJoins = cleanup.adopt(new PendingJoins({ ...parts, networks, ownName }), (one) => one.close())
+  const start = (): void => {
+    upkeep.check()
+    ownName.start()
+    void pendingJoins.start()
+    void attachments.removeStale((violin) => memberships.get(violin)?.entity === null)
+  }
+  const api: HostNetworks['api'] = {
+    createNetwork: (request) => networks.create(request),
+    joinNetwork: (request) => pendingJoins.join(request),
+    finishJoin: () => finishJoin({ ...needs, ownName }),
+    leaveNetwork: ({ name }) => unlessCloned(pendingJoins.leave(name)),
+    enableNetworkIpv6: ({ name }) => networks.enableIpv6(name),
+    rename: ({ name }) => unlessCloned(ownName.rename(name)),
+    networks: () => listNetworks({ ...parts, exits }),
+    network: ({ name }) => showNetwork({ ...parts, exits }, name),
+    firewalls: async () => ({
+      warnings: (await Promise.all([doors.firewalls.warnings(), exits.nameWarnings()])).flat()
+    }),
+    networkRules: ({ name }) => showRules(parts, name),
+    explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question)),
+    exit: async () => ({ use: await exits.upkeep.use() }),
+    useExit: ({ name, exits: wanted = [] }) => exits.use(name, wanted),
+    stopExit: () => exits.stop(),
+    offerExit: ({ name, undo = false }) => exits.offer(name, !undo),
+    allowExit: ({ name, member, undo = false }) => exits.allow(name, member, !undo)
+  }
+  return { networks, joined, exits, memberships, start, api }
 }

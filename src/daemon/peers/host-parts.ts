@@ -9,7 +9,7 @@ import type { Slices } from '../slices/slices.ts'
 import type { Host } from './host.ts'
 import type { Peers } from './peers.ts'
 
-interface AllParts {
+export interface Basics {
   /** The folder of this host. */
   readonly dir: string
   readonly host: Host
@@ -24,4 +24,4 @@ interface AllParts {
 }
 
 /** The named objects. A class lists those that it uses, so that its test needs no others. */
-export type HostParts<Name extends keyof AllParts> = Pick<AllParts, Name>
+export type HostParts<Name extends keyof Basics> = Pick<Basics, Name>

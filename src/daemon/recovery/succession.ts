@@ -17,7 +17,7 @@ import { restoreFileSets } from './file-sets.ts'
 import { readSavedHost, revokedHost, type SavedHost } from './saved-host.ts'
 import { fromBase64, meshRecordsOf, saveUnconfirmed } from './stored-state.ts'
 
-interface Parts extends ConfirmationParts {
+export interface SuccessionParts extends ConfirmationParts {
   readonly dir: string
   readonly classes: Pick<Classes, 'takeOver'>
   readonly confirmation: Confirmation
@@ -27,7 +27,7 @@ interface Parts extends ConfirmationParts {
 const createdNetwork = z.object({ version: z.int(), admits: z.enum(['members', 'offered']) })
 
 /** Takes over the owner keys, the role and the VIOLINs of a lost host. Throws ViolinError. */
-export async function succeed(parts: Parts, content: Recovery, file: string): Promise<Succession> {
+export async function succeed(parts: SuccessionParts, content: Recovery, file: string): Promise<Succession> {
   const { dir, host, records, store, mesh, departure, eventLog } = parts
   const saved = readSavedHost(content, file)
   const { summary } = saved
@@ -68,7 +68,11 @@ export async function succeed(parts: Parts, content: Recovery, file: string): Pr
   }
 }
 
-function assertSameMesh({ dir, host, records }: Parts, { summary, chain }: SavedHost, file: string): void {
+function assertSameMesh(
+  { dir, host, records }: SuccessionParts,
+  { summary, chain }: SavedHost,
+  file: string
+): void {
   const remedy = 'restore it in an empty folder (--dir)'
   if (chain.root !== host.identity.mesh)
     throw new ViolinError(
@@ -91,7 +95,11 @@ function assertSameMesh({ dir, host, records }: Parts, { summary, chain }: Saved
 }
 
 /** Returns the owner keys of the file that this host lacks, except revoked ones. */
-function newOwnerSeeds({ host, records }: Parts, { ownerSeeds }: SavedHost, file: string): Uint8Array[] {
+function newOwnerSeeds(
+  { host, records }: SuccessionParts,
+  { ownerSeeds }: SavedHost,
+  file: string
+): Uint8Array[] {
   const isNew = (key: PublicKey): boolean =>
     findOwnerKey(host.ownerKeys, key) === null && !records.view.revoked.has(key)
   const seeds = ownerSeeds.filter((seed) => isNew(publicKeyOfSeed(seed)))
@@ -105,7 +113,7 @@ function newOwnerSeeds({ host, records }: Parts, { ownerSeeds }: SavedHost, file
 
 /** Returns the membership that makes this host an admin; null: it keeps its membership. */
 function inheritedMembership(
-  { host, records }: Parts,
+  { host, records }: SuccessionParts,
   saved: SavedHost
 ): { chain: Chain | null; warnings: string[] } {
   const own = host.chain
@@ -126,7 +134,7 @@ function inheritedMembership(
 }
 
 /** Takes over the shared VIOLINs of which the lost host is an owner. Their grants name that host, not its owner key. */
-async function inheritRoles({ records, changes }: Parts, { hostSeed }: SavedHost): Promise<void> {
+async function inheritRoles({ records, changes }: SuccessionParts, { hostSeed }: SavedHost): Promise<void> {
   for (const id of records.set.violins()) {
     const violin = await changes.inherit(id, signerOf(hostSeed))
     if (violin !== null) await changes.distributeInBackground(violin)
@@ -134,7 +142,7 @@ async function inheritRoles({ records, changes }: Parts, { hostSeed }: SavedHost
 }
 
 /** Takes over who may join the lost host's private networks. Records of release 0.2.0 do not say that. */
-async function inheritAdmission({ memberships }: Parts, { entries }: Recovery): Promise<void> {
+async function inheritAdmission({ memberships }: SuccessionParts, { entries }: Recovery): Promise<void> {
   for (const { section, key, value } of entries) {
     const created =
       section === 'networks' ? createdNetwork.safeParse(parseJsonBytes(fromBase64(value))).data : undefined
@@ -150,7 +158,7 @@ async function inheritAdmission({ memberships }: Parts, { entries }: Recovery): 
   }
 }
 
-function successionWarnings({ host, records, peers }: Parts, { summary }: SavedHost): string[] {
+function successionWarnings({ host, records, peers }: SuccessionParts, { summary }: SavedHost): string[] {
   const unsigned = [...records.view.violins.values()].filter(
     ({ spec, owner, ownerHost }) =>
       spec !== null && ownerHost === summary.id && findOwnerKey(host.ownerKeys, owner) !== null

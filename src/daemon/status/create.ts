@@ -1,17 +1,26 @@
 /** Creates the parts that report the state of VIOLINs. */
+import type { Service } from '#api/contract.ts'
 import type { Images } from '../images/images.ts'
+import type { AdmittedHosts } from '../peers/admitted-hosts.ts'
 import type { HostParts } from '../peers/host-parts.ts'
+import type { Loads } from '../peers/loads.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { PathRates } from '../trunks/path-rates.ts'
+import { captureHosts } from './capture-hosts.ts'
 import { FrameContacts } from './frame-contacts.ts'
+import { hosts } from './host-rows.ts'
+import { pingHost } from './ping.ts'
 import { Pointers } from './pointers.ts'
 import { countersProtocol, dropsProtocol, SliceReports, trunksProtocol } from './slice-reports.ts'
 import { StateWaiter } from './state-waiter.ts'
 import { Statuses } from './statuses.ts'
 import { ViolinEvents } from './violin-events.ts'
 import { Violins } from './violins.ts'
+import { watchViolin } from './watch.ts'
 
 interface Needs extends HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'eventLog' | 'log'> {
+  readonly loads: Loads
+  readonly admittedHosts: AdmittedHosts
   readonly images: Images
   readonly reconciler: Reconciler
   readonly pathRates: PathRates
@@ -23,7 +32,10 @@ export interface Status {
   readonly violins: Violins
   readonly waiting: StateWaiter
   readonly pointers: Pointers
-  readonly violinEvents: ViolinEvents
+  readonly api: Pick<
+    Service,
+    'hosts' | 'ping' | 'list' | 'watch' | 'stats' | 'config' | 'roles' | 'events' | 'captureHosts'
+  >
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -60,12 +72,25 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
     trunks,
     counters
   })
+  const violinEvents = new ViolinEvents({ self, records, eventLog, mesh, nameOf: (one) => peers.nameOf(one) })
+  const parts = { ...needs, statuses, frameContacts, violins }
   return {
     statuses,
     frameContacts,
     violins,
     waiting: new StateWaiter({ violins, records, peers, statuses }),
     pointers: cleanup.adopt(new Pointers({ host, records, mesh, peers, violins, log }), (one) => one.close()),
-    violinEvents: new ViolinEvents({ self, records, eventLog, mesh, nameOf: (one) => peers.nameOf(one) })
+    api: {
+      hosts: () => hosts(parts),
+      ping: (request) => pingHost(parts, request),
+      list: () => violins.list(),
+      watch: ({ name }) => watchViolin(parts, name),
+      stats: ({ name }) => violins.stats(name),
+      config: ({ name }) => Promise.resolve(violins.config(name)),
+      roles: ({ name }) => violins.roles(violins.find(name)),
+      events: ({ follow, violin }) =>
+        violin === undefined ? eventLog.read(follow) : violinEvents.read(violins.find(violin, true)),
+      captureHosts: ({ violin, what }) => captureHosts(parts, violin, what)
+    }
   }
 }

@@ -1,0 +1,69 @@
+/** Gives the mesh this host's keys, sockets and rules of admission. */
+import { networkFingerprint } from '#core/admission/token.ts'
+import { hex } from '#core/base/derive.ts'
+import type { Mesh, NetworkMismatch } from '#mesh/contract.ts'
+import { createMesh } from '#mesh/mesh.ts'
+import { isAcknowledged, limitUnsentOf } from '#syscalls/sockets/tcp.ts'
+import { crypto } from '../local/crypto.ts'
+import { type Identity, networkKeyName } from '../local/identity.ts'
+import { proxyTo } from '../local/mesh-proxy.ts'
+import { directTo, prepareListener } from '../local/mesh-sockets.ts'
+import type { HostParts } from './host-parts.ts'
+import { localMembership } from './host.ts'
+import { knownPeers } from './known-peers.ts'
+
+/** Connects this host to its mesh. */
+export function createHostMesh(
+  parts: HostParts<'host' | 'records' | 'store' | 'eventLog' | 'log'>,
+  options: {
+    readonly listen: readonly string[]
+    readonly mdns: boolean
+    readonly announce?: readonly string[]
+    readonly relays?: () => boolean
+    readonly forwarded?: () => readonly string[]
+  }
+): Promise<Mesh> {
+  const { host, records, store, eventLog, log } = parts
+  const { identity } = host
+  return createMesh({
+    proxyTo,
+    directTo,
+    prepareListener,
+    isAcknowledged,
+    limitUnsent: limitUnsentOf,
+    hostSeed: identity.hostSeed,
+    networkKey: identity.networkKey,
+    onNetworkMismatch: (mismatch) =>
+      eventLog.add('network-key', null, describeNetworkMismatch(identity, mismatch)),
+    listen: options.listen,
+    meshId: identity.mesh,
+    presentation: () => host.chain.bytes,
+    admit: (peer, presented) => {
+      const isMember = records.membership.admits(peer, presented)
+      if (!isMember) log.info('refused a host without a valid membership', { peer })
+      return isMember
+    },
+    refusalReason: (peer, presented) => records.membership.exclusionProof(peer, presented),
+    onRefused: (why, peer) => records.learnExclusion(why, host.chain, peer),
+    knownPeers: () => (localMembership(host, records) === 'revoked' ? [] : knownPeers(host, records, store)),
+    announce: options.announce ?? [],
+    mdns: options.mdns,
+    relays: options.relays ?? (() => true),
+    forwarded: options.forwarded ?? (() => []),
+    log: log.debug
+  })
+}
+
+/** Describes how this host's network key differs from the key of the members that it dials. */
+function describeNetworkMismatch({ networkKey }: Identity, mismatch: NetworkMismatch): string {
+  const print = networkKey === null ? '' : ` (${hex(networkFingerprint(networkKey, crypto))})`
+  const file = `identity/${networkKeyName}`
+  switch (mismatch) {
+    case 'open':
+      return `the mesh has no network key, but this host has one${print}; move ${file} away and restart the daemon`
+    case 'closed':
+      return `the mesh has a network key, but this host has none; copy ${file} from another host and restart the daemon`
+    case 'other-key':
+      return `this host has the wrong network key${print}; copy ${file} from another host and restart the daemon`
+  }
+}

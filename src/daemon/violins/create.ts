@@ -1,0 +1,95 @@
+/** Creates the parts that carry out the changes of an owner, and that open sessions in machines. */
+import type { Service } from '#api/contract.ts'
+import type { TrashService } from '#api/trash.ts'
+import type { HostId } from '#core/base/ids.ts'
+import type { Topology } from '#core/spec/spec.ts'
+import type { Doors } from '../doors/doors.ts'
+import type { Files } from '../files/create.ts'
+import type { Images } from '../images/images.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import type { Loads } from '../peers/loads.ts'
+import { RoundTrips } from '../peers/round-trips.ts'
+import type { Status } from '../status/create.ts'
+import { ViolinEditor } from './editor.ts'
+import { EntityChanges } from './entity-changes.ts'
+import { Jetways } from './jetways.ts'
+import { KernelChecks } from './kernel-checks.ts'
+import { show, wait } from './lookup.ts'
+import { capture, session } from './open-session.ts'
+import { OrderedStarts } from './ordered-starts.ts'
+import { Sessions } from './sessions.ts'
+import { Topologies } from './topologies.ts'
+import { TrashCommands } from './trash-commands.ts'
+
+interface Needs
+  extends
+    HostParts<'host' | 'records' | 'store' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
+    Pick<Status, 'violins' | 'statuses' | 'waiting' | 'pointers'>,
+    Pick<Files, 'keptFiles' | 'trashRequests'> {
+  readonly doors: Doors
+  readonly images: Images
+  readonly loads: Loads
+  readonly isLost: (host: HostId) => boolean
+}
+
+type ViolinMethod = 'plan' | 'apply' | 'delete' | 'topology' | 'show' | 'wait'
+type EntityMethod = 'power' | 'addNic' | 'removeNic' | 'link' | 'jetway' | 'session'
+
+export interface Editing {
+  readonly changes: ViolinEditor
+  readonly topologies: Topologies
+  readonly trash: TrashCommands
+  readonly sessions: Sessions
+  readonly api: Pick<Service, ViolinMethod | EntityMethod> & TrashService
+}
+
+/** Creates the parts; `cleanup` closes them. */
+export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Editing {
+  const { host, records, mesh, peers, slices, settings, eventLog, violins, statuses } = needs
+  const self = host.identity.id
+  const changes = new ViolinEditor(needs)
+  cleanup.adopt(new OrderedStarts({ self, records, statuses, changes, eventLog }), (one) => one.close())
+  const kernels = new KernelChecks(needs)
+  const topologies = new Topologies({ ...needs, kernels, roundTrips: new RoundTrips(mesh) }, changes)
+  const entityChanges = new EntityChanges({ ...needs, changes })
+  const trash = new TrashCommands({ ...needs, self, changes, entityChanges })
+  const jetways = new Jetways({ changes, statuses, peers })
+  const sessions = new Sessions(host, records, slices, mesh, () => settings.limits)
+  const sessionParts = { host, records, peers, violins, statuses, sessions }
+  const api: Editing['api'] = {
+    plan: ({ topology, update }) => topologies.plan(topology, update),
+    apply: ({ topology, wait: waits, timeoutMs, update }) =>
+      trash.reporting(topology.name, topologies.apply(topology, waits, timeoutMs, update)),
+    delete: ({ name, timeoutMs, trash: keeps }) =>
+      trash.reporting(name, topologies.delete(name, timeoutMs), keeps),
+    topology: ({ name, withOwnLab = false }) => localTopology(violins, topologies, name, withOwnLab),
+    show: ({ name, here = false }) => (here ? violins.show(name) : show(needs, name)),
+    wait: (request) => wait(needs, request),
+    power: (request) => trash.power(request),
+    addNic: ({ lan, ip, ...request }) =>
+      entityChanges.changeNics(request, { lan, ...(ip === undefined ? {} : { ip }) }),
+    removeNic: (request) => entityChanges.changeNics(request, request.nic),
+    link: (request) => entityChanges.link(request),
+    jetway: ({ violin, jetway, open, timeoutMs }) => jetways.set(violin, jetway, open, timeoutMs),
+    session: (request) =>
+      'capture' in request ? capture(sessionParts, request) : session(sessionParts, request),
+    trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
+    emptyTrash: (request) => trash.onAllHosts({ ...request, action: 'delete' }),
+    restoreTrash: (request) => trash.restore(request),
+    readTrash: ({ id }) => trash.read(id)
+  }
+  return { changes, topologies, trash, sessions, api }
+}
+
+/** Returns a topology with the parts that only this host stores. */
+async function localTopology(
+  violins: Status['violins'],
+  topologies: Topologies,
+  name: string,
+  withOwnLab: boolean
+): Promise<Topology> {
+  const { id } = violins.find(name)
+  const [topology, checks] = [violins.topology(name), topologies.checksOf(id)]
+  const lab = await topologies.labs.fieldsOf(id, topology, withOwnLab)
+  return { ...topology, ...(checks.length === 0 ? {} : { checks }), ...lab }
+}
