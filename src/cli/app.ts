@@ -83,8 +83,8 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
 
 /** Returns the text of `--version`. It needs the formats of records, which most verbs do not load. */
 export async function describeVersion(): Promise<string> {
-  const { describeBuild, describeCapabilities } = await import('./base/build.ts')
-  return `${version}\n${describeBuild()}\n${describeCapabilities()}`
+  const { describeBuild } = await import('./base/build.ts')
+  return `${version}\n${describeBuild()}`
 }
 
 /** Loads the verbs with these names. */

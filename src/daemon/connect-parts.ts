@@ -51,7 +51,7 @@ export function connectParts(
     else {
       const { violin, event: sliceEvent } = event
       if (sliceEvent.kind === 'trunk')
-        trunks.pathChanged(violin, sliceEvent.peer, sliceEvent.direct)
+        trunks.pathChanged(violin, sliceEvent.peer, sliceEvent.direct ?? sliceEvent.up)
       if (sliceEvent.kind === 'trunk' && sliceEvent.up) pathRates.pathFound()
       reconciler.handleSliceEvent(violin, sliceEvent)
     }

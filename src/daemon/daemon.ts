@@ -95,7 +95,10 @@ async function adoptSlices({ doors, plane }: DaemonParts): Promise<void> {
 }
 
 /** Continues what waited for this daemon. Must run after this host has published its record. */
-function resumeWork({ plane, entrances, recovery, teaching }: DaemonParts, running: AsyncDisposableStack): void {
+function resumeWork(
+  { plane, entrances, recovery, teaching }: DaemonParts,
+  running: AsyncDisposableStack
+): void {
   plane.runtime.reconciler.reconcile()
   recovery.confirmation.start(running)
   entrances.hostNetworks.start()

@@ -11,7 +11,6 @@ import type { HostId, HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { PingOutcome, PingPort } from '#core/status/ping.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
-import { sliceFlags } from '#core/spec/capabilities.ts'
 import { close } from '#syscalls/libc.ts'
 import { boundPort } from '#syscalls/sockets/udp.ts'
 import { Veths } from './flow-cache/veths.ts'
@@ -38,6 +37,7 @@ import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
 import { TapLeases } from './tap-leases.ts'
 import { TapRequests } from './tap-requests.ts'
 import { TimingMeter } from './timing-meter.ts'
+import { sliceFlags } from './release-0.4/flags.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
 
@@ -406,7 +406,7 @@ export class Slice {
     })
     return {
       contract: contractVersion,
-      ...sliceFlags(this.#parts.start.kept === undefined ? ['keptFiles', 'checkpoints'] : []),
+      ...sliceFlags(this.#parts.start.kept !== undefined),
       pid: process.pid,
       version: this.#spec?.version ?? 0,
       port: boundPort(this.#parts.start.socket),

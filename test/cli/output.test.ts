@@ -184,17 +184,10 @@ describe('the output', () => {
     const manifest = JSON.parse(await readFile(new URL('../../package.json', import.meta.url), 'utf8')) as {
       version: string
     }
-    const [version, build, ...releases] = (await runViolin(['--version'])).stdout.split('\n')
+    const [version, build, peers] = (await runViolin(['--version'])).stdout.split('\n')
     assert.equal(version, manifest.version)
     assert.match(build ?? '', /^build \w+; formats: record \d+, exchange \d+, image \d+, invite \d+$/)
-    assert.deepEqual(
-      releases.slice(0, 3).map((line) => line.trim()),
-      [
-        'since 0.2.0: record 6, trunk 2, moved-files 1, machine-memory 1',
-        'since 0.3.0: record 19, image 3, moved-files 2, snapshots 1, networks 4, admins',
-        '1, probe 1, backup 1, ipv6-off 1, quiet 1, subordinate-ids 1, kvm 1'
-      ]
-    )
+    assert.equal(peers, 'shares a mesh with release 0.4.0 and later')
   })
 
   it('ends silently when the reader closes the pipe', async () => {

@@ -13,7 +13,7 @@ import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
-import { hostCapabilities } from '#core/spec/capabilities.ts'
+import { recordFormats } from '#core/spec/record-formats.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
@@ -59,7 +59,7 @@ test('rules pass unchanged through the record and the exported file, and need th
   assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
   assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
   assert.deepEqual(specFromWire(specToWire(applied('{}'))).access, {})
-  assert.equal(recordVersionOf(applied('{}', null, [])).version, hostCapabilities.networkAccess.version)
+  assert.equal(recordVersionOf(applied('{}', null, [])).version, recordFormats.networkAccess)
 })
 
 test('each port has its addresses, and only routers and exits have more', () => {
@@ -168,7 +168,7 @@ test('a site needs its router and the new format, and only its hosts open connec
   )
   assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
   assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
-  assert.equal(recordVersionOf(spec).version, hostCapabilities.siteRules.version)
+  assert.equal(recordVersionOf(spec).version, recordFormats.siteRules)
   assert.throws(() => explain(spec, '192.168.8.9', 'cafe', '22'), /cannot open connections/)
   assert.throws(() => applied(`{ ${rule} }`), /`from: 192.168.0.0\/16` is at no site/)
   assert.throws(() => applied('{ sites: { nsa: 192.168.7.0/24 } }'), /nsa, which is no member/)

@@ -7,6 +7,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId } from '#core/base/ids.ts'
 import { Settings } from '#daemon/local/settings.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
+import { machinesStoppedBy } from '#daemon/share/owner-policy.ts'
 
 type Three = [TestHost, TestHost, TestHost]
 

@@ -54,7 +54,8 @@ test('the events of a VIOLIN come from all its hosts, and unreachable ones are n
   )
   const read = async (): Promise<string[]> => {
     const rows: string[] = []
-    for await (const row of purdue.api.events({ follow: false, violin: violin.id })) rows.push(`${row.host} ${row.kind}`)
+    for await (const row of purdue.api.events({ follow: false, violin: violin.id }))
+      rows.push(`${row.host} ${row.kind}`)
     return rows
   }
   const rows = await read()

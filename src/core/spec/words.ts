@@ -7,7 +7,7 @@
 import { isAddress, isPrefix } from '../ip/address.ts'
 import { isAlias, isName } from '../base/name.ts'
 import { type Access, accessWords } from './access/words.ts'
-import { hostCapabilities } from './capabilities.ts'
+import { recordFormats } from './record-formats.ts'
 import { type Dns, dnsWords } from './dns/words.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import type { Words } from './word-types.ts'
@@ -81,9 +81,9 @@ export const violinWords: Words<ViolinWords> = {
   access: {
     type: { kind: 'map', words: accessWords },
     brief: 'Access rules of a private network (default: those that it has, at first none)',
-    format: hostCapabilities.networkAccess.version,
+    format: recordFormats.networkAccess,
     later: {
-      format: hostCapabilities.siteRules.version,
+      format: recordFormats.siteRules,
       includes: (access) => (access as Access).sites !== undefined,
       name: 'sites:'
     }
@@ -113,7 +113,7 @@ export const lanWords: Words<LanWords> = {
     brief: `MTU of its vNICs; ${lanMtu} when left out`,
     format: 2,
     later: {
-      format: hostCapabilities.labWiring.version,
+      format: recordFormats.labWiring,
       includes: (value) => Number(value) > formerMaxLanMtu
     }
   },
@@ -129,12 +129,12 @@ export const lanWords: Words<LanWords> = {
     brief:
       '`central`: all frames between hosts pass the vSwitch, as in the paper; `hub`: every vNIC also receives every frame (default: unicast takes the direct way)',
     format: 2,
-    later: { format: hostCapabilities.labWiring.version, includes: (value) => value === 'hub' }
+    later: { format: recordFormats.labWiring, includes: (value) => value === 'hub' }
   },
   cable: {
     type: { kind: 'flag' },
     brief: 'It has at most two vNICs, and each loses its carrier while the other one is down',
-    format: hostCapabilities.labWiring.version
+    format: recordFormats.labWiring
   }
 }
 
@@ -201,7 +201,7 @@ function isAssignment(text: string): boolean {
   return isName(nic) && isPrefix(address) && rest === undefined
 }
 
-const qemuWord = { driver: 'qemu', restarts: true, format: hostCapabilities.qemuMachines.version } as const
+const qemuWord = { driver: 'qemu', restarts: true, format: recordFormats.qemuMachines } as const
 
 export const entityWords: Words<EntityWords> = {
   snapshotSeconds: {
@@ -260,13 +260,13 @@ export const entityWords: Words<EntityWords> = {
   alias: {
     type: { ...text(isAlias), hint: 'is not a host name: use letters, digits, `_`, `.` and `-`' },
     brief: 'Another name of the machine in /etc/hosts, such as PC_1',
-    format: hostCapabilities.aliases.version
+    format: recordFormats.aliases
   },
   waitSeconds: {
     key: 'wait',
     type: { kind: 'seconds', min: 1, max: maxWaitSeconds },
     brief: 'Time that a host waits before it first starts the machine, such as 10s; it begins after `after:`',
-    format: hostCapabilities.delayedStarts.version
+    format: recordFormats.delayedStarts
   },
   users: {
     type: { kind: 'flag' },
@@ -274,7 +274,7 @@ export const entityWords: Words<EntityWords> = {
       'Gives a `netns` machine users other than root, which virtual machines always have (default: with a container image or `usr: host`)',
     hasDefault: true,
     restarts: true,
-    format: hostCapabilities.machineUsers.version
+    format: recordFormats.machineUsers
   },
   usr: {
     type: choice(['host']),
@@ -283,7 +283,7 @@ export const entityWords: Words<EntityWords> = {
       "host: a `netns` machine without an image has the programs of its host, read-only. It needs the host's setting `shareUsr`",
     hasDefault: true,
     restarts: true,
-    format: hostCapabilities.hostUsr.version
+    format: recordFormats.hostUsr
   },
   firmware: {
     type: choice(['uefi']),
@@ -354,7 +354,7 @@ export const containerWords: Words<ContainerSettings> = {
     type: choice(['init', 'program']),
     brief:
       'init: the program of a container image is the first process of a virtual machine (default: if it is an init such as systemd)',
-    format: hostCapabilities.initMachines.version
+    format: recordFormats.initMachines
   }
 }
 

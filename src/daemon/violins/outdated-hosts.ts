@@ -34,7 +34,7 @@ export function readersOf(
   const { version, words } = recordVersionOf(spec, undefined, isShared)
   const isOutdated = ({ id }: PlacementHost): boolean => {
     const body = members.get(id)?.body
-    return body !== undefined && !readsFormat(body, 'record', version)
+    return body !== undefined && !readsFormat(body, version)
   }
   const named = new Set(namedHosts(spec))
   const skipped = hosts.filter((host) => host.available && named.has(host.id) && isOutdated(host))

@@ -16,7 +16,8 @@ import type { SharedState } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withKeptPlaces } from '#core/files/kept-files.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
-import { hostCapabilities, readsFormat } from '#core/spec/capabilities.ts'
+import { readsFormat } from '#core/spec/capabilities.ts'
+import { recordFormats } from '#core/spec/record-formats.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { HostParts } from '../peers/host-parts.ts'
@@ -160,7 +161,7 @@ function assertReadable(
   const lacking = (format: number): HostId[] =>
     [...holders].filter((holder) => {
       const body = members.get(holder)?.body
-      return holder !== host.identity.id && body !== undefined && !readsFormat(body, 'record', format)
+      return holder !== host.identity.id && body !== undefined && !readsFormat(body, format)
     })
   const outdated = lacking(version)
   if (outdated.length === 0) return
@@ -171,7 +172,7 @@ function assertReadable(
     (format) => lacking(format).length === 0
   )
   const isTooLarge =
-    packed === 'large' || (packed !== undefined && lacking(hostCapabilities.packedRecords.version).length > 0)
+    packed === 'large' || (packed !== undefined && lacking(recordFormats.packedRecords).length > 0)
   const names = outdated.map((holder) => peers.nameOf(holder)).join(', ')
   if (sharing !== undefined)
     throw new ViolinError(

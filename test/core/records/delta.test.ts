@@ -22,7 +22,7 @@ import {
 } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { answerSync, applySync, maxSyncBytes, syncRequest } from '#core/records/sync.ts'
-import { hostCapabilities } from '#core/spec/capabilities.ts'
+import { recordFormats } from '#core/spec/record-formats.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto, founder, root, start } from '../admission/keys.ts'
 import { accessToScopes } from './access.ts'
@@ -111,7 +111,7 @@ test('a patch rebuilds any bytes from any base', () => {
 test('a record above the limits of older hosts is large, needs their upgrade, and has the same spec for its reader', () => {
   assert.ok(isLargeRecord(first))
   assert.deepEqual((setWith(first.bytes).entries(id)[0] as ViolinRecord).body.spec, spec)
-  assert.equal(recordVersionOf(spec, first.body.packed).version, hostCapabilities.largeRecords.version)
+  assert.equal(recordVersionOf(spec, first.body.packed).version, recordFormats.largeRecords)
   const lans = Array.from({ length: 1_025 }, (_, n) => ({ name: `l${n}`, hosts: [] }))
   assert.ok(isLargeRecord(signed({ ...empty, lans }, 1)))
   assert.ok(!isLargeRecord(signed({ ...empty, lans: lans.slice(1) }, 1)))

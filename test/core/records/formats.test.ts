@@ -6,7 +6,8 @@ import { withLink } from '#core/layout/edits.ts'
 import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
 import { localPart, namedHosts } from '#core/run/reconcile.ts'
-import { announcements, hostCapabilities, readsFormat } from '#core/spec/capabilities.ts'
+import { announcements, readsFormat } from '#core/spec/capabilities.ts'
+import { recordFormats } from '#core/spec/record-formats.ts'
 import type { LinkChange } from '#core/spec/link.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto, founder, root, start } from '../admission/keys.ts'
@@ -108,8 +109,8 @@ test('a topology word that release 0.1.0 does not know needs version 2 of the fo
   assert.match(recordVersionOf(own).words.join(), /^`command:` of \w+,`services:` of \w+/)
   const kept = violinRecord(owner, foundingOf(owner.owner.publicKey), own).body.spec
   assert.deepEqual(kept?.entities[0]?.container, container)
-  assert.ok(!readsFormat(hostBody(owner), 'record', 2))
-  assert.ok(readsFormat(hostBody(owner, { protocols: announcements() }), 'record', 2))
+  assert.ok(!readsFormat(hostBody(owner), 2))
+  assert.ok(readsFormat(hostBody(owner, { protocols: announcements() }), 2))
   const record = violinRecord(owner, foundingOf(owner.owner.publicKey), { ...large, placement: 'fixed' })
   assert.equal(record.body.spec?.lans[0]?.mtu, 9_000)
   assert.equal(record.body.spec?.placement, 'fixed')
@@ -158,7 +159,7 @@ test('the directions and later conditions of a link need a host that knows them'
     [{ discipline: 'pie' }, 'discipline: pie']
   ] as const) {
     const words = [`\`${word}\` of ${entity}`]
-    assert.deepEqual(recordVersionOf(having(set)), { version: hostCapabilities.linkModels.version, words })
+    assert.deepEqual(recordVersionOf(having(set)), { version: recordFormats.linkModels, words })
   }
 })
 

@@ -1,8 +1,8 @@
 /**
  * Finds the version of the record format that a VIOLIN needs, so that owners sign no record that a holder would reject
- * or misread. core/spec/capabilities.ts lists the versions.
+ * or misread. core/spec/record-formats.ts lists the versions.
  */
-import { type HostCapability, hostCapabilities } from '../../spec/capabilities.ts'
+import { type RecordFormat, recordFormats } from '../../spec/record-formats.ts'
 import { formatLinkSettings } from '../../spec/link.ts'
 import { formerMaxNics, type Spec, type SpecEntity } from '../../spec/spec.ts'
 import { wordList, type Words } from '../../spec/word-types.ts'
@@ -20,19 +20,19 @@ export function recordVersionOf(
   isShared = false,
   isKnown: (version: number) => boolean = () => false
 ): { readonly version: number; readonly words: readonly string[] } {
-  const packing = hostCapabilities[packed === 'large' ? 'largeRecords' : 'packedRecords']
+  const packing = recordFormats[packed === 'large' ? 'largeRecords' : 'packedRecords']
   const needs = [
     ...spec.lans.flatMap((lan) => needsOfWords(lanWords, lan, ` of ${lan.name}`)),
     ...spec.entities.flatMap(needsOfEntity),
     ...needsOfWords(violinWords, spec, ''),
     ...(spec.entities.some(({ fileSets }) => fileSets !== undefined)
-      ? [{ version: hostCapabilities.fileSets.version, word: 'files of this size, or `shared:`' }]
+      ? [{ version: recordFormats.fileSets, word: 'files of this size, or `shared:`' }]
       : []),
     ...(spec.checkpoints !== undefined || spec.entities.some(({ rollback }) => rollback !== undefined)
-      ? [{ version: hostCapabilities.checkpoints.version, word: 'checkpoints' }]
+      ? [{ version: recordFormats.checkpoints, word: 'checkpoints' }]
       : []),
-    ...(isShared ? [{ version: hostCapabilities.sharedViolins.version, word: 'a shared VIOLIN' }] : []),
-    ...(packed === undefined ? [] : [{ version: packing.version, word: 'a record of this size' }])
+    ...(isShared ? [{ version: recordFormats.sharedViolins, word: 'a shared VIOLIN' }] : []),
+    ...(packed === undefined ? [] : [{ version: packing, word: 'a record of this size' }])
   ].toSorted((a, b) => b.version - a.version)
   return {
     version: needs[0]?.version ?? 1,
@@ -58,13 +58,11 @@ function needsOfWords<T>(words: Words<T>, from: NoInfer<T>, of: string): Need[] 
 
 function needsOfEntity(entity: SpecEntity): Need[] {
   const { name, container = {}, limitsPrograms, nics, jetway, keptSince } = entity
-  const need = (capability: HostCapability, key: string, value: unknown): Need[] =>
-    value === undefined
-      ? []
-      : [{ version: hostCapabilities[capability].version, word: `\`${key}:\` of ${name}` }]
+  const need = (format: RecordFormat, key: string, value: unknown): Need[] =>
+    value === undefined ? [] : [{ version: recordFormats[format], word: `\`${key}:\` of ${name}` }]
   return [
     ...(entity.driver === 'qemu'
-      ? [{ version: hostCapabilities.qemuMachines.version, word: `\`driver: qemu\` of ${name}` }]
+      ? [{ version: recordFormats.qemuMachines, word: `\`driver: qemu\` of ${name}` }]
       : []),
     ...needsOfWords(entityWords, entity, ` of ${name}`),
     ...needsOfWords(containerWords, container, ` of ${name}`),
@@ -85,22 +83,20 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       const [[word, text] = ['', '']] = Object.entries(formatLinkSettings(model))
       return [
         {
-          version: hostCapabilities.linkModels.version,
+          version: recordFormats.linkModels,
           word: `\`${word.replace(' ', ': ')}: ${text}\` of ${name}`
         }
       ]
     }),
     ...need('publishedPorts', 'ports', jetway?.ports),
     ...need('keptFiles', 'keep', keptSince),
-    ...(entity.keptAs
-      ? [{ version: hostCapabilities.renamedMachines.version, word: `the new name ${name}` }]
-      : []),
-    ...(entity.exit ? [{ version: hostCapabilities.networkAccess.version, word: `the exit ${name}` }] : []),
+    ...(entity.keptAs ? [{ version: recordFormats.renamedMachines, word: `the new name ${name}` }] : []),
+    ...(entity.exit ? [{ version: recordFormats.networkAccess, word: `the exit ${name}` }] : []),
     ...(entity.device === undefined
       ? []
-      : [{ version: hostCapabilities.networkAccess.version, word: `the device ${name}` }]),
+      : [{ version: recordFormats.networkAccess, word: `the device ${name}` }]),
     ...(nics.length > formerMaxNics
-      ? [{ version: hostCapabilities.labWiring.version, word: `${nics.length} vNICs of ${name}` }]
+      ? [{ version: recordFormats.labWiring, word: `${nics.length} vNICs of ${name}` }]
       : [])
   ]
 }

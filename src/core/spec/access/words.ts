@@ -1,7 +1,7 @@
 /** Declares the access rules of a private network, as files and records have them. core/access applies them. */
 import { isName } from '../../base/name.ts'
 import { isAddress, isPrefix } from '../../ip/address.ts'
-import { hostCapabilities } from '../capabilities.ts'
+import { recordFormats } from '../record-formats.ts'
 import type { Words } from '../word-types.ts'
 import { isSinglePort, portRangeOf } from './ports.ts'
 
@@ -49,7 +49,7 @@ export interface Access {
   readonly keys?: Readonly<Record<string, string>>
 }
 
-const format: number = hostCapabilities.networkAccess.version
+const format: number = recordFormats.networkAccess
 
 const text = (hint: string, ...forms: ((text: string) => boolean)[]) =>
   ({ kind: 'text', hint, isValid: (value: string) => forms.some((isValid) => isValid(value)) }) as const
@@ -124,7 +124,7 @@ export const accessWords: Words<Access> = {
       max: accessLimits.names
     },
     brief: 'Subnets whose hosts can open connections, by the member that routes them with `--site-to-site`',
-    format: hostCapabilities.siteRules.version
+    format: recordFormats.siteRules
   },
   rules: {
     type: list({ kind: 'map', words: accessRuleWords } as const, accessLimits.rules),

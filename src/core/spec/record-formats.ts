@@ -1,0 +1,36 @@
+/** The versions of the record format, each by what it added. A record has the lowest version that can express it. */
+export const recordFormats = {
+  /** Hosts keep the fields that they do not know. */
+  extensibleRecords: 2,
+  /** Hosts keep records of unknown kinds, and pass them on. */
+  unknownRecords: 3,
+  /** Large specifications are packed (packed-spec.ts). */
+  packedRecords: 4,
+  publishedPorts: 5,
+  threads: 6,
+  keptFiles: 7,
+  sharedViolins: 8,
+  /** Hubs, cables, carriers, over 16 vNICs and an MTU over 9000. */
+  labWiring: 9,
+  /** The record only names the files of a machine. */
+  fileSets: 10,
+  /** Over 64 KiB, or above `formerLimits`. */
+  largeRecords: 11,
+  /** Directions, queue disciplines, traces and later conditions of a link. */
+  linkModels: 12,
+  /** Access rules, devices and exits of a private network. */
+  networkAccess: 13,
+  qemuMachines: 14,
+  /** The init of a container image. */
+  initMachines: 15,
+  checkpoints: 16,
+  machineUsers: 17,
+  aliases: 18,
+  delayedStarts: 19,
+  hostUsr: 20,
+  /** Access rules for the hosts of a site. */
+  siteRules: 21,
+  renamedMachines: 22
+} as const
+
+export type RecordFormat = keyof typeof recordFormats
