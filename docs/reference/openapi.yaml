@@ -472,13 +472,11 @@ paths:
                       text:
                         type: string
                       warnings:
-                        description: What ends with the host, and what the revocation cannot achieve; absent in output of older
-                          daemons.
+                        description: "What ends with the host, and what the revocation cannot achieve; absent: nothing."
                         type: array
                         items:
                           type: string
                       leftBehind:
-                        description: Absent in output of older daemons.
                         type: array
                         items:
                           $ref: "#/components/schemas/LeftBehind"
@@ -5435,6 +5433,37 @@ components:
         fileIndex:
           type: string
           pattern: ^[0-9a-f]{64}$
+        inputs:
+          type: object
+          properties:
+            reader:
+              type: string
+              maxLength: 256
+            machines:
+              maxItems: 5000
+              type: array
+              items:
+                type: object
+                properties:
+                  name:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  own:
+                    type: string
+                    pattern: ^[0-9a-f]{64}$
+                  common:
+                    type: string
+                    pattern: ^[0-9a-f]{64}$
+                required:
+                  - name
+                  - own
+                  - common
+                additionalProperties: false
+          required:
+            - reader
+            - machines
+          additionalProperties: false
         former:
           type: object
           properties:
@@ -7274,6 +7303,66 @@ components:
         remedy:
           description: "Empty: no action is needed."
           type: string
+    FramePing:
+      description: The test of a way with a frame from the entity `from` on this host to the entity `to`.
+      anyOf:
+        - type: object
+          required:
+            - result
+            - lan
+            - from
+            - to
+            - rttMs
+          properties:
+            result:
+              const: passed
+            lan:
+              type: string
+            from:
+              type: string
+            to:
+              type: string
+            rttMs:
+              type: number
+        - type: object
+          required:
+            - result
+            - lan
+            - from
+            - to
+            - step
+            - reason
+            - remedy
+          properties:
+            result:
+              const: failed
+            lan:
+              type: string
+            from:
+              type: string
+            to:
+              type: string
+            step:
+              description: The first step that failed.
+              enum:
+                - access-rule
+                - other-port
+                - own-port
+                - path
+                - vswitch
+            reason:
+              type: string
+            remedy:
+              type: string
+        - type: object
+          required:
+            - result
+            - reason
+          properties:
+            result:
+              const: untested
+            reason:
+              type: string
     HostPing:
       type: object
       required:
@@ -7283,6 +7372,7 @@ components:
         - via
         - rttMs
         - reason
+        - frames
       properties:
         id:
           type: string
@@ -7309,7 +7399,7 @@ components:
             - type: string
             - type: "null"
         frames:
-          description: Paths of the frames of each VIOLIN that runs on both hosts; absent in output of older daemons.
+          description: Paths of the frames of each VIOLIN that runs on both hosts.
           type: array
           items:
             type: object
@@ -7319,6 +7409,7 @@ components:
               - rttMs
               - datagramBytes
               - violin
+              - ping
             properties:
               vswitch:
                 description: "The third host whose vSwitch the frames pass. The path then leads to that host. Null: they pass
@@ -7353,84 +7444,24 @@ components:
                   - type: number
                   - type: "null"
               jitterMs:
-                description: "Deviation of the round trip; null: unknown; absent in output of older daemons."
+                description: "Deviation of the round trip; null or absent: unknown."
                 anyOf:
                   - type: number
                   - type: "null"
               loss:
-                description: "Share of lost datagrams in the worse direction; null: too few were sent; absent in output of
-                  older daemons."
+                description: "Share of lost datagrams in the worse direction; null or absent: too few were sent."
                 anyOf:
                   - type: number
                   - type: "null"
               rate:
-                description: "Measured rate in bits per second, of the slower direction; null: unknown; absent in output of
-                  older daemons."
+                description: "Measured rate in bits per second, of the slower direction; null or absent: unknown."
                 anyOf:
                   - type: number
                   - type: "null"
               violin:
                 type: string
               ping:
-                description: Absent in output of older daemons.
-                anyOf:
-                  - type: object
-                    required:
-                      - result
-                      - lan
-                      - from
-                      - to
-                      - rttMs
-                    properties:
-                      result:
-                        const: passed
-                      lan:
-                        type: string
-                      from:
-                        type: string
-                      to:
-                        type: string
-                      rttMs:
-                        type: number
-                  - type: object
-                    required:
-                      - result
-                      - lan
-                      - from
-                      - to
-                      - step
-                      - reason
-                      - remedy
-                    properties:
-                      result:
-                        const: failed
-                      lan:
-                        type: string
-                      from:
-                        type: string
-                      to:
-                        type: string
-                      step:
-                        description: The first step that failed.
-                        enum:
-                          - access-rule
-                          - other-port
-                          - own-port
-                          - path
-                          - vswitch
-                      reason:
-                        type: string
-                      remedy:
-                        type: string
-                  - type: object
-                    required:
-                      - result
-                      - reason
-                    properties:
-                      result:
-                        const: untested
-                      reason:
-                        type: string
+                $ref: "#/components/schemas/FramePing"
     HostRow:
       type: object
       required:
@@ -7439,12 +7470,19 @@ components:
         - state
         - self
         - rttMs
+        - via
         - load
         - memoryMiB
         - entities
         - version
+        - architecture
+        - acceleration
+        - hasUsers
         - draining
         - clockAheadMs
+        - role
+        - hasBackup
+        - isAbsent
         - membershipEndsAt
       properties:
         id:
@@ -7475,7 +7513,7 @@ components:
             - type: "null"
         via:
           description: "Name of the member that relays the connection to this host; null: the connection is direct, or
-            there is none. Absent in output of older daemons."
+            there is none."
           anyOf:
             - type: string
             - type: "null"
@@ -7496,20 +7534,19 @@ components:
             - type: string
             - type: "null"
         architecture:
-          description: "Such as `amd64`; null: its release does not say. Absent in output of older daemons."
+          description: "Such as `amd64`; null: its release does not say."
           anyOf:
             - type: string
             - type: "null"
         acceleration:
-          description: "How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU. Absent in output of
-            older daemons."
+          description: "How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU."
           anyOf:
             - enum:
                 - kvm
                 - tcg
             - type: "null"
         hasUsers:
-          description: It can run `netns` machines with `users:`. Absent in output of older daemons.
+          description: It can run `netns` machines with `users:`.
           type: boolean
         draining:
           description: The host accepts no new entities and moves its own to other hosts (`violin drain`).
@@ -7519,18 +7556,20 @@ components:
             published the offset.
           type: number
         role:
-          description: Absent in output of older daemons.
           enum:
             - admin
             - member
         hasBackup:
-          description: Whether the host has written a recovery file; absent in output of older daemons.
+          description: Whether the host has written a recovery file.
           type: boolean
         withoutJail:
           description: Present if the host runs machines without a jail.
           const: true
+        isTooOld:
+          description: Present if its daemon, or a VIOLIN that runs there, has a release that does not work with this one.
+          const: true
         isAbsent:
-          description: Whether the host has been off for over 30 days; absent in output of older daemons.
+          description: Whether the host has been off for over 30 days.
           type: boolean
         membershipEndsAt:
           description: ISO 8601; a date in 2106 for a permanent membership.
@@ -7657,6 +7696,8 @@ components:
         - entities
         - running
         - mine
+        - role
+        - isPending
       properties:
         name:
           type: string
@@ -7674,7 +7715,7 @@ components:
           description: The owner key of this host may change the VIOLIN.
           type: boolean
         role:
-          description: "The role of this host; null: none; absent in output of older daemons."
+          description: "The role of this host; null: none."
           anyOf:
             - enum:
                 - operator
@@ -7682,7 +7723,7 @@ components:
                 - viewer
             - type: "null"
         isPending:
-          description: Whether this host has not accepted its role yet; absent in output of older daemons.
+          description: Whether this host has not accepted its role yet.
           type: boolean
     NetworkMember:
       type: object
@@ -7712,7 +7753,7 @@ components:
           description: "Its IPv6 address; absent: the network has no IPv6, or the host has disabled it."
           type: string
         path:
-          description: "Path of the frames to this member; null: it is this host, or an older daemon did not probe it."
+          description: "Path of the frames to this member; null: it is this host."
           anyOf:
             - enum:
                 - direct
@@ -7865,6 +7906,7 @@ components:
       required:
         - members
         - acceptsRoutes
+        - installedRoutes
         - name
         - id
         - owner
@@ -7884,8 +7926,7 @@ components:
           description: Whether this host uses the routes that other members offer.
           type: boolean
         installedRoutes:
-          description: "The routes that this host has installed, apart from those of exits; absent: the daemon has an
-            older release."
+          description: The routes that this host has installed, apart from those of exits.
           type: array
           items:
             $ref: "#/components/schemas/InstalledRoute"
@@ -7944,7 +7985,7 @@ components:
         placement:
           description: Delays and unequal loads caused by the places of the new entities, in ms over all vNICs, and a
             lower bound for any places. If they are equal, no better places exist. Absent without such
-            entities, and from older daemons.
+            entities.
           type: object
           required:
             - costMs
@@ -8124,11 +8165,12 @@ components:
       type: object
       required:
         - hash
+        - names
       properties:
         hash:
           type: string
         names:
-          description: "The names that it had on this host; absent: the daemon runs an earlier release."
+          description: The names that it had on this host.
           type: array
           items:
             type: string
@@ -8189,12 +8231,11 @@ components:
               name:
                 type: string
         warnings:
-          description: What ends with the host, and what the revocation cannot achieve; absent in output of older daemons.
+          description: "What ends with the host, and what the revocation cannot achieve; absent: nothing."
           type: array
           items:
             type: string
         leftBehind:
-          description: Absent in output of older daemons.
           type: array
           items:
             $ref: "#/components/schemas/LeftBehind"
@@ -8207,6 +8248,7 @@ components:
         - role
         - by
         - state
+        - isPending
       properties:
         host:
           type: string
@@ -8230,7 +8272,7 @@ components:
             - revoked
             - unreachable
         isPending:
-          description: Whether the host has not accepted the role yet; absent in output of older daemons.
+          description: Whether the host has not accepted the role yet.
           type: boolean
     Show:
       type: object
@@ -8302,7 +8344,7 @@ components:
               to:
                 type: string
         roles:
-          description: Absent in output of older daemons, and on hosts that do not store the records.
+          description: Absent on hosts that do not store the records.
           type: array
           items:
             $ref: "#/components/schemas/RoleRow"
@@ -8313,7 +8355,7 @@ components:
             type: string
         framesOnly:
           description: Those of `stale` whose frames pass. Their entities have the state that they last published.
-            Absent in output of older daemons.
+            Absent like `roles`.
           type: array
           items:
             type: string
@@ -8329,18 +8371,17 @@ components:
           items:
             type: string
         drops:
-          description: Frames dropped since the slices started; absent in output of older daemons.
+          description: Frames dropped since the slices started; absent like `roles`.
           type: array
           items:
             $ref: "#/components/schemas/ShowDrops"
         paths:
-          description: Absent in output of older daemons.
+          description: Absent like `roles`.
           type: array
           items:
             $ref: "#/components/schemas/ShowPath"
         warnings:
-          description: What threatens this host's membership or its mesh, each with its remedy; absent in output of
-            older daemons.
+          description: What threatens this host's membership or its mesh, each with its remedy; absent like `roles`.
           type: array
           items:
             type: string
@@ -8435,7 +8476,7 @@ components:
             - type: number
             - type: "null"
         warnings:
-          description: Problems of a running entity; absent in output of older daemons.
+          description: "Problems of a running entity; absent: none."
           type: array
           items:
             type: string
@@ -8611,8 +8652,7 @@ components:
           items:
             type: string
         vswitch:
-          description: A third host whose vSwitch the frames of a common vLAN pass instead of this path; absent in
-            output of older daemons.
+          description: A third host whose vSwitch the frames of a common vLAN pass instead of this path.
           anyOf:
             - type: string
             - type: "null"
@@ -8638,24 +8678,22 @@ components:
             - type: number
             - type: "null"
         jitterMs:
-          description: "Deviation of the round trip; null: unknown; absent in output of older daemons."
+          description: "Deviation of the round trip; null or absent: unknown."
           anyOf:
             - type: number
             - type: "null"
         loss:
-          description: "Share of lost datagrams in the worse direction; null: too few were sent; absent in output of
-            older daemons."
+          description: "Share of lost datagrams in the worse direction; null or absent: too few were sent."
           anyOf:
             - type: number
             - type: "null"
         rate:
-          description: "Measured rate in bits per second, of the slower direction; null: unknown; absent in output of
-            older daemons."
+          description: "Measured rate in bits per second, of the slower direction; null or absent: unknown."
           anyOf:
             - type: number
             - type: "null"
     Stats:
-      description: Counters of a VIOLIN. Hosts that do not answer, or whose slice is of an older release, are missing.
+      description: Counters of a VIOLIN. Hosts that do not answer are missing.
       type: object
       required:
         - at
@@ -8771,7 +8809,7 @@ components:
                 description: Rejected datagrams.
                 type: number
         hosts:
-          description: "The totals of each host; null: unknown. Absent in output of older daemons."
+          description: "The totals of each host; null: unknown. Absent in the pages of a class."
           type: array
           items:
             type: object
@@ -9306,7 +9344,7 @@ components:
                       to:
                         type: string
                 roles:
-                  description: Absent in output of older daemons, and on hosts that do not store the records.
+                  description: Absent on hosts that do not store the records.
                   type: array
                   items:
                     $ref: "#/components/schemas/RoleRow"
@@ -9317,7 +9355,7 @@ components:
                     type: string
                 framesOnly:
                   description: Those of `stale` whose frames pass. Their entities have the state that they last published.
-                    Absent in output of older daemons.
+                    Absent like `roles`.
                   type: array
                   items:
                     type: string
@@ -9333,18 +9371,17 @@ components:
                   items:
                     type: string
                 drops:
-                  description: Frames dropped since the slices started; absent in output of older daemons.
+                  description: Frames dropped since the slices started; absent like `roles`.
                   type: array
                   items:
                     $ref: "#/components/schemas/ShowDrops"
                 paths:
-                  description: Absent in output of older daemons.
+                  description: Absent like `roles`.
                   type: array
                   items:
                     $ref: "#/components/schemas/ShowPath"
                 warnings:
-                  description: What threatens this host's membership or its mesh, each with its remedy; absent in output of
-                    older daemons.
+                  description: What threatens this host's membership or its mesh, each with its remedy; absent like `roles`.
                   type: array
                   items:
                     type: string

@@ -9,7 +9,7 @@ import type { FilePart, Service } from './contract.ts'
 const batchBytes: number = 512 * 1024
 /** Hashes or parts in one request. */
 export const maxBatchItems = 1_000
-/** Limit of the originals of converted files in a request, bytes. Only machines of earlier releases are compared with them. */
+/** Limit of the originals of converted files in a request, bytes. Only a daemon of release 0.4.0 reads their contents. */
 const maxOriginalsBytes: number = 128 * 1024
 
 type Uploads = Pick<Service, 'missingFiles' | 'putFiles'>

@@ -152,7 +152,7 @@ const topologyParts = {
             enabled: z.boolean().exactOptional()
           })
           .exactOptional()
-      } satisfies Shape<Omit<TopologyEntity, 'by' | 'device' | 'imageHash' | 'keptRoutes'>>)
+      } satisfies Shape<Omit<TopologyEntity, 'by' | 'device' | 'imageHash'>>)
     )
     .max(specLimits.entities)
 }
@@ -165,6 +165,14 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   checks: checks.exactOptional(),
   among: z.array(name).min(1).max(10_000).exactOptional(),
   fileIndex: contentHash.exactOptional(),
+  inputs: z
+    .strictObject({
+      reader: z.string().max(256),
+      machines: z
+        .array(z.strictObject({ name, own: contentHash, common: contentHash }))
+        .max(specLimits.entities)
+    })
+    .exactOptional(),
   former: z.strictObject(topologyParts).exactOptional(),
   ...wordSchemas(violinWords)
 } satisfies Shape<Topology>)

@@ -83,17 +83,6 @@ export interface Call {
   readonly source: ForeignCommand
 }
 
-/** Reads the scripts of a lab. Its results decide the script and the image of a machine. */
-export interface ScriptReader {
-  /** Returns all commands. A here-document counts, because it can be a script. */
-  calls(lines: readonly ForeignCommand[]): Call[]
-  unconditional(lines: readonly ForeignCommand[]): Call[]
-  background(script: readonly ForeignCommand[]): { program: string; line: number }[]
-  /** Returns the lines in which to search for a text that can also be in a variable or a redirection. */
-  code(lines: readonly ForeignCommand[]): string[]
-  mentionsIpv6(lines: readonly ForeignCommand[]): boolean
-}
-
 export interface ForeignNic {
   /** Name in the lab, such as `eth0`. */
   readonly name: string
@@ -176,8 +165,6 @@ export interface ForeignNode {
   readonly image: ForeignImage | null
   /** Absent: it is no virtual machine. */
   readonly disk?: ForeignDisk
-  /** Whether its commands and files define all its routes. */
-  readonly definesRoutes: boolean
   /** Names of the nodes that start first; absent: none. */
   readonly after?: readonly string[]
   /** Time before its start; absent: none. */
@@ -201,6 +188,8 @@ export interface ForeignNode {
   readonly files: readonly ForeignFile[]
   /** Folders that it writes together with other nodes; absent: none. They replace those of `files` that are in them. */
   readonly shared?: readonly ForeignFolder[]
+  /** Its own settings and files, as written; absent: {@link ForeignLab.input} has them. */
+  readonly input?: unknown
 }
 
 export interface CertificateRequest {
@@ -246,10 +235,8 @@ export interface ForeignLab {
   /** The tool whose rules apply; absent: a graph, which gets addresses and routes from VIOLIN. */
   readonly tool?: LabTool
   readonly nodes: readonly ForeignNode[]
-  /** Returns the lab as release 0.2.0 read it; absent: the same. Throws `topology-invalid`. */
-  readonly readFormer?: () => ForeignLab
-  /** Reads the lab again; absent: no reader changes it. */
-  readonly readWith?: (reader: ScriptReader) => ForeignLab
+  /** The parts of the lab, as written, that can change any node (core/layout/inherited.ts); absent: none. */
+  readonly input?: unknown
   /** Absent: none. */
   readonly outside?: readonly OutsideLink[]
   /** Absent: none. */

@@ -3,7 +3,7 @@ import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityKind } from '#core/spec/spec.ts'
 import type { MissingImages } from './container.ts'
-import type { ForeignFile, ForeignNode, ScriptReader } from './foreign.ts'
+import type { ForeignFile, ForeignNode } from './foreign.ts'
 import type { Address, Address6 } from './network/subnets.ts'
 import type { Commands } from './startup/commands.ts'
 
@@ -25,7 +25,6 @@ export interface Node {
   /** Addresses by the names of vNICs in the lab: from its commands, otherwise from FRR. */
   readonly addresses: ReadonlyMap<string, Address>
   readonly ipv6: ReadonlyMap<string, Address6>
-  readonly reader: ScriptReader
   /** FRR configuration for the image of VIOLIN; null: none. */
   readonly frr: ForeignFile | null
   /** All other files. */
@@ -37,10 +36,6 @@ export interface NodeOptions {
   readonly driver?: MachineDriver
   /** Container images that entities cannot run. Images of VIOLIN replace them. */
   readonly missingImages: MissingImages
-  /** Converts as release 0.2.0 did (former/script.ts). */
-  readonly isFormer?: true
   /** Whether bound folders follow the lab's folder. */
   readonly isLive?: boolean
-  /** Absent: the lexer. */
-  readonly reader?: ScriptReader
 }

@@ -7,6 +7,7 @@ const sections = {
   consents: { isInBackups: true },
   portals: { isInBackups: true },
   'defined-machines': { isInBackups: true },
+  'machine-inputs': { isInBackups: true },
   /** No record contains the checks of a topology, so no other host learns them. */
   checks: { isInBackups: true },
   /** The addresses of formerly connected members, by host id. The last good one is first. */

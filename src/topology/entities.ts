@@ -66,7 +66,6 @@ const withoutWords = {
   optional: undefined,
   by: undefined,
   device: undefined,
-  keptRoutes: undefined,
   formerName: undefined,
   imageHash: undefined
 }

@@ -16,6 +16,7 @@ import { checkCables, expandLinks } from './links/cables.ts'
 import { type PlacedEntity, readEntities } from './entities.ts'
 import { type FileAccess, LocalFiles } from './files.ts'
 import { openSource } from './include.ts'
+import { inputsOf, type MachineInput } from './input.ts'
 import { checkBridges, checkPorts, expandPorts, readJetways } from './jetways.ts'
 import { checkName, reserveName } from './names.ts'
 import { checkNetworking } from './check-networking.ts'
@@ -39,6 +40,8 @@ export interface ParseOptions extends FileAccess {
   readonly driver?: MachineDriver
   /** Machines keep their files, unless the file says otherwise. */
   readonly keep?: true
+  /** Gets the input of each machine. */
+  readonly onInputs?: (inputs: ReadonlyMap<string, MachineInput>) => void
 }
 
 /** Reads a topology file. Throws ViolinError `topology-invalid` with file:line:column. */
@@ -77,6 +80,7 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   const paths = new Map(entities.map(({ entity, path }) => [entity.name, path]))
   checkNetworking(source, topology, ({ name }) => paths.get(name) as Path)
   const checks = readChecks(source, file.checks ?? {}, [...paths.keys()])
+  options.onInputs?.(inputsOf(source.value(), machines))
   return checks.length === 0 ? topology : { ...topology, checks }
 }
 

@@ -24,8 +24,8 @@ async function apply(topology: Topology): Promise<SpecEntity | undefined> {
   return owner.violins.find(topology.name).spec?.entities[0]
 }
 
-/** Signs a version as an earlier release does, which does not remember the machines that it defines. */
-async function applyEarlier(name: string, values: Partial<SpecEntity>): Promise<void> {
+/** Signs a version whose machines this host does not remember, as another owner does. */
+async function applyElsewhere(name: string, values: Partial<SpecEntity>): Promise<void> {
   await apply(file(name, {}))
   await owner.changes.change(name, (spec) => ({
     ...spec,
@@ -47,9 +47,9 @@ async function buildImage(content: string): Promise<SpecEntity['image']> {
   return { name: 'lab', hash }
 }
 
-test('a machine of an earlier release keeps its image and memory until its entry changes', async () => {
+test('a machine of another owner keeps its image and memory until its entry changes', async () => {
   const former = await buildImage('former')
-  await applyEarlier('image', { image: former })
+  await applyElsewhere('image', { image: former })
   const current = await buildImage('current')
   const values = { image: 'lab', memoryMiB: 200, written: { memoryMiB: 64 } }
   const unchanged = file('image', values)
@@ -68,26 +68,20 @@ test('a machine of an earlier release keeps its image and memory until its entry
   assert.equal(await planned(restarted), 'restart')
 })
 
-test('an edit that release 0.1.0 would not notice restarts a machine of this release', async () => {
-  await applyEarlier('earlier', { env: { VERSION: '1.1' } })
-  assert.equal(await planned(file('earlier', { env: { VERSION: '1.10' } })), 'keep')
-  assert.equal(await planned(file('earlier', { env: { VERSION: '1.2' } })), 'restart')
-  await apply(file('own', { env: { VERSION: '1.1' } }))
-  assert.equal(await planned(file('own', { env: { VERSION: '1.10' } })), 'restart')
+test("an edit of another owner's machine takes effect, also if it only changes the notation of a number", async () => {
+  await applyElsewhere('python', { env: { PYTHON: '3.1' } })
+  assert.deepEqual((await apply(file('python', { env: { PYTHON: '3.10' } })))?.env, { PYTHON: '3.10' })
 })
 
-test('a machine of an earlier release keeps its programs without a limit, and one of this release gets it', async () => {
-  await applyEarlier('limit', { driver: 'netns', env: { A: 'a' } })
+test("a limit for the programs of another owner's machine takes effect", async () => {
   const values = { driver: 'netns', env: { A: 'a' } } as const
-  const limited = file('limit', { ...values, limitsPrograms: true })
-  assert.equal(await planned(limited), 'keep')
-  await collect(owner.topologies.apply(limited, false, 20_000, true))
-  assert.equal(await planned(file('limit', values)), 'change')
+  await applyElsewhere('limit', values)
+  assert.equal((await apply(file('limit', { ...values, limitsPrograms: true })))?.limitsPrograms, true)
 })
 
 test('no change drops the settings of a newer release', async () => {
   const unknown = { colour: 'red' }
-  await applyEarlier('newer', { unknown })
+  await applyElsewhere('newer', { unknown })
   const refusal = { message: 'newer has settings of a newer release, which would be lost' }
   await assert.rejects(
     owner.changes.change('newer', (spec) => addNic(spec, 'vhost1', { lan: 'lan1' }).spec),

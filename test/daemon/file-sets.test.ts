@@ -1,11 +1,10 @@
 /** Files of topologies that travel as file sets, between daemons without machines. */
 import assert from 'node:assert/strict'
-import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { globSync } from 'node:fs'
+import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { uploadFiles } from '#api/file-upload.ts'
-import { readTopology } from '#client/input/topology-file.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
@@ -111,33 +110,6 @@ test('a recovery file restores the same file sets', async () => {
   assert.deepEqual((await readFileSets(dir, [spec])).withoutFiles, ['saved'])
   await restoreFileSets(dir, { fileSets } as unknown as Recovery)
   assert.deepEqual(new Set(await new ImageStore(join(dir, 'images')).fileSets()), fileSetsOf(spec))
-})
-
-test('a lab that release 0.2.0 truncated keeps its machines, and gets all files with --update', async () => {
-  const folder = join(owner.dir, 'cut')
-  const files = {
-    'lab.conf': 'a[0]=A\nb[0]=A\n',
-    'a/srv/1': 'x'.repeat(30_000),
-    'a/srv/2': 'y'.repeat(30_000),
-    'b/srv/3': 'z'.repeat(300_000),
-    'shared/s': 's'
-  }
-  for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, path)), { recursive: true })
-    writeFileSync(join(folder, path), text)
-  }
-  const lab = await readTopology(folder)
-  rmSync(folder, { recursive: true })
-  const before = await apply({ name: lab.name, ...(lab.former ?? assert.fail('no former topology')) })
-  assert.deepEqual(
-    before.entities.map((entity) => entity.files.map(({ path }) => path)),
-    [['/srv/1'], []]
-  )
-  // An earlier release does not remember the machines that it defines.
-  await apply(oneLan(lab.name, ['one']))
-  const restored = await owner.changes.change(lab.name, () => before)
-  assert.deepEqual(await apply(lab), restored.spec)
-  assert.deepEqual(await restarted(lab, true), ['a', 'b'])
 })
 
 test('a machine that has to wait keeps its contents, because its slice may still be starting it', async (t) => {

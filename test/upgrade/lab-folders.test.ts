@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { type LabHost, violinProgram } from '#lab/host.ts'
+import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { inside, nearMs, until } from '../e2e/world.ts'
-import { unpackRelease } from './release.ts'
+import { rebootUpgraded, unpackRelease } from './release.ts'
 
 const release = unpackRelease('0.3.0')
 const lab = await Lab.create(['home', 'other'].map((name) => ({ name, delayMs: nearMs })))
@@ -15,7 +15,7 @@ after(async () => {
   release[Symbol.dispose]()
 })
 const [home, other] = [lab.host('home'), lab.host('other')]
-home.program = release.program
+for (const host of lab.hosts) host.program = release.program
 await lab.foundMesh()
 
 const folderOf = (host: LabHost, path = ''): string => join(host.folder, '..', `lab-of-${host.name}`, path)
@@ -37,10 +37,9 @@ function arrival(path: string): Promise<unknown> {
 test('a lab stays in sync after the upgrade', async () => {
   await apply(home, 'work')
   await home.violin('share', 'shop', '--with', 'other', '--role', 'owner')
-  await home.stopDaemon()
-  home.program = violinProgram()
-  await home.startDaemon()
+  await rebootUpgraded(lab.hosts)
   await lab.waitUntilConverged()
+  await home.violin('wait', 'shop')
   await inside(home, 'shop/a', 'touch', '/work/upgraded')
   await arrival('work/upgraded')
 })

@@ -1,12 +1,9 @@
 /** The commit from which this program was built, and the formats that it writes. */
+import { commit } from '#client/base/version.ts'
 import { tokenFormat } from '#core/admission/token.ts'
 import { syncFormat } from '#core/records/sync.ts'
 import { oldestPeer, protocolVersions } from '#core/spec/capabilities.ts'
 
-/** Set by the bundler. */
-declare const violinCommit: string | undefined
-
-const commit = typeof violinCommit === 'string' ? violinCommit : 'sources'
 
 /** Describes this build: its commit, the formats that it writes, and its oldest peer. */
 export function describeBuild(): string {

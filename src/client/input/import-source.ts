@@ -14,6 +14,7 @@ import type { Folder, ForeignLab, Notes } from '#importer/foreign.ts'
 import { readGraphml } from '#importer/formats/graphml.ts'
 import { readKathara } from '#importer/formats/kathara.ts'
 import { readTopotest } from '#importer/formats/topotest.ts'
+import { recordReads } from '#importer/recorded-folder.ts'
 import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import type { LocalFile } from '#topology/local-files.ts'
 import { readZipFolder } from './zip-folder.ts'
@@ -43,9 +44,11 @@ export function readSource(source: string, notes: Notes, root?: string): Foreign
   const data = path === source ? readFileAt(path, remedy, maxSourceBytes) : readFound(path)
   if (isGraph(path)) return readXml(decodeXml(data, path), path, notes)
   const text = decodeText(data, path)
-  if (/\.gns3$/i.test(path)) return readGns3(text, path, readFolder(folder), folder, notes)
-  if (/\.imn$/i.test(path)) return readCoreImn(text, path, notes)
-  if (isTopotest(path)) return readTopotest(text, path, readFolder(folder), folder, notes)
+  if (/\.gns3$/i.test(path))
+    return readAsWhole(text, readFolder(folder), (files) => readGns3(text, path, files, folder, notes))
+  if (/\.imn$/i.test(path)) return { ...readCoreImn(text, path, notes), input: text }
+  if (isTopotest(path))
+    return readAsWhole(text, readFolder(folder), (files) => readTopotest(text, path, files, folder, notes))
   if (isContainerlab(path, text))
     return readContainerlab(
       text,
@@ -58,7 +61,14 @@ export function readSource(source: string, notes: Notes, root?: string): Foreign
 }
 
 function readXml(text: string, path: string, notes: Notes): ForeignLab {
-  return (looksLikeCoreXml(text.slice(0, 4_096)) ? readCoreXml : readGraphml)(text, path, notes)
+  const read = looksLikeCoreXml(text.slice(0, 4_096)) ? readCoreXml : readGraphml
+  return { ...read(text, path, notes), input: text }
+}
+
+/** Reads a lab whose reader does not divide its input among the nodes. */
+function readAsWhole(text: string, files: Folder, read: (files: Folder) => ForeignLab): ForeignLab {
+  const { folder, reads } = recordReads(files)
+  return { ...read(folder), input: [text, reads] }
 }
 
 function readPortableGns3(path: string, notes: Notes): ForeignLab {
@@ -75,7 +85,8 @@ function readPortableGns3(path: string, notes: Notes): ForeignLab {
       `unpack it, and choose its ${main}`
     )
   }
-  return readGns3(decodeText(data, path), `${path}/${main}`, folder, path, notes)
+  const text = decodeText(data, path)
+  return readAsWhole(text, folder, (files) => readGns3(text, `${path}/${main}`, files, path, notes))
 }
 
 /** Returns the real path of the folder of a lab. */

@@ -11,21 +11,26 @@ import type { Service } from '#api/contract.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { filesMemory, limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
 import type { ImageRow } from '#api/results.ts'
-import { chooseReading } from '#importer/former/choose-reading.ts'
+import { chooseConversion } from '#importer/choose-conversion.ts'
 import { type DeclaredFile, type FileAccess, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
-import { withFormerFiles } from '#importer/former/files.ts'
-import { linePatterns } from '#importer/former/line-patterns.ts'
 import { imagesOf } from '#importer/container.ts'
 import { appliedFilesFolder } from '#core/files/lab-paths.ts'
-import { violinNameOf, type WriteOptions, writeTopology } from '#importer/output/write.ts'
+import {
+  violinNameOf,
+  type WriteOptions,
+  writeTopology,
+  type WrittenTopology
+} from '#importer/output/write.ts'
 import type { LocalFile, ReadFile } from '#topology/local-files.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
+import type { MachineInput } from '#topology/input.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'
 import { declaredVariables, replaceVariables, variablesOfName } from '#topology/variables.ts'
 import { reportFileNote } from './file-notes.ts'
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
+import { digestsOf, labInputsOf } from './input-digests.ts'
 import { findImages, type GetImages, type ImageSuppliers, supplyImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
@@ -87,7 +92,7 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly onLab?: (places: ExecPlaces, lab: ForeignLab) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
-  /** With it, nodes get tools if these fit, and a lab is read as release 0.3.0 did if fewer machines restart then. */
+  /** With it, nodes get tools if these fit, unless more machines restart then. */
   readonly countRestarts?: (next: Topology) => Promise<number>
   /** With it, nodes get tools if it chooses that topology of a lab. */
   readonly chooseTools?: (withTools: Topology, withTiny: Topology) => Promise<Topology>
@@ -95,6 +100,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly issuesCertificates?: true
   /** Gets the real path of each file from outside the folder of the topology file. */
   readonly onOutside?: OnOutside
+  /** Adds the field `inputs`, for a topology that is applied as it was read. */
+  readonly hasInputs?: true
   /** Replaces the name in the file. */
   readonly name?: string | undefined
 }
@@ -106,69 +113,79 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
 export async function readTopology(
   file: string | InlineTopology | undefined,
   service?: Pick<Service, 'images'>,
-  {
-    pullImage,
-    buildImage,
-    getImages,
-    labRoot,
-    onLab,
-    followLab,
-    countRestarts,
-    chooseTools,
-    issuesCertificates,
-    onOutside,
-    name,
-    ...settings
-  }: ReadOptions = {}
+  options: ReadOptions = {}
 ): Promise<Topology> {
+  const { pullImage, buildImage, labRoot, onOutside, name, hasInputs, variables, driver, keep } = options
   const opened =
     typeof file === 'object'
       ? { text: file.text, file: file.file, ...readBeside(file.folder, onOutside) }
       : file === '-'
         ? openInput(await readInput(), onOutside)
         : openTopology(file ?? findTopologyFile('.'), labRoot, onOutside)
-  const build = buildImage && onceEach(buildImage)
-  const parse = async ({ text, ...source }: TopologyText): Promise<Topology> =>
+  const settings = { ...(variables && { variables }), ...(driver && { driver }), ...(keep && { keep }) }
+  const suppliers = { pullImage, buildImage: buildImage && onceEach(buildImage) }
+  const parse: Parse = async ({ text, ...source }) =>
     service === undefined
       ? parseTopology(text, { ...source, ...settings })
-      : parseWithImages(text, { ...source, ...settings }, service, { pullImage, buildImage: build })
-  if (!('lab' in opened)) return { ...(await parse(opened)), ...(name === undefined ? {} : { name }) }
-  const images = service ?? { images: () => Promise.resolve([]) }
-  const missingImages = await (getImages ?? findImages(images))(imagesOf(opened.lab))
-  const options = {
+      : parseWithImages(text, { ...source, ...settings }, service, suppliers)
+  if ('lab' in opened)
+    return convertLab(opened, parse, service ?? { images: () => Promise.resolve([]) }, options)
+  let inputs: ReadonlyMap<string, MachineInput> = new Map()
+  const topology = await parse({ ...opened, onInputs: (found) => void (inputs = found) })
+  return {
+    ...topology,
+    ...(name === undefined ? {} : { name }),
+    ...(hasInputs && { inputs: digestsOf(inputs) })
+  }
+}
+
+type Parse = (source: TopologyText & Pick<ParseOptions, 'onInputs'>) => Promise<Topology>
+
+async function convertLab(
+  { lab, source, notes, folder }: OpenedLab,
+  parse: Parse,
+  service: Pick<Service, 'images'>,
+  {
+    getImages = findImages(service),
+    followLab,
+    countRestarts,
+    chooseTools,
+    name,
+    driver,
+    ...options
+  }: ReadOptions
+): Promise<Topology> {
+  const plain: WriteOptions = {
     filesFolder: appliedFilesFolder,
     ...(name === undefined ? {} : { name }),
-    missingImages,
-    isInSync: followLab !== undefined && opened.folder !== undefined,
-    ...(settings.driver === undefined ? {} : { driver: settings.driver })
+    missingImages: await getImages(imagesOf(lab)),
+    isInSync: followLab !== undefined && folder !== undefined,
+    ...(driver === undefined ? {} : { driver })
   }
-  const givesTools = (countRestarts ?? chooseTools) !== undefined
-  const { execPlaces, ...converted } = convertLab(opened, { ...options, givesTools })
-  onLab?.(execPlaces, opened.lab)
-  const { lab, folder = '.', notes } = opened
-  if (issuesCertificates) issueCertificates(lab, folder, notes)
+  const withTools = { ...plain, givesTools: (countRestarts ?? chooseTools) !== undefined }
+  const first = writeTopology(lab, notes, withTools)
+  options.onLab?.(first.execPlaces, lab)
+  if (options.issuesCertificates) issueCertificates(lab, folder ?? '.', notes)
   else if (lab.certificates !== undefined && followLab === undefined)
     notes.add(lab.certificates.place, 'settings', 'only `violin up` and `violin import` issue certificates')
   reportNotes(notes)
-  const former = lab.tool === undefined ? null : formerTopology(opened, options)
-  const complete = async (text: TopologyText, source: ForeignLab): Promise<Topology> => {
-    const parsed = { ...(await parse(text)), ...(opened.folder === undefined ? {} : { labFolder: folder }) }
-    const topology = (await followLab?.(parsed, source)) ?? parsed
-    if (former === null) return topology
-    const entities = withNeededMemory(former.entities, await images.images({}))
-    return { ...topology, former: { lans: former.lans, entities } }
+  const complete = async (written: WrittenTopology, used: WriteOptions): Promise<Topology> => {
+    const files = readerOf(written.files, 'not a file of the lab')
+    const topology = {
+      ...(await parse({ text: written.yaml, file: `${source} as a topology`, ...files })),
+      ...(folder === undefined ? {} : { labFolder: folder }),
+      ...(options.hasInputs && { inputs: digestsOf(labInputsOf(lab, folder, written, used)) })
+    }
+    return (await followLab?.(topology, lab)) ?? topology
   }
-  const withTiny = (): Promise<Topology> =>
-    complete(convertLab({ ...opened, notes: new Notes() }, options), lab)
-  const earlier = (): Promise<Topology> => {
-    const again = { ...opened, lab: lab.readWith?.(linePatterns) ?? lab, notes: new Notes() }
-    return complete(convertLab(again, { ...options, reader: linePatterns }), again.lab)
+  const convert = (used: WriteOptions): Promise<Topology> =>
+    complete(writeTopology(lab, new Notes(), used), used)
+  const preferred = async (): Promise<Topology> => {
+    const topology = await complete(first, withTools)
+    return chooseTools === undefined ? topology : chooseTools(topology, await convert(plain))
   }
-  const current = async (): Promise<Topology> => {
-    const topology = await complete(converted, lab)
-    return chooseTools === undefined ? topology : chooseTools(topology, await withTiny())
-  }
-  return chooseReading({ current, earlier: [withTiny, earlier], countRestarts, note: reportFileNote })
+  const fallbacks = [() => convert(plain), () => convert({ ...plain, isMinimal: true })]
+  return chooseConversion({ preferred, fallbacks, countRestarts, note: reportFileNote })
 }
 
 /** A lab can be parsed twice, and a failed build must not run again. */
@@ -201,18 +218,6 @@ export function readViolinName(
   const { name } = Object(source.value()) as { readonly name?: unknown }
   if (typeof name === 'string' && isName(name)) return { name }
   throw source.errorAt(['name'], 'has no valid `name:`', 'use a name of `violin list`')
-}
-
-/** Returns the topology that release 0.2.0 made of a lab; null: it rejected the lab. */
-function formerTopology({ lab, source }: OpenedLab, options: WriteOptions): Topology | null {
-  try {
-    const opened = { lab: withFormerFiles(lab.readFormer?.() ?? lab), source, notes: new Notes() }
-    const { text, execPlaces: _, ...files } = convertLab(opened, { ...options, isFormer: true })
-    return parseTopology(text, files)
-  } catch (error: unknown) {
-    if (error instanceof ViolinError) return null
-    throw error
-  }
 }
 
 /**
@@ -275,19 +280,6 @@ function openInput(data: Uint8Array, onOutside?: OnOutside): TopologyText | Open
 function importLab(source: string, labRoot: string | undefined): OpenedLab {
   const notes = new Notes()
   return { lab: readSource(source, notes, labRoot), source, notes, folder: labFolderOf(source) }
-}
-
-function convertLab(
-  { lab, source, notes }: OpenedLab,
-  options: WriteOptions
-): TopologyText & { readonly execPlaces: ExecPlaces } {
-  const { yaml, files, execPlaces } = writeTopology(lab, notes, options)
-  return {
-    text: yaml,
-    file: `${source} as a topology`,
-    execPlaces,
-    ...readerOf(files, 'not a file of the lab')
-  }
 }
 
 /**

@@ -54,6 +54,7 @@ export async function readRequest(
     { images: () => setUp().then(() => service.images({})) },
     {
       ...options,
+      hasInputs: true,
       getImages: (images) => setUp().then(() => getImages(images)),
       followLab: (next, lab) => setUp().then(() => withRunningLab(service, next, lab, plan)),
       countRestarts: async (next) => {

@@ -152,7 +152,6 @@ function topologyEntity(
       device: entity.device,
       by: entity.by,
       imageHash: undefined,
-      keptRoutes: undefined,
       formerName: undefined,
       written: undefined
     },

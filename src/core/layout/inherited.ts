@@ -1,22 +1,16 @@
 /**
- * Keeps the machines of an earlier release as they are while their entries in the topology file are unchanged. Releases
- * read the same entry differently, and an upgrade brings new images: either would restart a machine and delete its files.
+ * Keeps a machine as it is while its input is unchanged. Another release can read the same input differently, and another
+ * owner's host can have other images: either would restart the machine and delete its files.
+ *
+ * No edit may be lost. So a digest counts only while the machine has the values that the same `up` left it with, and every
+ * new result of the same reader counts as an edit.
  */
-import { findByName } from '../base/find-by-name.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import type { ImageHash } from '../spec/image.ts'
-import { imageNameOf } from '../spec/image-reference.ts'
-import { withUnixLines } from '../spec/line-ends.ts'
-import {
-  type EntityFile,
-  noAddress,
-  type Spec,
-  type SpecEntity,
-  type Topology,
-  type TopologyEntity
-} from '../spec/spec.ts'
-import { addressOf } from './addresses.ts'
+import type { SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
+import { type MachineValues, valuesOf } from './machine-values.ts'
+import { normalise } from './release-0.4/normalise.ts'
 
 /** A machine that keeps values which a new machine with the same entry would not get. */
 export interface Inherited {
@@ -24,167 +18,120 @@ export interface Inherited {
   readonly entity: TopologyEntity
   /** The values, with the words of the topology file. */
   readonly words: readonly string[]
-  /** It is a node of a lab, as release 0.2.0 imported it. */
-  readonly isImported?: true
+  /** The file sets with its files; empty: the record contains them. */
+  readonly fileSets: readonly ImageHash[]
 }
 
-/** Scalars that release 0.1.0 read as numbers, by the core schema of YAML 1.2. */
-const yamlNumber = /^(?:[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:[eE][-+]?\d+)?|0o[0-7]+|0x[\da-fA-F]+)$/
+/** The digests of a machine's input at one `up`, and of the result. */
+export interface Reading {
+  /** The release and build that read the input. */
+  readonly reader: string
+  readonly own: string
+  /** The other parts of the file that can change the machine, with its vNICs. */
+  readonly common: string
+  readonly result: string
+}
 
-/**
- * Returns the machines among `former`, which an earlier release defined, that differ from their entries only by the way in
- * which that release read them, or by the content of their images. `images`: this host's images by name.
- */
+export interface LastReading extends Reading {
+  /** The machine kept other values than the result. */
+  readonly isKept: boolean
+}
+
+export interface RunningMachine {
+  /** With its files. */
+  readonly entity: SpecEntity
+  readonly fileSets: readonly ImageHash[]
+  /** Whether it got its image from this host. */
+  readonly isDefinedHere: boolean
+  /** Undefined: this host has stored none, or the machine has changed since. */
+  readonly last: LastReading | undefined
+}
+
+/** Returns the machines that keep their values. `images`: this host's images by name. */
 export function findInherited(
-  topology: Topology,
-  former: readonly SpecEntity[],
+  { entities }: Topology,
+  readings: ReadonlyMap<string, Reading>,
+  machines: ReadonlyMap<string, RunningMachine>,
   images: ReadonlyMap<string, ImageHash>
 ): Inherited[] {
-  const imported = findImported(topology, former)
-  const names = new Set(imported.map(({ entity }) => entity.name))
-  const others = topology.entities.filter(({ name }) => !names.has(name))
-  return [...imported, ...findSameEntries(others, former, images)]
-}
-
-/** Returns the nodes of a lab that run as release 0.2.0 would import them today. */
-function findImported({ entities, former: lab }: Topology, former: readonly SpecEntity[]): Inherited[] {
-  return entities.flatMap(({ name }) => {
-    const [entry, running] = [findByName(lab?.entities ?? [], name), findByName(former, name)]
-    if (entry === undefined || running === undefined || !isMachine(entry)) return []
-    if (!isSameEntry(entry, running) || !hasSameNics(entry, running)) return []
-    const entity = { ...withValuesOf(entry, running), keptRoutes: running.routes }
-    return [{ entity, words: ['addresses and script of the former import'], isImported: true }]
+  return entities.filter(isMachine).flatMap((entry) => {
+    const machine = machines.get(entry.name)
+    if (machine === undefined || !isDeepEqual(entry.shared, machine.entity.shared)) return []
+    const { entity: running, last, fileSets } = machine
+    const [wanted, present] = [valuesOf(entry), valuesOf(running)]
+    const hasNewImage =
+      present.image === wanted.image && running.image.hash !== (images.get(entry.image) ?? null)
+    // The user has built or pulled the image again.
+    if (hasNewImage && machine.isDefinedHere) return []
+    const kept = keepsByDigest(last, readings.get(entry.name))
+      ? present
+      : keptByValues(entry, present, last === undefined ? normalise(present) : present, hasNewImage)
+    if (kept === null) return []
+    const words = [...(hasNewImage ? [`image ${kept.image}`] : []), ...differences(kept, wanted)]
+    return words.length === 0 ? [] : [{ entity: withValues(entry, kept, running), words, fileSets }]
   })
 }
 
-/** That release moved addresses from the script to the vNICs, so a changed address is a changed script. */
-function hasSameNics(entry: TopologyEntity, running: SpecEntity): boolean {
-  return (
-    entry.nics.length === running.nics.length &&
-    entry.nics.every(({ name, lan, ip, ipv6 }) => {
-      const nic = findByName(running.nics, name)
-      return (
-        nic?.lan === lan &&
-        (ip === undefined || ip === addressOf(nic, false)) &&
-        (ipv6 === undefined || ipv6 === addressOf(nic, true))
-      )
-    })
-  )
+function keepsByDigest(last: LastReading | undefined, now: Reading | undefined): boolean {
+  if (last === undefined || now === undefined || last.own !== now.own) return false
+  if (last.result === now.result) return last.isKept
+  return last.reader !== now.reader && last.common === now.common
 }
 
-function findSameEntries(
-  entities: readonly TopologyEntity[],
-  former: readonly SpecEntity[],
-  images: ReadonlyMap<string, ImageHash>
-): Inherited[] {
-  return entities.flatMap((entity) => {
-    const running = findByName(former, entity.name)
-    if (running === undefined || !isMachine(entity) || !isSameEntry(entity, running)) return []
-    const { env, files, run, memoryMiB, image } = running
-    const words = [
-      ...(image.hash === (images.get(entity.image) ?? null) ? [] : [`image ${image.name}`]),
-      ...(memoryMiB === entity.memoryMiB ? [] : ['memory']),
-      ...(running.limitsPrograms === entity.limitsPrograms ? [] : ['memory limit']),
-      ...Object.keys(env).flatMap((name) => (env[name] === entity.env[name] ? [] : [`${name}=${env[name]}`])),
-      ...files.flatMap((file, index) => (isDeepEqual(file, entity.files[index]) ? [] : [file.path])),
-      ...(run === (entity.run ?? '') ? [] : ['run'])
-    ]
-    return words.length === 0 ? [] : [{ entity: withValuesOf(entity, running), words }]
-  })
+/** Returns the values that a machine keeps if its entry has those of `expected`; null: the entry was edited. */
+function keptByValues(
+  entry: TopologyEntity,
+  present: MachineValues,
+  expected: MachineValues,
+  hasNewImage: boolean
+): MachineValues | null {
+  const wanted = valuesOf(entry)
+  // The memory that is added for the files of an image depends on its content.
+  const leastMiB = (hasNewImage ? entry.written?.memoryMiB : undefined) ?? wanted.memoryMiB
+  if (expected.memoryMiB < leastMiB || expected.memoryMiB > wanted.memoryMiB) return null
+  if (!isDeepEqual({ ...expected, memoryMiB: wanted.memoryMiB, words: wanted.words }, wanted)) return null
+  // Some words change while a machine runs, and it keeps its image then.
+  return isDeepEqual(expected.words, wanted.words) ? present : { ...present, words: wanted.words }
 }
 
-function withValuesOf(entity: TopologyEntity, running: SpecEntity): TopologyEntity {
-  const { env, files, run, memoryMiB, image } = running
-  const imageHash = image.hash === null ? {} : { imageHash: image.hash }
-  const { limitsPrograms: _, ...entry } = entity
-  const limit = running.limitsPrograms === undefined ? {} : { limitsPrograms: running.limitsPrograms }
-  return { ...entry, env, files, run, memoryMiB, ...limit, ...imageHash }
+function differences(kept: MachineValues, wanted: MachineValues): string[] {
+  const named = (values: MachineValues): Map<string, unknown> =>
+    new Map<string, unknown>([
+      [`image ${kept.image}`, values.image],
+      ['memory', values.memoryMiB],
+      ['memory limit', values.limitsPrograms],
+      ...Object.entries(values.env).map(([name, text]) => [`env ${name}`, text] as const),
+      ...values.files.map((file) => [file.path, file] as const),
+      ['run', values.run],
+      ...Object.entries({ ...values.container, ...values.words })
+    ])
+  const [one, other] = [named(kept), named(wanted)]
+  const names = [...new Set([...one.keys(), ...other.keys()])]
+  const different = names.filter((name) => !isDeepEqual(one.get(name), other.get(name)))
+  return different.length > 0 || isDeepEqual(kept.files, wanted.files) ? different : ['order of files']
 }
 
-/** Returns the topology with the values that these machines keep. The vLANs of imported ones keep their subnets. */
-export function withInherited(
-  topology: Topology,
-  inherited: readonly Inherited[],
-  running: Spec | null
-): Topology {
+function withValues(
+  entry: TopologyEntity,
+  values: MachineValues,
+  { image, limitsPrograms }: SpecEntity
+): TopologyEntity {
+  const { words, container, limitsPrograms: _, ...fields } = values
+  const replaced = new Set(['container', 'limitsPrograms', ...Object.keys(valuesOf(entry).words)])
+  const others = Object.fromEntries(Object.entries(entry).filter(([key]) => !replaced.has(key)))
+  return {
+    ...(others as TopologyEntity),
+    ...fields,
+    ...words,
+    isMemoryStated: true,
+    ...(container === undefined ? {} : { container }),
+    ...(limitsPrograms === undefined ? {} : { limitsPrograms }),
+    ...(image.hash === null ? {} : { imageHash: image.hash })
+  }
+}
+
+/** Returns the topology with the values that these machines keep. */
+export function withInherited(topology: Topology, inherited: readonly Inherited[]): Topology {
   const kept = new Map(inherited.map(({ entity }) => [entity.name, entity]))
-  const imported = inherited.flatMap(({ entity, isImported }) => (isImported === true ? [entity] : []))
-  const keptLans = new Set(imported.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
-  const allLans = topology.lans.map((lan) => {
-    if (!keptLans.has(lan.name)) return lan
-    const { subnet: _, ipv6: __, ...words } = findByName(topology.former?.lans ?? [], lan.name) ?? lan
-    const { subnet, ipv6 } = findByName(running?.lans ?? [], lan.name) ?? {}
-    return { ...words, ...(subnet === undefined ? {} : { subnet }), ...(ipv6 === undefined ? {} : { ipv6 }) }
-  })
-  // The other machines get no address from a subnet that only stays for these.
-  const withoutNewAddresses = (entity: TopologyEntity): TopologyEntity => ({
-    ...entity,
-    nics: entity.nics.map((nic) => {
-      if (!keptLans.has(nic.lan)) return nic
-      const { subnet, ipv6 } = findByName(topology.lans, nic.lan) ?? {}
-      const { ip, ...unnumbered } = nic
-      const fits = ip === noAddress || subnet === findByName(allLans, nic.lan)?.subnet
-      if (!isMachine(entity)) return fits ? nic : unnumbered
-      return {
-        ...(fits ? nic : unnumbered),
-        ...(subnet === undefined ? { ip: noAddress } : {}),
-        ...(ipv6 === undefined ? { ipv6: noAddress } : {})
-      }
-    })
-  })
-  // That release connected no machine to the real network.
-  const newLans = new Set(
-    topology.entities.flatMap((one) =>
-      isMachine(one) && !findByName(imported, one.name) ? one.nics.map(({ lan }) => lan) : []
-    )
-  )
-  const isNeeded = ({ optional, nics }: TopologyEntity): boolean =>
-    optional !== true ||
-    imported.length === 0 ||
-    nics.some(({ lan }) => newLans.has(lan) && !keptLans.has(lan))
-  const entities = topology.entities.filter(isNeeded).map((entity) => {
-    const one = kept.get(entity.name) ?? entity
-    return findByName(imported, one.name) === one ? one : withoutNewAddresses(one)
-  })
-  // That release left out the vNICs above its limit, and their vLANs.
-  const used = new Set(entities.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
-  const lans = allLans.filter(({ name }) => imported.length === 0 || used.has(name))
-  // A large lab has another order now. Kept machines stay in theirs, so an unchanged lab gives the same specification.
-  const order = new Map(topology.former?.entities.map(({ name }, index) => [name, index]))
-  const rank = (entity: TopologyEntity): number =>
-    (findByName(imported, entity.name) === entity ? order.get(entity.name) : undefined) ?? order.size
-  return { ...topology, lans, entities: entities.toSorted((one, other) => rank(one) - rank(other)) }
-}
-
-/** Returns whether release 0.1.0 or 0.2.0 could have read the values of a running machine from this entry. */
-function isSameEntry(entry: TopologyEntity, running: SpecEntity): boolean {
-  const { env, files, run = '', memoryMiB, written = {} } = entry
-  // The memory that was added for the files of the image depends on the image and on the release.
-  const hasSameMemory =
-    running.memoryMiB >= (written.memoryMiB ?? memoryMiB) && running.memoryMiB <= memoryMiB
-  return (
-    running.image.name === imageNameOf(entry.image) &&
-    hasSameMemory &&
-    (running.run === run || running.run === written.run) &&
-    Object.keys(running.env).length === Object.keys(env).length &&
-    Object.entries(env).every(([name, text]) =>
-      [text, asScalar(text)].some((one) => one === running.env[name])
-    ) &&
-    running.files.length === files.length &&
-    files.every((file, index) => {
-      const original = written.files?.find(({ path }) => path === file.path) ?? file
-      return readingsOf(original).some((reading) => isDeepEqual(reading, running.files[index]))
-    })
-  )
-}
-
-/** Returns the value of a variable in release 0.1.0, which printed the numbers and booleans of YAML again. */
-function asScalar(text: string): string {
-  if (/^(?:True|TRUE|False|FALSE)$/.test(text)) return text.toLowerCase()
-  return yamlNumber.test(text) ? String(Number(text)) : text
-}
-
-/** Release 0.1.0 converted no file, and 0.2.0 every text file. */
-function readingsOf(file: EntityFile): EntityFile[] {
-  return [file, { ...file, data: withUnixLines(file.data) }]
+  return { ...topology, entities: topology.entities.map((entity) => kept.get(entity.name) ?? entity) }
 }

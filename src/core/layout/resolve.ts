@@ -82,7 +82,7 @@ export function resolveTopology(
         memoryMiB: entity.memoryMiB,
         limitsPrograms: entity.limitsPrograms,
         nics,
-        routes: entity.keptRoutes ?? routesOf(entity, nics, topology, addressed),
+        routes: routesOf(entity, nics, topology, addressed),
         env: entity.env,
         files: entity.files,
         run: entity.run ?? '',

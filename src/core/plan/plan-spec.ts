@@ -55,7 +55,7 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
     hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
   const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
   const keeperOf = ({ name }: SpecEntity): Keeper => request.keepers.get(name) ?? 'member'
-  const current = withInits(withInherited(topology, inherited, former), request.programs, inherited)
+  const current = withInits(withInherited(topology, inherited), request.programs, inherited)
   const renamed = withNewNames(former, topology, runnerOf)
   const wanted = withKeptDisks(withContainerUsers(current, request.programs, hosts, renamed), renamed, needs)
   const placeOn = (some: readonly PlacementHost[]): Placement => {
@@ -72,6 +72,6 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   const started = startedBy(changes)
   const staying = inherited.filter(({ entity }) => !started.has(entity.name))
   if (staying.length < inherited.length) return planSpec({ ...request, inherited: staying }, crypto)
-  const kept = new Set(inherited.map(({ entity }) => entity.name))
+  const kept = new Map(inherited.map(({ entity, fileSets }) => [entity.name, fileSets]))
   return { placement, spec: withFileSets(loaded, request.fileSets, kept), loaded, changes, inherited }
 }

@@ -140,8 +140,6 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly imageHash?: ImageHash
   /** The name under which the VIOLIN has this machine now. It keeps its host, addresses and files. No file has this word. */
   readonly formerName?: string
-  /** The routes that a running entity keeps, even if the topology implies others now. */
-  readonly keptRoutes?: readonly SpecRoute[]
   /** The values of the file that differ from those above: converted files and script, and memory too small for the image. */
   readonly written?: Partial<Pick<TopologyEntity, 'files' | 'run' | 'memoryMiB'>>
 }
@@ -159,12 +157,21 @@ export interface TopologyLan extends LanWords {
 /** The gateway of a vLAN that gives its vHosts no default route. */
 export const noGateway = 'none'
 
+/** The digests of the input of each machine (topology/input.ts). */
+export interface TopologyInputs {
+  /** The release and build of the program that read the file. */
+  readonly reader: string
+  readonly machines: readonly { readonly name: string; readonly own: string; readonly common: string }[]
+}
+
 /** A checked topology file, with counts and defaults resolved. */
 export interface Topology extends ViolinWords {
   readonly name: string
   readonly lans: readonly TopologyLan[]
   readonly entities: readonly TopologyEntity[]
-  /** For a lab of another tool: the topology that release 0.2.0 made of it (layout/inherited.ts). */
+  /** In a request: the input from which the entities were read. A program that edits them must omit it. */
+  readonly inputs?: TopologyInputs
+  /** Clients of release 0.4.0 send it. It has no effect. */
   readonly former?: Pick<Topology, 'lans' | 'entities'>
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string

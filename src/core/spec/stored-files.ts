@@ -66,17 +66,18 @@ export function fileSetsOf(spec: Pick<Spec, 'entities'> | null): Set<ImageHash> 
   return new Set(spec?.entities.flatMap(({ fileSets = [] }) => fileSets))
 }
 
-/** Returns a specification as its record has it. The machines of `inherited` keep the files that they have in the record. */
+/** Returns a specification as its record has it. The machines of `inherited` keep their own file sets, or none. */
 export function withFileSets(
   spec: Spec,
-  fileSets: readonly ImageHash[],
-  inherited: ReadonlySet<string>
+  current: readonly ImageHash[],
+  inherited: ReadonlyMap<string, readonly ImageHash[]> = new Map()
 ): Spec {
-  if (fileSets.length === 0) return spec
+  if (current.length === 0 && inherited.size === 0) return spec
   const entities = spec.entities.map((loaded): SpecEntity => {
     const { shared, ...entity } = loaded
     const hasFiles = entity.files.length > 0 || entity.run !== '' || shared !== undefined
-    return hasFiles && !inherited.has(entity.name) ? { ...entity, files: [], run: '', fileSets } : loaded
+    const fileSets = inherited.get(entity.name) ?? current
+    return hasFiles && fileSets.length > 0 ? { ...entity, files: [], run: '', fileSets } : loaded
   })
   return { ...spec, entities }
 }

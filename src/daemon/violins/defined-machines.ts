@@ -1,7 +1,4 @@
-/**
- * Remembers the machines that this release defined on this host. A record does not name the release that read the topology
- * file, and hosts of release 0.1.0 would reject such a field.
- */
+/** Remembers the machines that got their images from this host. Only these restart when an image of this host changes. */
 import { hex } from '#core/base/derive.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -18,7 +15,7 @@ export class DefinedMachines {
     this.#digests = new Table(store, 'defined-machines', asText)
   }
 
-  /** Returns the entities that were defined by an earlier release, or on another host with this owner's key. No earlier release wrote file sets. */
+  /** Returns the entities that this host does not remember, except those with file sets. */
   others({ id, spec }: ViolinView): SpecEntity[] {
     const digests = new Set(this.#digests.get(id)?.split(' '))
     return (spec?.entities ?? []).filter(
@@ -26,14 +23,14 @@ export class DefinedMachines {
     )
   }
 
-  /** Remembers the entities of a new version that this release defined, and forgets all others. */
+  /** Remembers the entities of a new version that this host defined, and forgets all others. */
   async update({ id, spec }: ViolinView, isDefined: (entity: string) => boolean): Promise<void> {
     const digests = (spec?.entities ?? []).filter(({ name }) => isDefined(name)).map(digestOf)
     await this.#digests.set(id, digests.length === 0 ? undefined : digests.join(' '))
   }
 }
 
-/** Covers the values that can be inherited, so that a change by an earlier release after a rollback is noticed. */
+/** Changes when another owner defines the machine again. */
 function digestOf({ name, image, memoryMiB, limitsPrograms, env, files, run }: SpecEntity): string {
   const contents = files.map(({ path, data }) => [path, hex(crypto.sha256(data))])
   const variables = Object.entries(env)

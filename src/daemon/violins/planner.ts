@@ -6,7 +6,8 @@ import { expectedRunner } from '#core/run/claims.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { findInherited, type Inherited } from '#core/layout/inherited.ts'
+import { findInherited, type Inherited, type RunningMachine } from '#core/layout/inherited.ts'
+import { withInits } from '#core/layout/inits.ts'
 import { keptQemuImages } from '#core/layout/kept-disks.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import type { PlannedSpec, SpecRequest } from '#core/plan/plan-spec.ts'
@@ -42,6 +43,7 @@ import { isLarge } from '../records/task-thread.ts'
 import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
+import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
 import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
@@ -65,11 +67,9 @@ function awayIn({ entities }: Placement): Map<string, string> {
   return new Map([...entities].flatMap(([name, { away, why }]) => (away ? [[name, why] as const] : [])))
 }
 
-export interface Planned {
+export interface Planned extends AppliedInputs {
   readonly existing: ViolinView | null
   readonly spec: Spec
-  /** The same with the files of its entities, which the record may only name. */
-  readonly loaded: Spec
   readonly changes: readonly Change[]
   /** Null: there are no new entities. */
   readonly quality: Quality | null
@@ -97,10 +97,12 @@ export interface PlannerParts extends HostParts<'host' | 'records' | 'peers' | '
 export class Planner {
   readonly #parts: PlannerParts
   readonly #defined: DefinedMachines
+  readonly #inputs: MachineInputs
 
-  constructor(parts: PlannerParts, defined: DefinedMachines) {
+  constructor(parts: PlannerParts, defined: DefinedMachines, inputs: MachineInputs) {
     this.#parts = parts
     this.#defined = defined
+    this.#inputs = inputs
   }
 
   /** Throws ViolinError if the topology cannot be placed. */
@@ -200,8 +202,12 @@ export class Planner {
     const formerSpec = running && withoutWaiting(running)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
-    const former = existing === null || update ? [] : this.#defined.others(existing)
-    const inherited = findInherited(completeTopology, former, images)
+    const programs = await this.#parts.images.programsOf(topology.entities, images)
+    const entries = withInits(topology, programs, [])
+    const readings = readingsOf(entries)
+    const inherited = update
+      ? []
+      : findInherited(entries, readings, this.#runningMachines(existing, running), images)
     const keptImages = [
       ...inherited.flatMap(({ entity }) => entity.imageHash ?? []),
       ...keptQemuImages(formerSpec)
@@ -210,7 +216,6 @@ export class Planner {
       ...images,
       ...keptImages.map((hash) => [hash, hash] as const)
     ])
-    const programs = await this.#parts.images.programsOf(topology.entities, images)
     const { view, thread } = this.#parts.records
     const runs = (existing && view.runs.get(existing.id)) ?? new Map()
     const place = (
@@ -243,7 +248,24 @@ export class Planner {
       ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder))
     ]
-    return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
+    const inputs = { loaded, readings, inherited: last.inherited }
+    return { ...inputs, existing, spec, changes, quality, skipped: readers.skipped, notes, warnings, away }
+  }
+
+  /** Returns the machines whose files this host has. `loaded`: the specification with these files. */
+  #runningMachines(violin: ViolinView | null, loaded: Spec | null): Map<string, RunningMachine> {
+    if (violin?.spec == null || loaded === null) return new Map()
+    const others = new Set(this.#defined.others(violin).map(({ name }) => name))
+    const readings = this.#inputs.lastReadings(violin.id, loaded)
+    const sets = new Map(violin.spec.entities.map(({ name, fileSets }) => [name, fileSets]))
+    const complete = loaded.entities.filter(({ fileSets }) => fileSets === undefined)
+    return new Map(
+      complete.map((entity) => {
+        const { name } = entity
+        const fileSets = sets.get(name) ?? []
+        return [name, { entity, fileSets, isDefinedHere: !others.has(name), last: readings.get(name) }]
+      })
+    )
   }
 
   #stateOfHosts(

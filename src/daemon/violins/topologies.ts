@@ -22,6 +22,7 @@ import { AppliedLabs } from './applied-labs.ts'
 import { DefinedMachines } from './defined-machines.ts'
 import type { ViolinEditor } from './editor.ts'
 import { untilFilesArrive } from './file-arrival.ts'
+import { MachineInputs } from './machine-inputs.ts'
 import { type Planned, Planner, type PlannerParts } from './planner.ts'
 import { draftVersion } from './version-draft.ts'
 
@@ -39,6 +40,7 @@ export class Topologies {
   readonly #parts: Parts
   readonly #editor: ViolinEditor
   readonly #defined: DefinedMachines
+  readonly #inputs: MachineInputs
   readonly #planner: Planner
   /** Labs are often named after their folder, so names clash. */
   readonly labs: AppliedLabs
@@ -50,7 +52,8 @@ export class Topologies {
     this.#parts = parts
     this.#editor = editor
     this.#defined = new DefinedMachines(parts.store)
-    this.#planner = new Planner(parts, this.#defined)
+    this.#inputs = new MachineInputs(parts.store)
+    this.#planner = new Planner(parts, this.#defined, this.#inputs)
     this.labs = new AppliedLabs(parts.store, parts.records.view.violins.values(), parts.images.topologyFiles)
     this.#checks = new Table(parts.store, 'checks', asText)
   }
@@ -92,7 +95,7 @@ export class Topologies {
     if (labFolder === undefined || existing === null) return {}
     const folder = this.labs.folderOf(existing.id)
     if (folder !== undefined) return folder === labFolder ? {} : { replacesLab: folder }
-    // Earlier releases stored no folder, so their machines may be those of this lab before an edit.
+    // Machines that this host does not remember may be those of this lab before an edit.
     const mayRestart = new Set(this.#defined.others(existing).map(({ name }) => name))
     return replacesAll(changes, mayRestart) ? { replacesViolin: true } : {}
   }
@@ -190,6 +193,7 @@ export class Topologies {
         const spec = await this.#nextSpec(topology, planned)
         if (existing !== null && isDeepEqual(existing.spec, spec)) {
           await this.#parts.doors.agreed.set(existing.id, spec.entities)
+          await this.#inputs.remember(existing.id, planned)
           return { planned, violin: this.#editor.acknowledge(existing) }
         }
         if (
@@ -208,6 +212,7 @@ export class Topologies {
         )
         const started = startedBy(planned.changes)
         await this.#defined.update(violin, (name) => started.has(name) || !others.has(name))
+        await this.#inputs.remember(violin.id, planned)
         return { planned, violin }
       }
     })
@@ -263,6 +268,7 @@ export class Topologies {
       const ended = { name: violin.name, hosts: [...new Set([...hosts, ...deletionHolders])] }
       const end = await this.#editor.publish(violin, { spec: null, ended })
       await this.#defined.update(end, () => false)
+      await this.#inputs.forget(end.id)
       await this.labs.forget(end.id)
       await this.#parts.doors.agreed.set(end.id, [])
       await this.#checks.update(end.id, undefined)

@@ -59,7 +59,6 @@ export function readGraphml(text: string, file: string, notes: Notes): ForeignLa
       place: node.place,
       kind: 'router',
       image: null,
-      definesRoutes: false,
       nics: nics.get(node.id) ?? [],
       commands: [],
       env: {},

@@ -38,6 +38,8 @@ const maxInterface = 999
 interface Device {
   readonly name: string
   readonly place: Place
+  /** Its lines of lab.conf. */
+  readonly settings: string[]
   readonly nics: Map<number, ForeignNic>
   readonly ports: ForeignPort[]
   readonly commands: ForeignCommand[]
@@ -81,6 +83,7 @@ export function readKathara(
       continue
     }
     const device = deviceOf(devices, entry[1] as string, where, image)
+    device.settings.push(text)
     applyArgument(device, entry[2] as string, unquote(entry[3] as string), where, notes)
   }
   if (devices.size === 0)
@@ -97,7 +100,6 @@ export function readKathara(
     place: device.place,
     kind: isRouting(device.image.reference) ? 'router' : null,
     image: { ...device.image, settings: device.start },
-    definesRoutes: true,
     after: startOrder.get(device.name) ?? [],
     nics: nicsOf(device),
     ports: device.ports,
@@ -106,20 +108,20 @@ export function readKathara(
     disablesIpv6: device.disablesIpv6,
     env: device.env,
     memoryMiB: device.memoryMiB,
-    files: files.get(device.name) ?? []
+    files: files.get(device.name) ?? [],
+    input: inputOf(device, folder)
   }))
   for (const node of nodes) noteLineEnds(node, notes)
   const shared = sharedFolderOf(folder, nodes)
   const withShared = nodes.map((node) =>
     shared === null ? node : { ...node, shared: [{ ...shared, place: at('shared', 0) }] }
   )
-  const lab: ForeignLab = {
+  return {
     name,
     title: `the Kathará lab ${name}`,
     tool: 'kathara',
     nodes: withBridge(withShared, devices).map((node) => withHostlab(withFolders(node, folder)))
   }
-  return { ...lab, readFormer: () => ({ ...lab, nodes: withShared.map(withOwnProgram) }) }
 }
 
 /** Connects the devices with `bridged` to Docker's bridge, by their last interface. Published ports use the same network. */
@@ -181,9 +183,15 @@ function withHostlab(node: ForeignNode): ForeignNode {
   return { ...node, files: [...node.files, ...copies] }
 }
 
-/** Release 0.2.0 read neither `entrypoint` nor `args`. */
-function withOwnProgram(node: ForeignNode): ForeignNode {
-  return { ...node, image: node.image && { ...node.image, settings: {} } }
+/** Returns the settings, scripts, files and folders of a device as the lab has them. */
+function inputOf({ name, settings, image }: Device, folder: Folder): unknown {
+  const scripts = new Set([`${name}.startup`, `${name}.shutdown`, 'shared.startup', 'shared.shutdown'])
+  const isOwn = (path: string): boolean => scripts.has(path) || path.startsWith(`${name}/`)
+  const files = folder.files.filter(isOwn).map((path) => {
+    const { data, mode } = readFile(folder, path)
+    return [path, data, mode]
+  })
+  return [settings, image.reference, files, folder.folders?.filter(isOwn)]
 }
 
 /** Returns the folder that Kathará mounts in all devices; null: the lab neither has nor mentions it. */
@@ -245,6 +253,7 @@ function deviceOf(devices: Map<string, Device>, name: string, place: Place, imag
   const device: Device = {
     name,
     place,
+    settings: [],
     nics: new Map(),
     ports: [],
     commands: [],

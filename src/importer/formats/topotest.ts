@@ -48,7 +48,6 @@ export function readTopotest(
       place,
       kind: 'router' as const,
       image: null,
-      definesRoutes: true,
       nics: own,
       commands: [],
       env: {},

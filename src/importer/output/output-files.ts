@@ -1,7 +1,5 @@
 /** Collects the files that a topology file needs: scripts, configurations and files of nodes. */
 import { firewallPath, frrPath } from '#core/routing/config-paths.ts'
-import { specLimits } from '#core/spec/limits.ts'
-import { contentAt } from '#core/spec/line-ends.ts'
 import { isEntityPath, labFunctionsPath, maxScriptBytes } from '#core/spec/stored-files.ts'
 import type { LocalFile } from '#topology/local-files.ts'
 import type { ForeignFile, Notes } from '../foreign.ts'
@@ -13,14 +11,11 @@ export class OutputFiles {
   readonly all: Map<string, LocalFile> = new Map()
   readonly #folder: string
   readonly #notes: Notes
-  /** Null: the limits of release 0.2.0 do not apply. */
-  #remainingBytes: number | null
   #hasFunctions = false
 
-  /** `folder`: their folder, relative to the topology file; `formerBytes`: limit of all files in release 0.2.0. */
-  constructor(folder: string, formerBytes: number | null, notes: Notes) {
+  /** `folder`: their folder, relative to the topology file. */
+  constructor(folder: string, notes: Notes) {
     this.#folder = folder
-    this.#remainingBytes = formerBytes
     this.#notes = notes
   }
 
@@ -47,9 +42,7 @@ export class OutputFiles {
   addScript({ name, foreign }: Node, lines: readonly string[]): string | null {
     const text = `${lines.join('\n')}\n`
     const data = new TextEncoder().encode(text)
-    const isTooLong =
-      this.#remainingBytes === null ? data.length > maxScriptBytes : text.length > specLimits.text
-    if (isTooLong || text.includes('\0') || !this.#reserveSpace(data.length)) {
+    if (data.length > maxScriptBytes || text.includes('\0')) {
       this.#notes.add(
         foreign.place,
         'start-up commands',
@@ -62,8 +55,7 @@ export class OutputFiles {
 
   /** Adds the FRR configuration of a router; null: it exceeds the limit. */
   addFrr({ name }: Node, { data, mode, place }: ForeignFile): string | null {
-    if (data.length <= maxScriptBytes && this.#reserveSpace(data.length))
-      return this.#put(`${name}/frr.conf`, data, mode)
+    if (data.length <= maxScriptBytes) return this.#put(`${name}/frr.conf`, data, mode)
     this.#notes.add(
       place,
       'routing',
@@ -78,29 +70,18 @@ export class OutputFiles {
     for (const { path, mode, data, place } of own) {
       if (foreign.shared?.some((folder) => path.startsWith(`${folder.path}/`)) === true) continue
       const isService = image === null && (path === frrPath || path === firewallPath)
-      const why = isService
-        ? 'it must be set with `frr:` or `firewall:`'
-        : this.#rejectionReason(path, contentAt(path, data).length, added)
+      const why = isService ? 'it must be set with `frr:` or `firewall:`' : this.#rejectionReason(path, added)
       if (why === null) added.set(path, this.#put(`${name}${path}`, data, mode))
       else this.#notes.add(place, 'files', `${path.slice(0, 300)} of ${name} is not imported: ${why}`)
     }
     return Object.fromEntries(added)
   }
 
-  #rejectionReason(path: string, bytes: number, added: ReadonlyMap<string, string>): string | null {
+  #rejectionReason(path: string, added: ReadonlyMap<string, string>): string | null {
     if (!isEntityPath(path) || /\p{Cc}/u.test(path)) return 'it is not a valid file path'
     if (added.has(path)) return 'it is defined twice'
     if (this.#hasFunctions && path === labFunctionsPath) return 'VIOLIN uses this path'
-    if (this.#remainingBytes === null) return null
-    // Checked last, because it reserves space.
-    return added.size < specLimits.files && this.#reserveSpace(bytes) ? null : 'it exceeds a limit'
-  }
-
-  #reserveSpace(bytes: number): boolean {
-    if (this.#remainingBytes === null) return true
-    const fits = bytes <= this.#remainingBytes
-    if (fits) this.#remainingBytes -= bytes
-    return fits
+    return null
   }
 
   #put(path: string, data: Uint8Array, mode: number): string {

@@ -2,8 +2,7 @@
 import { contentAt } from '#core/spec/line-ends.ts'
 import { defaultDriver, driverTraits, type MachineDriver } from '#core/spec/drivers.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
-import { formerMaxNics, maxNicsPerEntity } from '#core/spec/spec.ts'
-import { formerMaxLanMtu } from '#core/spec/words.ts'
+import { maxNicsPerEntity } from '#core/spec/spec.ts'
 import { imageReference, type MissingImages } from '../container.ts'
 import { withDisk } from '../disk.ts'
 import { type ForeignFile, type ForeignNode, type LabTool, Notes } from '../foreign.ts'
@@ -22,8 +21,7 @@ import { NameAllocator } from '../name-allocator.ts'
 import { portNetwork } from '../network/real-network.ts'
 import { shutdownFile } from './script.ts'
 import type { Node, NodeOptions } from '../node.ts'
-import { linePatterns } from '../former/line-patterns.ts'
-import { lexer, readCommands, servicesIn } from '../startup/commands.ts'
+import { commandsIn, readCommands, servicesIn } from '../startup/commands.ts'
 
 /** Reads a node, and adds notes for unsupported parts. */
 export function readNode(
@@ -31,20 +29,14 @@ export function readNode(
   tool: LabTool | null,
   naming: NameAllocator,
   notes: Notes,
-  {
-    driver: chosen = defaultDriver,
-    missingImages,
-    isFormer,
-    isLive,
-    reader = isFormer ? linePatterns : lexer
-  }: NodeOptions
+  { driver: chosen = defaultDriver, missingImages, isLive }: NodeOptions
 ): Node {
   const foreign = withDisk(node, missingImages, notes)
   const driver = foreign.disk === undefined ? chosen : 'qemu'
   const image = ownImageOf(foreign, missingImages, notes)
-  const nics = readNics(foreign, driver, isFormer === true, notes)
+  const nics = readNics(foreign, driver, notes)
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
-  const writable = driver === 'netns' && isFormer !== true ? withoutPrograms(foreign, notes) : foreign.files
+  const writable = driver === 'netns' ? withoutPrograms(foreign, notes) : foreign.files
   const files = writable.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, writable[index]]))
@@ -57,21 +49,21 @@ export function readNode(
     addresses,
     ipv6,
     rest
-  } = findFrr({ ...foreign, files }, keepsFiles ? new Notes() : notes, isFormer === true)
-  const services = servicesIn(reader.calls(foreign.commands))
-  const startsBare = isFormer !== true && image === null && services.some(({ service }) => isFrr(service))
+  } = findFrr({ ...foreign, files }, keepsFiles ? new Notes() : notes)
+  const services = servicesIn(commandsIn(foreign.commands, true))
+  const startsBare = image === null && services.some(({ service }) => isFrr(service))
   const conf = bound ?? own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
   if (own !== null && tool !== null && !readsFiles) noteAddedDaemons(foreign, own, notes)
   const kept = keepsFiles
     ? files
         .filter((file) => image !== null || conf === null || !isGeneratedFrrFile(file))
         // A bound file can return to the lab's folder.
-        .map((file) => (file.bind === undefined || reader === linePatterns ? withoutComments(file) : file))
+        .map((file) => (file.bind === undefined ? withoutComments(file) : file))
     : rest
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
-  const lines = [...withInterfaces(foreign, reader, isFormer), ...(foreign.implied ?? [])]
-  const commands = readCommands(lines, names, reader)
-  const shutdown = isFormer === true ? null : shutdownFile(foreign)
+  const lines = [...withInterfaces(foreign), ...(foreign.implied ?? [])]
+  const commands = readCommands(lines, names)
+  const shutdown = shutdownFile(foreign)
   const name = naming.entityName(foreign.name, 'node')
   const all = [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
   return {
@@ -83,20 +75,14 @@ export function readNode(
     commands,
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
-    reader,
     frr: image !== null || conf === null ? null : readsFiles ? withChecksum(conf, files) : conf,
     files: withHostsFile(all, foreign, name, tool)
   }
 }
 
-function readNics(
-  foreign: ForeignNode,
-  driver: MachineDriver,
-  isFormer: boolean,
-  notes: Notes
-): Node['nics'] {
+function readNics(foreign: ForeignNode, driver: MachineDriver, notes: Notes): Node['nics'] {
   const nicNaming = new NameAllocator()
-  const maxNics = isFormer ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)
+  const maxNics = driverTraits[driver].maxNics ?? maxNicsPerEntity
   const imported = foreign.nics.slice(0, maxNics)
   const remedy =
     maxNics < maxNicsPerEntity && foreign.disk === undefined
@@ -119,7 +105,7 @@ function readNics(
       network: nic.network,
       link: nic.link ?? {},
       ...(mac === undefined ? {} : { mac }),
-      ...(mtu === undefined || (isFormer && mtu > formerMaxLanMtu) ? {} : { mtu })
+      ...(mtu === undefined ? {} : { mtu })
     }
   })
 }

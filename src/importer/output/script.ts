@@ -2,7 +2,6 @@
 import { quote, withoutComments } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
 import type { ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
-import { linePatterns } from '../former/line-patterns.ts'
 import { withFrrStart } from '../services/frr-order.ts'
 import { healthScript, healthTool, hereDocument, toolsFolder } from '../startup/lab-functions.ts'
 import { shutdownPath } from '#core/files/lab-paths.ts'
@@ -11,7 +10,7 @@ import type { Node } from '../node.ts'
 import { withoutAddressRace } from '../services/frr.ts'
 import { type Tools, toolsOf } from '../services/service-tools.ts'
 import type { Address, Address6 } from '../network/subnets.ts'
-import { asWord } from '../startup/commands.ts'
+import { asWord, backgroundPrograms, codeOf, mentionsIpv6 } from '../startup/commands.ts'
 
 const containerBusybox = '/usr/lib/violin/busybox'
 const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
@@ -33,8 +32,7 @@ export function labScript(
   )
   const tools: Tools = node.image === null ? toolsOf(node, tool, notes) : new Map()
   const needsIfconfig =
-    node.image === null &&
-    node.reader.code(commands).some((text) => /\bifconfig\s/.test(text) && text.includes('/'))
+    node.image === null && codeOf(commands).some((text) => /\bifconfig\s/.test(text) && text.includes('/'))
   const isTool = (program: string): boolean => tools.has(program) || (needsIfconfig && program === 'ifconfig')
   const programs = commands.flatMap(({ words = [] }) => {
     const [program, ...rest] = withoutAddressRace(words, node.frr)
@@ -58,7 +56,7 @@ export function labScript(
       : []),
     ...(needsIfconfig ? ['ifconfig_tool'] : []),
     ...macLines(node, !disablesIpv6 && usesIpv6(node)).map((line) => `run ${line}`),
-    ...(tool === 'containerlab' && node.reader !== linePatterns ? withFrrStart(node, lines) : lines),
+    ...(tool === 'containerlab' ? withFrrStart(node, lines) : lines),
     ...(scripts.length === 0 ? [] : [...scripts, 'scripts']),
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'
@@ -103,12 +101,12 @@ export function execPlaces({ foreign }: Node): Place[] {
 }
 
 /** Returns whether the commands or the FRR configuration of a node configure IPv6. */
-export function usesIpv6({ commands, ipv6, reader }: Node): boolean {
-  return ipv6.size > 0 || reader.mentionsIpv6(commands.lines)
+export function usesIpv6({ commands, ipv6 }: Node): boolean {
+  return ipv6.size > 0 || mentionsIpv6(commands.lines)
 }
 
 /** Returns the calls of the script files in their order, and then one for all `exec` lines that need a shell. */
-function scriptCalls({ foreign: { commands }, reader }: Node): string[] {
+function scriptCalls({ foreign: { commands } }: Node): string[] {
   const scripts = Map.groupBy(
     commands.filter(({ role, words }) => role !== 'setting' && words === undefined),
     ({ role, place }) => (role === 'exec' ? 'exec' : place.file.slice(place.file.lastIndexOf('/') + 1))
@@ -117,7 +115,7 @@ function scriptCalls({ foreign: { commands }, reader }: Node): string[] {
     const lines = own.map(({ text }) => text)
     if (withoutComments(lines.map((line) => line.trim()).join('\n')).trim() === '') return []
     const text = lines.at(-1) === '' ? lines.slice(0, -1) : lines
-    return hereDocument(`script ${name}`, [...text, ...backgroundChecks(reader.background(own))])
+    return hereDocument(`script ${name}`, [...text, ...backgroundChecks(backgroundPrograms(own))])
   })
 }
 

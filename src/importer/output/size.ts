@@ -50,7 +50,7 @@ export function recordSizeOf(yaml: string, files: ReadonlyMap<string, LocalFile>
     if (errorData(error).code === 'too-large') return unlimited
     throw error
   }
-  const wire = specToWire(withFileSets(spec, fitsRecord(spec.entities) ? [] : [anyHash], new Set()))
+  const wire = specToWire(withFileSets(spec, fitsRecord(spec.entities) ? [] : [anyHash]))
   return {
     packed: encodeCbor(packSpec(wire)).length + reservedBytes,
     unpacked: encodeCbor(wire).length + reservedBytes

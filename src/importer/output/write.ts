@@ -11,11 +11,8 @@ import { maxEntities } from '#topology/schema.ts'
 import { isToolbox } from '../container.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
 import { diskWords } from '../disk.ts'
-import { type ForeignLab, type LabTool, Notes, type Place } from '../foreign.ts'
+import { type ForeignLab, type ForeignNode, type LabTool, Notes, type Place } from '../foreign.ts'
 import { noteSharedFolders, withBindMarks, withOwnBinds } from '../formats/shared-folders.ts'
-import { chooseGateway } from '../former/gateways.ts'
-import { lineNeedsRouterImage, linePatterns, neededRouterImage } from '../former/line-patterns.ts'
-import { formerScript } from '../former/script.ts'
 import { AddressPool } from '../network/address-pool.ts'
 import { OutputFiles } from './output-files.ts'
 import { labFunctions, pathWithTools } from '../startup/lab-functions.ts'
@@ -38,7 +35,12 @@ import {
   portNetwork
 } from '../network/real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
-import { startsServicesLater, isBashScript, needsRouterImage } from '../services/services.ts'
+import {
+  startsServicesLater,
+  isBashScript,
+  needsRouterImage,
+  plainlyNeedsRouterImage
+} from '../services/services.ts'
 import { noteMissingPrograms } from '../services/stand-in.ts'
 import { memoryOf, noteCpuLimit } from '../startup/resources.ts'
 import { startOrderOf } from '../startup/start-order.ts'
@@ -61,11 +63,12 @@ export interface WriteOptions extends NodeOptions {
   readonly isInSync?: boolean
   /** The image `router` replaces images with tools; absent: only where the commands of a node need it. */
   readonly givesTools?: boolean
+  /** For hosts that cannot run more: only plain commands select the image `router`, and a node's own binds are copies. */
+  readonly isMinimal?: boolean
 }
 
 /** The state of one conversion. */
 interface Draft {
-  readonly lab: ForeignLab
   readonly options: WriteOptions
   /** The tool whose rules apply; null: VIOLIN assigns all addresses. */
   readonly tool: LabTool | null
@@ -81,6 +84,8 @@ export interface WrittenTopology {
   readonly yaml: string
   /** Places of the `exec` lines of each entity. A script has none, because an edit above them would restart its machine. */
   readonly execPlaces: ReadonlyMap<string, readonly Place[]>
+  /** The node of each machine, by the machine's name. */
+  readonly nodes: ReadonlyMap<string, ForeignNode>
   /** Files by their paths relative to the topology file. */
   readonly files: ReadonlyMap<string, { readonly data: Uint8Array; readonly mode: number }>
 }
@@ -99,9 +104,7 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
     throw tooLarge(lab, `${lab.nodes.length} nodes; the limit is ${maxEntities}`)
   const networks = new Set(lab.nodes.flatMap(({ nics }) => nics.map(({ network }) => network))).size
   if (networks > specLimits.lans) throw tooLarge(lab, `${networks} networks; the limit is ${specLimits.lans}`)
-  const budget = chooseBudget(lab, toolOf(lab, options) !== null, (one) =>
-    writeDraft(lab, new Notes(), options, one)
-  )
+  const budget = chooseBudget(lab, (one) => writeDraft(lab, new Notes(), options, one))
   if (budget === null)
     throw tooLarge(
       lab,
@@ -116,21 +119,17 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
   return writeDraft(lab, notes, options, budget)
 }
 
-function toolOf({ tool }: ForeignLab, { isFormer }: WriteOptions): LabTool | null {
-  return isFormer === true ? null : (tool ?? null)
-}
-
 function writeDraft(
   lab: ForeignLab,
   notes: Notes,
   options: WriteOptions,
-  { routing, filesBytes, isGrouped }: RecordBudget
+  { routing, isGrouped }: RecordBudget
 ): WrittenTopology {
   const name = options.name ?? violinNameOf(lab)
   const naming = new NameAllocator()
-  const tool = toolOf(lab, options)
-  // Copies of a lab get neither its folders nor its host, and neither did labs of earlier releases.
-  const isLive = options.isInSync === true && tool !== null && options.reader !== linePatterns
+  const tool = lab.tool ?? null
+  // Copies of a lab get neither its folders nor its host.
+  const isLive = options.isInSync === true && tool !== null && options.isMinimal !== true
   const bound = isLive ? withOwnBinds(lab.nodes, options.driver) : lab.nodes
   const nodes = bound
     .map((node) => readNode(node, tool, naming, notes, { ...options, isLive }))
@@ -141,11 +140,11 @@ function writeDraft(
   const management = isLive
     ? managementLinks(name, lab.hostAddress, nodes, networks.subnets.get(portNetwork))
     : []
-  const hostLinks = options.isFormer === true ? [] : hostLinksOf([...outside, ...management], lanNames)
+  const hostLinks = hostLinksOf([...outside, ...management], lanNames)
   const unconnected = outside.filter((link) => !hostLinks.includes(link))
   noteOutsideLinks(unconnected, name, lanNames, notes)
   noteSharedFolders(lab.nodes, options.isInSync === true, notes)
-  const files = new OutputFiles(options.filesFolder, options.isFormer === true ? filesBytes : null, notes)
+  const files = new OutputFiles(options.filesFolder, notes)
   const labFiles = tool === null ? {} : files.addFunctions(labFunctions(tool))
   // A machine without a seed cannot have the files of `defaults:`.
   const isDefault = tool !== null && nodes.every(isConfigured)
@@ -153,7 +152,7 @@ function writeDraft(
   const addressPool = new AddressPool(lab, addressesOf(nodes, lanNames))
   const startOrder = startOrderOf(nodes, notes)
   const nearness = nearnessOf(nodes)
-  const draft = { lab, options, tool, networks, lanNames, addressPool, files, notes }
+  const draft = { options, tool, networks, lanNames, addressPool, files, notes }
   const entities = entitiesOf(nodes, draft, isDefault ? {} : labFiles)
   const ordered = isGrouped ? groupedByFields(entities) : nodes
   const section = (kind: EntityKind): Record<string, unknown> =>
@@ -180,7 +179,8 @@ function writeDraft(
     ...jetwaysOf(nodes, hostLinks, lanNames, naming, notes)
   })
   const places = new Map(nodes.map((node) => [node.name, execPlaces(node)]))
-  return { name, yaml, execPlaces: places, files: files.all }
+  const byName = new Map(nodes.map((node) => [node.name, node.foreign]))
+  return { name, yaml, execPlaces: places, nodes: byName, files: files.all }
 }
 
 /** Returns whether the lab's name of a node works as its host name, in /etc/hosts, and in commands (client/input/names.ts). */
@@ -223,8 +223,7 @@ function lansOf(
         ({ kind, nics }) => kind === 'router' && nics.some((nic) => nic.network === network)
       )
       const hasWayOut = hasRouter || (network === portNetwork && hasBridge(nodes))
-      const noRoute = hasWayOut && (subnet ?? prefix) !== undefined ? noGateway : undefined
-      const gateway = tool === null ? chooseGateway(network, nodes, networks) : noRoute
+      const gateway = tool !== null && hasWayOut && (subnet ?? prefix) !== undefined ? noGateway : undefined
       return [
         lan,
         {
@@ -263,21 +262,21 @@ function nameLans(nodes: readonly Node[], naming: NameAllocator): Map<string, st
   return names
 }
 
-/** Returns the entries of all nodes. Their scripts and FRR configurations get space in the record before other files. */
+/** Returns the entries of all nodes. */
 function entitiesOf(
   nodes: readonly Node[],
   draft: Draft,
   labFiles: Readonly<Record<string, string>>
 ): Map<Node, Record<string, unknown>> {
   const sorted = (['router', 'host'] as const).flatMap((kind) => nodes.filter((node) => node.kind === kind))
-  const complete = (node: Node, { run, ...entity }: Record<string, unknown>, script: readonly string[]) => {
+  const complete = (node: Node, { run, ...entity }: Record<string, unknown>) => {
     const files = { ...(isConfigured(node) ? labFiles : {}), ...draft.files.addFiles(node) }
     const { disk } = node.foreign
     const words =
       disk !== undefined
         ? diskWords(disk)
         : node.image === null
-          ? replacementImage(node, files, script, draft)
+          ? replacementImage(node, files, draft)
           : containerWords(node)
     return {
       ...entity,
@@ -287,16 +286,8 @@ function entitiesOf(
       ...words
     }
   }
-  const started = sorted.map((node) => {
-    const { entity, script } = entityOf(node, draft)
-    return { node, entity: draft.tool === null ? complete(node, entity, script) : entity, script }
-  })
-  return new Map(
-    started.map(({ node, entity, script }) => [
-      node,
-      draft.tool === null ? entity : complete(node, entity, script)
-    ])
-  )
+  const started = sorted.map((node) => ({ node, entity: entityOf(node, draft) }))
+  return new Map(started.map(({ node, entity }) => [node, complete(node, entity)]))
 }
 
 /** Returns the vNICs of a node, the addresses of the lab that they get, and those that the node sets itself. */
@@ -333,19 +324,16 @@ function nicsOf(node: Node, { tool, networks, lanNames, addressPool }: Draft) {
   return { nics, replaced, assigns }
 }
 
-/** Returns the entry of a node without its image and its other files, and the lines of its script. */
-function entityOf(
-  node: Node,
-  draft: Draft
-): { readonly entity: Record<string, unknown>; readonly script: readonly string[] } {
+/** Returns the entry of a node without its image and its other files. */
+function entityOf(node: Node, draft: Draft): Record<string, unknown> {
   const { foreign } = node
-  const { lab, tool, networks, files, options, notes } = draft
+  const { tool, files, options, notes } = draft
   const { nics, replaced, assigns } = nicsOf(node, draft)
   const entity: Record<string, unknown> = { nics, ...(assigns.length === 0 ? {} : { assigns }) }
   // Only in containerlab do nodes know each other's names.
   if (tool === 'containerlab' && foreign.name !== node.name && isAlias(foreign.name))
     entity['alias'] = foreign.name
-  const { machineMiB, programsMiB } = memoryOf(node, tool !== null, options, notes)
+  const { machineMiB, programsMiB } = memoryOf(node, options, notes)
   if (machineMiB !== null) entity['memory'] = `${machineMiB}M`
   noteCpuLimit(node, options, notes)
   if (foreign.waitSeconds !== undefined) entity['wait'] = `${foreign.waitSeconds}s`
@@ -354,24 +342,19 @@ function entityOf(
   const env = { ...(startsLater ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
   if (Object.keys(env).length > 0) entity['env'] = env
   if (startsLater) entity['services'] = 'none'
-  const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
-  const script =
-    tool === null
-      ? formerScript(node, lab.tool, replaced, hasPrefix)
-      : labScript(node, tool, replaced, programsMiB, notes)
+  const script = tool === null ? [] : labScript(node, tool, replaced, programsMiB, notes)
   const run = script.length === 0 || !isConfigured(node) ? null : files.addScript(node, script)
   const frr = node.frr === null ? null : files.addFrr(node, node.frr)
   if (frr !== null) entity['frr'] = frr
   if (run !== null) entity['run'] = run
-  return { entity, script: run === null ? [] : script }
+  return entity
 }
 
 /** Returns the `image:` of a node without its own one, if it needs more programs than the default image has. */
 function replacementImage(
   node: Node,
   ownFiles: Readonly<Record<string, string>>,
-  script: readonly string[],
-  { tool, options }: Draft
+  { options }: Draft
 ): { readonly image?: string } {
   const hasBashScript = node.files.some(
     ({ path, data }) =>
@@ -379,13 +362,10 @@ function replacementImage(
   )
   // A virtual machine has its own kernel, whose module for IPv6 only the image `router` contains.
   const needsIpv6 = options.driver !== 'netns' && usesIpv6(node)
-  const exceedsBusybox = node.reader === linePatterns ? neededRouterImage : needsRouterImage
+  const exceedsBusybox = options.isMinimal === true ? plainlyNeedsRouterImage : needsRouterImage
   const hasTools = options.givesTools === true && isToolbox(node.foreign.image?.reference ?? '')
   const needsPrograms =
-    hasTools ||
-    Object.hasOwn(ownFiles, dnsmasqPath) ||
-    hasBashScript ||
-    (tool === null ? script.some(lineNeedsRouterImage) : needsIpv6 || exceedsBusybox(node))
+    hasTools || Object.hasOwn(ownFiles, dnsmasqPath) || hasBashScript || needsIpv6 || exceedsBusybox(node)
   return needsPrograms ? { image: 'router' } : {}
 }
 

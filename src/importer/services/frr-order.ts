@@ -10,7 +10,7 @@ const needsFrr = /\b(?:vtysh|frr\w*|zebra|sleep|ping6?|healthcheck)\b/
 /** A larger file is no script. */
 const maxScriptBytes = 64 * 1024
 
-/** A host of release 0.3.0 has started FRR already, and lacks the script. */
+/** Starts FRR, unless the host has started it and left no script. */
 const startFrr = `[ ! -e ${frrStartPath} ] || { sh -e ${frrStartPath} || echo 'FRR did not start'; } 2>&1 | sed 's/^/violin: /'`
 
 /** Returns the lines, with the start of FRR after the last one that prepares the kernel before FRR is needed. */

@@ -23,10 +23,7 @@ const daemons = [
   'isisd',
   'pimd',
   'staticd',
-  'bfdd'
-] as const
-/** Daemons whose files release 0.2.0 left out. */
-const furtherDaemons = [
+  'bfdd',
   'ldpd',
   'babeld',
   'eigrpd',
@@ -59,13 +56,13 @@ export interface FoundFrr {
   readonly rest: readonly ForeignFile[]
 }
 
-/** Separates the FRR configuration from the files of a node, and joins the files of single daemons. `isFormer`: as release 0.2.0. */
-export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): FoundFrr {
+/** Separates the FRR configuration from the files of a node, and joins the files of single daemons. */
+export function findFrr(node: ForeignNode, notes: Notes): FoundFrr {
   const { name, files } = node
   for (const folder of folders) {
     const folderFiles = files.filter(({ path }) => path.startsWith(`${folder}/`))
     const combined = folderFiles.find(({ path }) => /\/(frr|Quagga)\.conf$/.test(path))
-    const parts = [...daemons, ...(isFormer ? [] : furtherDaemons)].flatMap((daemon) =>
+    const parts = daemons.flatMap((daemon) =>
       folderFiles.filter(({ path }) => path === `${folder}/${daemon}.conf`)
     )
     const [first] = combined === undefined ? parts : [combined]
@@ -80,13 +77,13 @@ export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): Fou
           `${file.path} of ${name} is not imported: it does not belong to the configuration of FRR`
         )
     }
-    const list = isFormer ? undefined : folderFiles.find(({ path }) => path === `${folder}/daemons`)
+    const list = folderFiles.find(({ path }) => path === `${folder}/daemons`)
     // Last, so that FRR reports the line numbers of the lab's file.
     const text = joinFiles(
       [...sources, ...(list === undefined ? [] : [emptyConfig(list)])].map((file) => file.data)
     )
     const data = Buffer.from(
-      folder === frrFolder ? text : withQuaggaDefaults(isFormer ? text : withFrrDebugging(text)),
+      folder === frrFolder ? text : withQuaggaDefaults(withFrrDebugging(text)),
       'latin1'
     )
     return {
@@ -112,10 +109,7 @@ export interface FrrSources {
 
 export function frrSourcesOf({ files }: Pick<ForeignNode, 'files'>): FrrSources {
   const has = (wanted: string): boolean => files.some(({ path }) => path === wanted)
-  const [combined, single] = [
-    ['Quagga', 'frr'],
-    [...daemons, ...furtherDaemons]
-  ]
+  const [combined, single] = [['Quagga', 'frr'], daemons]
   const folder =
     folders.find((one) => [...combined, ...single].some((name) => has(`${one}/${name}.conf`))) ??
     folders.find((one) => has(`${one}/daemons`)) ??

@@ -16,7 +16,7 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   const { foreign } = node
   const calls = new Map<string, string>()
   let previous = ''
-  for (const { words } of node.reader.calls(foreign.commands)) {
+  for (const { words } of commandsIn(foreign.commands, true)) {
     const parsed = meaningOf(words)
     const service = parsed.kind === 'service' ? parsed.service : null
     const start =

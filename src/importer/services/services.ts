@@ -5,7 +5,7 @@ import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import type { ForeignCommand, LabTool } from '../foreign.ts'
 import { isFrr } from './frr.ts'
 import type { Node } from '../node.ts'
-import { commandsIn, programOf, servicesIn } from '../startup/commands.ts'
+import { codeOf, commandsIn, programOf, servicesIn } from '../startup/commands.ts'
 
 /** Start commands of services, by the names of their units in labs. */
 const services: ReadonlyMap<string, string> = new Map([
@@ -14,7 +14,7 @@ const services: ReadonlyMap<string, string> = new Map([
   ['smcroute', 'smcrouted']
 ])
 
-export const programs: string = [
+const programs = [
   ...['bash', 'bridge', 'conntrack', 'curl', 'dig', 'dnsmasq', 'ethtool', 'ip6?tables(?:-save|-restore)?'],
   ...['iperf3?', 'mtr', 'nft', 'radvd', 'smcroute(?:d|ctl)?', 'socat', 'ss', 'tcpdump', 'vtysh']
 ].join('|')
@@ -27,15 +27,15 @@ export function startCommandOf(service: string): string | undefined {
 }
 
 /** Options of iproute2, programs that busybox lacks or has elsewhere, accounts, and folders of Debian. */
-export const beyondBusybox: RegExp = new RegExp(
+const beyondBusybox = new RegExp(
   String.raw`\btc\s+(?:qdisc|class|filter)\s|\bip\s+l\w*\s.*\b(?:group|type \w+) +\S|` +
     String.raw`\bbrctl\s|/sbin/(?:ifconfig|route|arp|ip)\s|\bip6?tables-(?:legacy|nft)\s|` +
     String.raw`\b(?:useradd|usermod|groupadd|chpasswd|passwd|chown)\b|\s/(?:home|etc/(?:ssl|os-release)|var/(?:spool|mail))\b`
 )
 
 /** Returns the lines of each shell script that a node's commands name, with the place of its file. */
-export function calledScripts({ foreign, files, reader }: Node): ForeignCommand[][] {
-  const all = reader.code(foreign.commands).join('\n')
+export function calledScripts({ foreign, files }: Node): ForeignCommand[][] {
+  const all = codeOf(foreign.commands).join('\n')
   return files
     .filter(({ path }) => path.endsWith('.sh') && all.includes(path))
     .map(({ data, place }) =>
@@ -58,10 +58,33 @@ export function needsRouterImage(node: Node): boolean {
     [...calls, ...inner].some(needsRouterProgram) ||
     servicesIn(calls).some(({ service }) => services.has(service)) ||
     (node.foreign.shutdown ?? []).some(({ text }) => isBashScript(text)) ||
-    node.reader.code(lines).some((line) => isBashScript(line) || beyondBusybox.test(line.slice(0, 300))) ||
+    codeOf(lines).some((line) => isBashScript(line) || beyondBusybox.test(line.slice(0, 300))) ||
     // `tiny` has no modules.
-    node.reader.code(node.commands.lines).some((line) => featuresOf(line, 'command').length > 0)
+    codeOf(node.commands.lines).some((line) => featuresOf(line, 'command').length > 0)
   )
+}
+
+const startsRouterProgram = new RegExp(
+  `(?:^|[;&|(\`]|\\b(?:then|do|else|exec|nohup|sudo)\\s)\\s*(?:/[\\w/]+/)?(?:${programs})(?=[\\s;&|)]|$)`
+)
+/** Features of the kernel that a lab may lack if its host has no image `router`. */
+const dispensableFeatures = ['ipsec', 'openvswitch']
+
+/** Returns whether a node is useless with busybox. Unlike in {@link needsRouterImage}, a program in a condition or an argument does not count. */
+export function plainlyNeedsRouterImage(node: Node): boolean {
+  const called = [...calledScripts(node).flat(), ...(node.foreign.shutdown ?? [])]
+  const simple = node.commands.lines.filter(({ text }) => /^[\w\s./:@+-]+$/.test(text))
+  const features = codeOf(node.commands.lines).flatMap((line) => featuresOf(line, 'command'))
+  return (
+    called.some(({ text }) => isBashScript(text)) ||
+    codeOf([...node.foreign.commands, ...called]).some((line) => lineNeedsRouterImage(line.slice(0, 300))) ||
+    servicesIn(commandsIn(simple, false)).some(({ service }) => services.has(service)) ||
+    features.some((name) => !dispensableFeatures.includes(name))
+  )
+}
+
+function lineNeedsRouterImage(line: string): boolean {
+  return startsRouterProgram.test(line) || beyondBusybox.test(line) || /<<<|(?:\bsource|^\s*\.)\s/.test(line)
 }
 
 /** A here-string needs bash, and so may a file that the shell reads. */

@@ -1,7 +1,7 @@
 /** Reads addresses and services from the start-up commands of a node. */
 import { parseScript, quote, type SimpleCommand, withoutComments } from '#core/base/shell.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
-import type { Call, ForeignCommand, Place, ScriptReader } from '../foreign.ts'
+import type { Call, ForeignCommand, Place } from '../foreign.ts'
 import { type Address, type Address6, parseAddress, parseAddress6 } from '../network/subnets.ts'
 
 /** Meaning of a command. */
@@ -51,17 +51,22 @@ function unconditional(lines: readonly ForeignCommand[]): (SimpleCommand & Call)
   })
 }
 
-export const ipv6Text: RegExp = /\s-6\s|inet6|\bipv6\b|\s[\da-fA-F]{0,4}:[\da-fA-F:]*:[\da-fA-F]{0,4}\/\d/
+const ipv6Text = /\s-6\s|inet6|\bipv6\b|\s[\da-fA-F]{0,4}:[\da-fA-F:]*:[\da-fA-F]{0,4}\/\d/
 
-export const lexer: ScriptReader = {
-  calls: (lines) => commandsIn(lines, true),
-  unconditional,
-  background: (script) =>
-    unconditional(script).flatMap(({ words, end, line }) =>
-      end === '&' ? [{ program: words.find((word) => word !== 'nohup') ?? '', line }] : []
-    ),
-  code: (lines) => scriptsIn(lines).flatMap((script) => withoutComments(textOf(script)).split('\n')),
-  mentionsIpv6: (lines) => lexer.code(lines).some((line) => ipv6Text.test(line))
+/** Returns the programs that a script always starts in the background. */
+export function backgroundPrograms(script: readonly ForeignCommand[]): { program: string; line: number }[] {
+  return unconditional(script).flatMap(({ words, end, line }) =>
+    end === '&' ? [{ program: words.find((word) => word !== 'nohup') ?? '', line }] : []
+  )
+}
+
+/** Returns the lines without comments, to search for a text that can also be in a variable or a redirection. */
+export function codeOf(lines: readonly ForeignCommand[]): string[] {
+  return scriptsIn(lines).flatMap((script) => withoutComments(textOf(script)).split('\n'))
+}
+
+export function mentionsIpv6(lines: readonly ForeignCommand[]): boolean {
+  return codeOf(lines).some((line) => ipv6Text.test(line))
 }
 
 /** The lines of a node, and the first address that they set on each vNIC, by its name in the lab. */
@@ -71,10 +76,10 @@ export interface Commands {
   readonly ipv6: ReadonlyMap<string, Address6>
 }
 
-export function readCommands(lines: ForeignCommand[], nics: Set<string>, reader: ScriptReader): Commands {
+export function readCommands(lines: ForeignCommand[], nics: Set<string>): Commands {
   const [addresses, ipv6] = [new Map<string, Address>(), new Map<string, Address6>()]
   const byLine = new Map<ForeignCommand, Address | Address6>()
-  for (const { words, source } of reader.unconditional(lines)) {
+  for (const { words, source } of unconditional(lines)) {
     const parsed = meaningOf(words)
     const known: Map<string, Address | Address6> = parsed.kind === 'address' ? addresses : ipv6
     if (!('nic' in parsed) || !nics.has(parsed.nic) || known.has(parsed.nic)) continue

@@ -1,8 +1,8 @@
 /** Converts /etc/network/interfaces (interfaces(5)) to the commands with which `ifup` configures the interfaces. */
 import { hash } from 'node:crypto'
 import { contentAt } from '#core/spec/line-ends.ts'
-import { meaningOf, prefixOf } from './commands.ts'
-import type { ForeignCommand, ForeignFile, ForeignNode, Notes, Place, ScriptReader } from '../foreign.ts'
+import { commandsIn, meaningOf, prefixOf } from './commands.ts'
+import type { ForeignCommand, ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
 import { parseMac } from '../network/mac.ts'
 
 const interfacesPath = '/etc/network/interfaces'
@@ -20,24 +20,17 @@ interface Interface {
   readonly options: (readonly [word: string, value: string])[]
 }
 
-/** Returns the lines of a node, each with its {@link ifupSteps}. With `isBasic`, these replace the line. */
-export function withInterfaces(node: ForeignNode, reader: ScriptReader, isBasic = false): ForeignCommand[] {
-  const calls = Map.groupBy(reader.calls(node.commands), ({ source }) => source)
+/** Returns the lines of a node, each with its {@link ifupSteps}. */
+export function withInterfaces(node: ForeignNode): ForeignCommand[] {
+  const calls = Map.groupBy(commandsIn(node.commands, true), ({ source }) => source)
   return node.commands.flatMap((line) => {
-    const steps = (calls.get(line) ?? []).map(({ words }) => ifupSteps(words, node.files, isBasic))
-    return isBasic ? (steps[0] ?? line) : [line, ...steps.flatMap((some) => some ?? [])]
+    const steps = (calls.get(line) ?? []).flatMap(({ words }) => ifupSteps(words, node.files) ?? [])
+    return [line, ...steps]
   })
 }
 
-/**
- * Returns the commands of `ifup` or of the service `networking`; null: it is another command, or has no file.
- * `isBasic`: only addresses, gateways and hooks, as in release 0.2.0.
- */
-export function ifupSteps(
-  words: readonly string[],
-  files: readonly ForeignFile[],
-  isBasic = false
-): ForeignCommand[] | null {
+/** Returns the commands of `ifup` or of the service `networking`; null: it is another command, or has no file. */
+export function ifupSteps(words: readonly string[], files: readonly ForeignFile[]): ForeignCommand[] | null {
   const parsed = meaningOf(words)
   const isService = parsed.kind === 'service' && parsed.service === 'networking'
   if (!isService && !/^(?:\/sbin\/)?ifup [\w .:-]+$/.test(words.join(' '))) return null
@@ -45,7 +38,14 @@ export function ifupSteps(
   if (file === undefined) return null
   const { interfaces, automatic } = readInterfaces(file)
   const nics = isService || words.includes('-a') ? automatic : new Set(words.slice(1))
-  const lines = interfaces.filter(({ nic }) => nics.has(nic)).flatMap(isBasic ? basicCommandsOf : commandsOf)
+  const lines = interfaces.filter(({ nic }) => nics.has(nic)).flatMap(commandsOf)
+  return lines.map((text) => ({ text, place: file.place }))
+}
+
+/** Returns the commands for the addresses, gateways and hooks that `ifup -a` of busybox applies. */
+export function busyboxIfupSteps(file: ForeignFile): ForeignCommand[] {
+  const { interfaces, automatic } = readInterfaces(file)
+  const lines = interfaces.filter(({ nic }) => automatic.has(nic)).flatMap(busyboxCommandsOf)
   return lines.map((text) => ({ text, place: file.place }))
 }
 
@@ -165,7 +165,7 @@ function addressOf(stanza: Interface): string | null {
   return `${address}/${mask.includes('.') ? (prefixOf(mask) ?? mask) : mask}`
 }
 
-function basicCommandsOf(stanza: Interface): string[] {
+function busyboxCommandsOf(stanza: Interface): string[] {
   const { nic, isIpv6 } = stanza
   if (nic === 'lo') return []
   const first = (word: string): string | undefined => valuesOf(stanza, word)[0]

@@ -4,7 +4,7 @@ import { filesMemory, nicsMemory } from '#core/spec/memory.ts'
 import type { Notes } from '../foreign.ts'
 import type { Node, NodeOptions } from '../node.ts'
 
-/** Memory that a virtual machine or FRR needs, and that release 0.2.0 gave each node at least, MiB. */
+/** Memory that a virtual machine or FRR needs, MiB. */
 const usualMemoryMiB = 64
 /** Memory that the files and the shell of an image of VIOLIN need, MiB. */
 const smallMemoryMiB = 16
@@ -16,17 +16,12 @@ export interface Memory {
   readonly programsMiB: number | null
 }
 
-/** Returns the memory of a node, and adds a note if it needs more than the lab states. `isAsWritten`: its scripts run unchanged. */
-export function memoryOf(
-  node: Node,
-  isAsWritten: boolean,
-  { driver = defaultDriver }: NodeOptions,
-  notes: Notes
-): Memory {
+/** Returns the memory of a node, and adds a note if it needs more than the lab states. */
+export function memoryOf(node: Node, { driver = defaultDriver }: NodeOptions, notes: Notes): Memory {
   const { memoryMiB: statedMiB, disk, place } = node.foreign
   if (statedMiB === null) return { machineMiB: null, programsMiB: null }
   const filesMiB = filesMemory({ files: node.files })
-  const isPlain = isAsWritten && node.frr === null && disk === undefined
+  const isPlain = node.frr === null && disk === undefined
   // A namespace has one limit for its files and its programs.
   const isSmall = isPlain && (driver !== 'netns' || filesMiB === 0)
   const leastMiB = isSmall ? smallMemoryMiB : usualMemoryMiB

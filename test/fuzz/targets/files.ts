@@ -35,7 +35,6 @@ import { coreImn, coreXml, gns3, zipOf } from '../../topology/import/drawn-sampl
 import { folderOf, graphml } from '../../topology/import/samples.ts'
 import { bytesOf, same, type Target, text } from '../target.ts'
 import { parseScript, quote } from '#core/base/shell.ts'
-import { lexer } from '#importer/startup/commands.ts'
 
 /** Returns whether a reader accepts a file; checks that an error is one line with the place. */
 function taken(read: () => void): boolean {
@@ -305,13 +304,7 @@ const texts: Target = {
   }
 }
 
-const emptyLab = new ContainerlabFile(
-  'name: l\ntopology: { nodes: {} }',
-  'l.clab.yml',
-  new Notes(),
-  false,
-  lexer
-)
+const emptyLab = new ContainerlabFile('name: l\ntopology: { nodes: {} }', 'l.clab.yml', new Notes())
 
 const binds: Target = {
   name: 'binds of containerlab',
@@ -344,7 +337,7 @@ const variables: Target = {
     const file = text(bytes)
     const env = parseEnvFile(file)
     for (const [name, value] of Object.entries(env)) assert.match(`${name}=${value}`, /^[A-Za-z_]\w*=.*$/)
-    expandVariables(file, env, (name) => assert.match(name, /^\w+$/))
+    expandVariables(file, env)
     return Object.keys(env).length > 0
   }
 }

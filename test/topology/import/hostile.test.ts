@@ -19,7 +19,6 @@ import { readerOf } from '#topology/files.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { coreImn, coreXml, gns3 } from './drawn-samples.ts'
 import { containerlab, containerlabFiles, folderOf, graphml, kathara } from './samples.ts'
-import { plainWords } from '#importer/former/line-patterns.ts'
 import { meaningOf } from '#importer/startup/commands.ts'
 
 /** What our own language and its addresses make of a lab; a refusal of the lab is an answer, too. */
@@ -275,5 +274,5 @@ test('interprets only simple commands', () => {
     ['systemctl restart frr.service', 'service'],
     ['service frr stop', 'other']
   ]
-  for (const [text, kind] of cases) assert.equal(meaningOf(plainWords(text)).kind, kind, text)
+  for (const [text, kind] of cases) assert.equal(meaningOf(text.split(' ')).kind, kind, text)
 })

@@ -44,7 +44,7 @@ interface Imported {
 function imported(
   read: (notes: Notes) => ForeignLab,
   missing: (images: readonly string[]) => readonly string[] = (images) => images,
-  options: { readonly isFormer?: true; readonly driver?: 'netns' | 'qemu' } = {}
+  options: { readonly driver?: 'netns' | 'qemu' } = {}
 ): Imported {
   const notes = new Notes()
   const lab = read(notes)
@@ -68,11 +68,6 @@ function imported(
       ])
     )
   }
-}
-
-/** Converts a lab as release 0.2.0 did. */
-function formerly(read: (notes: Notes) => ForeignLab): Imported {
-  return imported(read, undefined, { isFormer: true })
 }
 
 function noted(notes: readonly string[], wanted: readonly RegExp[]): void {
@@ -102,10 +97,6 @@ describe('a Kathará lab', () => {
     assert.deepEqual(
       startOf((all) => readKathara(lab, 'lab', all)),
       { entrypoint: ['/sbin/init'], command: ['--unit', 'x.target'], services: 'none' }
-    )
-    assert.deepEqual(
-      startOf((all) => readKathara(lab, 'lab', all).readFormer?.() ?? assert.fail()),
-      { services: 'none' }
     )
   })
 
@@ -146,41 +137,6 @@ describe('a Kathará lab', () => {
     assert.ok(
       places.every((place, index) => place > (places[index - 1] ?? 0)),
       script
-    )
-  })
-
-  it('can be converted to the scripts of release 0.2.0', () => {
-    const { scripts } = formerly((all) => readKathara(folderOf(kathara), 'labs/shop', all))
-    assert.equal(
-      scripts['lab.files/r1/startup.sh'],
-      `echo started > /started
-
-ip address add 10.255.0.1/32 dev lo
-ip route replace 200.1.1.0/24 via 100.0.0.10 dev eth1
-: /etc/init.d/zebra start
-true
-`
-    )
-    assert.match(
-      scripts['lab.files/r2/startup.sh'] as string,
-      /^ip route replace 195.11.14.0\/24 via 100.0.0.9 dev eth1$/m
-    )
-    assert.equal(
-      scripts['lab.files/pc2/startup.sh'],
-      `echo started > /started
-
-ip route replace default via 200.1.1.1
-if true; then
-  ip addr add 200.1.1.8/24 dev eth0
-fi
-cat > /etc/note << EOF
-ip route add default via 1.2.3.4
-EOF
-
-echo ready > /ready
-sysctl -w net.ipv4.tcp_syncookies=1
-true
-`
     )
   })
 
@@ -251,8 +207,6 @@ true
     }
     const { file, topology } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     assert.deepEqual(file.routers['sw']?.nics, [{ lan: 'a', ip: 'none' }, { lan: 'b' }])
-    const former = formerly((all) => readKathara(folderOf(lab), 'lab', all))
-    assert.deepEqual(former.file.routers['sw']?.nics, [{ lan: 'a', ip: '10.0.0.253' }, { lan: 'b' }])
     assert.deepEqual(file.hosts['pc3']?.nics, [{ lan: 'a', ip: 'none' }])
     assert.deepEqual(
       topology.lans.map(({ subnet }) => subnet),
@@ -307,11 +261,6 @@ true
         ['b', []],
         ['r', []]
       ]
-    )
-    const former = formerly((all) => readKathara(folderOf(lab), 'lab', all))
-    assert.deepEqual(
-      former.topology.lans.map(({ gateway }) => gateway),
-      ['none', undefined]
     )
   })
 
@@ -421,7 +370,6 @@ iface eth1 inet static
       imported(read).scripts['lab.files/r/frr.conf'],
       'debug bgp neighbor-events\ndebug bgp keepalives\n'
     )
-    assert.equal(formerly(read).scripts['lab.files/r/frr.conf'], lab['r/etc/quagga/bgpd.conf'])
   })
 
   it('has no note about files and settings without effect in Kathará', () => {
@@ -446,7 +394,6 @@ iface eth1 inet static
     }
     assert.deepEqual(memory({ driver: 'netns' }), [24, 64, 1])
     assert.deepEqual(memory({}), [64, 88, 1])
-    assert.deepEqual(memory({ driver: 'netns', isFormer: true }), [64, 64, 2])
   })
 
   it('keeps the BGP defaults of Quagga or FRR', () => {
@@ -540,7 +487,6 @@ iface eth1 inet static
 
   it('of 60 devices keeps all scripts and files, which run as written', () => {
     const lab = chainOf(60, 300)
-    noted(formerly((all) => readKathara(folderOf(lab), 'lab', all)).notes, [])
     const { topology, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     noted(notes, [])
     assert.equal(topology.entities.length, 60)
@@ -734,7 +680,6 @@ topology:
       first: { lan: 'br', mode: 'bridge', interface: 'first', optional: true }
     })
     noted(notes, [/yml:6: .*violin attach/, /yml:7: .*violin attach/, /yml:10: .*violin attach/])
-    assert.equal(formerly(read).file.jetways, undefined)
   })
 
   it('names a variable of an image that is not set, and the flag for a file above its folder', () => {
@@ -1232,7 +1177,7 @@ it('adds the memory of many vNICs to the size that a lab states for a virtual ma
     return imported((all) => readKathara(lab, 'lab', all), undefined, options).topology.entities[0]?.memoryMiB
   }
   assert.deepEqual([memoryOf('64m'), memoryOf('32m')], [160, 192])
-  assert.deepEqual([memoryOf('64m', { driver: 'netns' }), memoryOf('64m', { isFormer: true })], [64, 64])
+  assert.equal(memoryOf('64m', { driver: 'netns' }), 64)
 })
 
 it('names a remedy for the vNICs that a qemu machine cannot have', () => {

@@ -13,14 +13,13 @@ function containerlab(topology: object, folder: Folder = folderOf({}), mgmt: obj
   const lab = readContainerlab(JSON.stringify({ name: 'l', mgmt, topology }), 'l.clab.yml', folder, notes)
   return {
     node: lab.nodes[0] as ForeignNode,
-    former: lab.readFormer?.().nodes[0] as ForeignNode,
     notes: notes.all.map(({ text }) => text).join('\n')
   }
 }
 
 function kathara(folder: Folder) {
   const lab = readKathara(folder, 'lab', new Notes())
-  return { node: lab.nodes[0] as ForeignNode, former: lab.readFormer?.().nodes[0] as ForeignNode }
+  return { node: lab.nodes[0] as ForeignNode }
 }
 
 const execOf = ({ commands }: ForeignNode): string =>
@@ -30,17 +29,17 @@ const filesOf = ({ files }: ForeignNode): string[] =>
 
 describe('a node of containerlab', () => {
   it('runs equal commands once', () => {
-    const { node, former } = containerlab({
+    const { node } = containerlab({
       defaults: { exec: ['a'] },
       nodes: { n: { exec: ['b', 'a', 'b'] } }
     })
-    assert.deepEqual([execOf(node), execOf(former)], ['a b', 'a b a b'])
+    assert.equal(execOf(node), 'a b')
   })
 
   it('does not run a command with an open quote, and lists it', () => {
     for (const open of [`sh -c 'rm -r /a`, 'echo "a', 'echo a\\']) {
-      const { node, former, notes } = containerlab({ nodes: { n: { exec: [open, 'b'] } } })
-      assert.deepEqual([execOf(node), execOf(former)], ['b', `${open} b`])
+      const { node, notes } = containerlab({ nodes: { n: { exec: [open, 'b'] } } })
+      assert.equal(execOf(node), 'b')
       assert.match(notes, /open quote .* does not run/)
       assert.match(
         containerlab({ nodes: { n: { image: 'a', cmd: open } } }).notes,
@@ -57,8 +56,8 @@ describe('a node of containerlab', () => {
       'create-links': { exec: [{ command: 'a' }] }
     }
     const defaults = { stages: { configure: { exec: [{ command: 'b' }] } } }
-    const { node, former, notes } = containerlab({ defaults, nodes: { n: { stages, exec: ['e'] } } })
-    assert.deepEqual([execOf(node), execOf(former)], ['a b c d e', 'x d c a b e'])
+    const { node, notes } = containerlab({ defaults, nodes: { n: { stages, exec: ['e'] } } })
+    assert.equal(execOf(node), 'a b c d e')
     assert.match(notes, /stage `exit` is not imported/)
   })
 
@@ -77,9 +76,8 @@ describe('a node of containerlab', () => {
       defaults: { binds: ['all:/x', 'c:/x/c'] },
       nodes: { n: { binds: ['own:/x', 'own/../c:/y'] } }
     }
-    const { node, former } = containerlab(topology, folder)
+    const { node } = containerlab(topology, folder)
     assert.deepEqual(filesOf(node), ['/x/b=2', '/x/c=4', '/y=4'])
-    assert.deepEqual(filesOf(former), ['/x/a=1', '/x/c=3', '/x/b=2'])
   })
 
   it('has the variables of containerlab that it mentions', () => {
@@ -88,7 +86,7 @@ describe('a node of containerlab', () => {
       exec: ['printenv CLAB_INTFS CLAB_LABEL_MY_ROLE'],
       binds: ['s:/s']
     }
-    const { node, former, notes } = containerlab(
+    const { node, notes } = containerlab(
       { nodes: { n, m: {} }, links: [{ endpoints: ['n:eth1', 'm:eth1'] }] },
       folderOf({ s: 'echo $CLAB_LABEL_CLAB_NODE_NAME $CLAB_LABEL_CLAB_OWNER' })
     )
@@ -97,7 +95,7 @@ describe('a node of containerlab', () => {
       CLAB_LABEL_MY_ROLE: 'leaf',
       CLAB_LABEL_CLAB_NODE_NAME: 'n'
     })
-    assert.deepEqual([former.env, notes], [{}, 'n lacks the variable CLAB_LABEL_CLAB_OWNER'])
+    assert.equal(notes, 'n lacks the variable CLAB_LABEL_CLAB_OWNER')
   })
 
   it('has its kind in any case', () => {
@@ -173,7 +171,7 @@ describe('a device of Kathará', () => {
 
   it('has its empty folders, and can run the files in /var/www', () => {
     const files = folderOf({ 'lab.conf': 'a[0]=A', 'a/var/www/x.cgi': '' })
-    const { node, former } = kathara({
+    const { node } = kathara({
       ...files,
       folders: ['a', 'a/var', 'a/var/my logs', 'a/var/www', 'b', 'b/x']
     })
@@ -181,6 +179,5 @@ describe('a device of Kathará', () => {
       node.commands.map(({ text }) => text),
       ["mkdir -p '/var/my logs'", 'chmod -R 777 /var/www/*']
     )
-    assert.deepEqual(former.commands, [])
   })
 })

@@ -29,12 +29,12 @@ export function parseBinds(
     return {
       text: value,
       place: lab.at(path),
-      local: localPath(lab, from),
+      local: localPath(from),
       inside: to.replace(/\/+$/, ''),
       isReadOnly: flags.split(',').includes('ro')
     }
   })
-  return lab.isFormer ? binds : [...new Map(binds.map((bind) => [bind.inside, bind])).values()]
+  return [...new Map(binds.map((bind) => [bind.inside, bind])).values()]
 }
 
 /** Rejects binds whose files are too large together, before any is read. Throws ViolinError. */
@@ -51,7 +51,7 @@ export function readBinds(lab: ContainerlabFile, folder: Folder, binds: readonly
   const mountOf = (path: string): string | undefined =>
     [path, ...foldersAbove(path)].find((one) => targets.has(one))
   const files = binds.flatMap((bind) =>
-    readBind(lab, folder, bind).filter(({ path }) => lab.isFormer || mountOf(path) === bind.inside)
+    readBind(lab, folder, bind).filter(({ path }) => mountOf(path) === bind.inside)
   )
   return [...new Map(files.map((file) => [file.path, file])).values()]
 }
@@ -104,6 +104,6 @@ function whyMissing({ files }: Folder, local: string): string {
 }
 
 /** Returns a path relative to the folder of the lab. */
-export function localPath({ isFormer }: ContainerlabFile, path: string): string {
-  return (isFormer ? path.replace(/^(\.\/+)+/, '') : posix.normalize(path)).replace(/\/+$/, '')
+export function localPath(path: string): string {
+  return posix.normalize(path).replace(/\/+$/, '')
 }

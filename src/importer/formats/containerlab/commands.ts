@@ -7,8 +7,6 @@ import { expandMagic } from './variables.ts'
 
 /** The stages of a node's start, in their order. */
 const startStages: readonly string[] = ['create', 'create-links', 'configure', 'healthy']
-/** Longest `startup-delay` in release 0.2.0, which slept in the start-up script. */
-const formerDelaySeconds = 240
 
 export function delayOf(lab: ContainerlabFile, name: string): number {
   return Math.trunc(Number(lab.first(name, 'startup-delay')?.value ?? 0)) || 0
@@ -21,9 +19,7 @@ export function commandsOf(lab: ContainerlabFile, labName: string, name: string)
     text:
       /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value)
         ? `sysctl -w ${key}='${value}'`
-        : lab.isFormer
-          ? ':'
-          : `sysctl -w ${quote(`${key}=${value}`)}`,
+        : `sysctl -w ${quote(`${key}=${value}`)}`,
     place: lab.at([...path, 'sysctls']),
     role: 'setting'
   }))
@@ -35,25 +31,19 @@ export function commandsOf(lab: ContainerlabFile, labName: string, name: string)
     words: splitCommand(expandMagic(value, labName, name))
   })
   const exec = withoutUnfinished(lab, lab.all(name, 'exec'))
-  if (!lab.isFormer) {
-    const healthy = staged.filter((one) => one.path.at(-2) === 'healthy')
-    const first = [...staged.filter((one) => !healthy.includes(one)), ...exec]
-    return [...settings, ...first.map(toCommand), ...healthCommands(lab, name), ...healthy.map(toCommand)]
-  }
-  const seconds = Math.min(formerDelaySeconds, delayOf(lab, name))
-  const sleep: ForeignCommand[] =
-    seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path), role: 'setting' }] : []
-  return [...settings, ...sleep, ...[...staged, ...exec].map(toCommand)]
+  const healthy = staged.filter((one) => one.path.at(-2) === 'healthy')
+  const first = [...staged.filter((one) => !healthy.includes(one)), ...exec]
+  return [...settings, ...first.map(toCommand), ...healthCommands(lab, name), ...healthy.map(toCommand)]
 }
 
-/** Returns the commands of a node's stages by stage and phase, inherited ones first. Release 0.2.0 kept the order of the file. */
+/** Returns the commands of a node's stages by stage and phase, inherited ones first. */
 function stagedCommandsOf(lab: ContainerlabFile, name: string): Found<string>[] {
-  const parts = lab.isFormer ? lab.settingsOf(name) : lab.settingsOf(name).toReversed()
+  const parts = lab.settingsOf(name).toReversed()
   const commands = parts.flatMap(({ value, path: at }) =>
     Object.entries(value.stages ?? {}).flatMap(([stage, steps]) =>
       (steps?.exec ?? []).flatMap(({ command, target, phase }) => {
         const path = [...at, 'stages', stage, 'exec']
-        const rank = lab.isFormer ? 0 : 2 * startStages.indexOf(stage) + Number(phase === 'on-exit')
+        const rank = 2 * startStages.indexOf(stage) + Number(phase === 'on-exit')
         if (target !== 'host' && rank >= 0) return [{ value: command, path, rank }]
         const what = target === 'host' ? 'the host' : `the stage \`${stage.slice(0, 60)}\``
         lab.notes.add(lab.at(path), 'start-up commands', `a command of ${name} for ${what} is not imported`)
@@ -66,10 +56,10 @@ function stagedCommandsOf(lab: ContainerlabFile, name: string): Found<string>[] 
 
 const wordOrComment = new RegExp(`#.*|${wordPattern.source}`, 'g')
 
-/** Leaves out the commands that containerlab cannot split into words. Release 0.2.0 passed them to a shell. */
+/** Leaves out the commands that containerlab cannot split into words. */
 function withoutUnfinished(lab: ContainerlabFile, commands: readonly Found<string>[]): Found<string>[] {
   return commands.filter(({ value, path }) => {
-    if (lab.isFormer || !isUnfinished(value, wordOrComment)) return true
+    if (!isUnfinished(value, wordOrComment)) return true
     const text = 'a command with an open quote or a final backslash does not run; correct it'
     lab.notes.add(lab.at(path), 'start-up commands', text)
     return false

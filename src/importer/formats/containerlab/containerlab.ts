@@ -12,14 +12,9 @@ import { commandsOf, delayOf } from './commands.ts'
 import { aliasCommands, resolverFiles } from './docker.ts'
 import { withToolVariables } from './environment.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './links.ts'
+import { inputOf } from './input.ts'
 import { inventoryOf } from './inventory.ts'
-import {
-  gatewayOf,
-  isManaged,
-  managementOf,
-  statedManagementOf,
-  statesManagementAddress
-} from './management.ts'
+import { gatewayOf, isManaged, managementOf } from './management.ts'
 import { genericVmDisk } from './vm.ts'
 import { vendorGuide } from '../../disk.ts'
 import { expandMagic, expandVariables, parseEnvFile } from './variables.ts'
@@ -30,11 +25,11 @@ import {
   type ForeignImage,
   type ForeignLab,
   type ForeignNode,
-  Notes,
+  type Notes,
   type Place,
   type ForeignPort
 } from '../../foreign.ts'
-import { lexer } from '../../startup/commands.ts'
+import { recordReads } from '../../recorded-folder.ts'
 import { portNetwork } from '../../network/real-network.ts'
 import { withSharedBinds } from '../shared-folders.ts'
 
@@ -54,8 +49,6 @@ interface Context {
   readonly folder: Folder
   /** The commands that add all `aliases` to /etc/hosts. */
   readonly aliases: readonly ForeignCommand[]
-  /** Whether the lab sets addresses of the management network. */
-  readonly hasManagementAddresses: boolean
   /** The part of each node in the management network. */
   readonly management: ReadonlyMap<string, LinkedNode>
 }
@@ -78,28 +71,7 @@ export function readContainerlab(
       'variables',
       'a Go template stays as written; replace each `{{ … }}` by its result'
     )
-  const readFormer = (): ForeignLab =>
-    readExpanded(
-      expandVariables(text, env, () => ''),
-      file,
-      folder,
-      new Notes(),
-      true
-    )
-  const readWith = (reader = lexer, own = new Notes()): ForeignLab =>
-    readExpanded(expandVariables(text, env), file, folder, own, false, reader)
-  return { ...readWith(lexer, notes), readFormer, readWith }
-}
-
-function readExpanded(
-  expanded: string,
-  file: string,
-  folder: Folder,
-  notes: Notes,
-  isFormer: boolean,
-  reader = lexer
-): ForeignLab {
-  const lab = new ContainerlabFile(expanded, file, notes, isFormer, reader)
+  const lab = new ContainerlabFile(expandVariables(text, env), file, notes)
   const { topology } = lab.content
   lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
   lab.noteUnsupported(['topology'], topology, new Set(['defaults', 'kinds', 'groups', 'nodes', 'links']))
@@ -115,21 +87,23 @@ function readExpanded(
     )
   const { nodes: links, outside } = readLinks(lab)
   const machines = names.filter((node) => !isBridge(lab, node) && !isExternal(lab, node))
-  const hasManagementAddresses = machines.some((node) => statesManagementAddress(lab, node))
   const managed = machines.filter((node) => isManaged(lab, node, links.get(node)))
-  const management = isFormer ? formerManagementOf(lab, managed, machines) : managementOf(lab, managed)
-  const aliases = isFormer ? [] : aliasCommands(lab, managed)
+  const management = managementOf(lab, managed)
+  const aliases = aliasCommands(lab, managed)
   const name = lab.content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
-  const context: Context = { lab, name, folder, aliases, hasManagementAddresses, management }
-  if (!isFormer)
-    checkBindSizes(
-      folder,
-      machines.flatMap((node) => bindsOf(context, node))
-    )
-  const outsideNetworks = new Set(outside.map(({ network }) => network))
-  const nodes = machines.map((node) =>
-    readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
+  const context: Context = { lab, name, folder, aliases, management }
+  checkBindSizes(
+    folder,
+    machines.flatMap((node) => bindsOf(context, node))
   )
+  const outsideNetworks = new Set(outside.map(({ network }) => network))
+  const input = inputOf(lab)
+  const nodes = machines.map((node): ForeignNode => {
+    const own = recordReads(folder)
+    const linked = links.get(node) ?? { nics: [], commands: [] }
+    const read = readNode({ ...context, folder: own.folder }, node, linked, outsideNetworks)
+    return { ...read, input: [input.ofNode(node), own.reads] }
+  })
   return {
     name,
     title: `the containerlab file of ${name}`,
@@ -137,6 +111,7 @@ function readExpanded(
     nodes: withSharedBinds(
       nodes.map((node) => withToolVariables(lab, name, node, links.get(node.name)?.nics.length ?? 0))
     ),
+    input: input.common,
     outside,
     inventory: inventoryOf(lab, name, machines),
     hostAddress: gatewayOf(lab, managed),
@@ -185,8 +160,6 @@ function readNode(
     kind: (isRouter && links.nics.length > 0) || networks.size > 1 ? 'router' : 'host',
     image,
     ...(disk === null ? {} : { disk }),
-    // Release 0.2.0 computed the routes of a node that has no commands and no files.
-    definesRoutes: context.hasManagementAddresses || commands.length > 0 || files.length > 0,
     after: predecessorsOf(context, name),
     ...limitsOf(context, name),
     nics: wiring.nics,
@@ -196,9 +169,7 @@ function readNode(
     memoryMiB: memoryOf(lab, name),
     files: [
       ...files,
-      ...(lab.isFormer || disk !== null || files.some(({ path: one }) => one === resolvPath)
-        ? []
-        : resolverFiles(lab, name)),
+      ...(disk !== null || files.some(({ path: one }) => one === resolvPath) ? [] : resolverFiles(lab, name)),
       ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])
     ]
   }
@@ -206,7 +177,6 @@ function readNode(
 
 /** Returns the `startup-delay` and the `cpu` of a node. */
 function limitsOf({ lab }: Context, name: string): Pick<ForeignNode, 'waitSeconds' | 'cpuLimit'> {
-  if (lab.isFormer) return {}
   const [seconds, cpu] = [delayOf(lab, name), lab.first(name, 'cpu')]
   if (seconds > maxWaitSeconds)
     lab.notes.add(
@@ -264,18 +234,6 @@ function noteNetworkMode(lab: ContainerlabFile, name: string): void {
     )
 }
 
-/** Release 0.2.0 had a management network only in labs that state its addresses or publish ports. */
-function formerManagementOf(
-  lab: ContainerlabFile,
-  managed: readonly string[],
-  machines: readonly string[]
-): Context['management'] {
-  const isUsed = machines.some(
-    (node) => statesManagementAddress(lab, node) || lab.all(node, 'ports').length > 0
-  )
-  return new Map(isUsed ? managed.map((node) => [node, statedManagementOf(lab, node)]) : [])
-}
-
 function portsOf({ lab }: Context, name: string): ForeignPort[] {
   return lab.all(name, 'ports').map(({ value, path }) => ({ text: value, place: lab.at(path) }))
 }
@@ -301,7 +259,7 @@ function predecessorsOf({ lab }: Context, name: string): string[] {
 
 function envFilesOf({ lab, name: labName, folder }: Context, name: string): Record<string, string> {
   const parts = lab.all(name, 'env-files').map(({ value, path }) => {
-    const local = localPath(lab, expandMagic(value, labName, name))
+    const local = localPath(expandMagic(value, labName, name))
     try {
       if (!folder.files.includes(local)) throw new Error('it is not in the folder of the lab')
       return parseEnvFile(decodeText(folder.read(local).data))

@@ -1,4 +1,4 @@
-/** Settings that containerlab passes to Docker: further names, name servers and health checks. Release 0.2.0 read none. */
+/** Settings that containerlab passes to Docker: further names, name servers and health checks. */
 import { isAlias } from '#core/base/name.ts'
 import { resolvPath } from '#core/routing/config-paths.ts'
 import type { ForeignCommand, ForeignFile } from '../../foreign.ts'

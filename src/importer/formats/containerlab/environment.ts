@@ -13,7 +13,6 @@ export function withToolVariables(
   node: ForeignNode,
   links: number
 ): ForeignNode {
-  if (lab.isFormer) return node
   const { name, place, commands, files, image } = node
   const labels = [
     ...lab

@@ -2,7 +2,7 @@
 import * as z from 'zod'
 import { maxEntities } from '#topology/schema.ts'
 import { type Path, Source } from '#topology/yaml/source.ts'
-import type { Notes, Place, ScriptReader } from '../../foreign.ts'
+import type { Notes, Place } from '../../foreign.ts'
 
 const text = z.union([z.string(), z.number()]).transform(String)
 const texts = z.array(text).nullish()
@@ -215,19 +215,14 @@ export class ContainerlabFile {
   readonly source: Source
   readonly content: Content
   readonly notes: Notes
-  /** Whether the lab is read as release 0.2.0 did. */
-  readonly isFormer: boolean
-  readonly reader: ScriptReader
   readonly #file: string
 
   /** Throws `topology-invalid`. */
-  constructor(yaml: string, file: string, notes: Notes, isFormer: boolean, reader: ScriptReader) {
+  constructor(yaml: string, file: string, notes: Notes) {
     const limit = { paths: ['topology.nodes'], max: maxEntities, remedy: 'split it into several labs' }
     this.source = new Source(yaml, file, limit)
     this.#file = file
     this.notes = notes
-    this.isFormer = isFormer
-    this.reader = reader
     const parsed = schema.safeParse(withCurrentKeys(this.source.value()))
     if (parsed.success) this.content = parsed.data
     else {
@@ -267,7 +262,7 @@ export class ContainerlabFile {
     const own = pick(nodes, name)
     const stated = own.group ?? defaults?.group ?? undefined
     const kind = own.kind ?? pick(groups, stated).kind ?? defaults?.kind
-    const group = this.isFormer ? stated : (own.group ?? pick(kinds, kind).group ?? stated)
+    const group = own.group ?? pick(kinds, kind).group ?? stated
     return [
       { value: own, path: ['topology', 'nodes', name] },
       { value: pick(groups, group), path: ['topology', 'groups', group ?? ''] },
@@ -277,15 +272,13 @@ export class ContainerlabFile {
   }
 
   kindOf(name: string): string {
-    const kind = this.first(name, 'kind')?.value ?? ''
-    return this.isFormer ? kind : kind.toLowerCase()
+    return (this.first(name, 'kind')?.value ?? '').toLowerCase()
   }
 
   first(name: string, word: TextKey): Found<string> | null {
     for (const { value, path } of this.settingsOf(name)) {
       const found = value[word]
-      if (typeof found === 'string' && (found !== '' || this.isFormer))
-        return { value: found, path: [...path, word] }
+      if (typeof found === 'string' && found !== '') return { value: found, path: [...path, word] }
     }
     return null
   }
@@ -306,7 +299,6 @@ export class ContainerlabFile {
       .map(({ value, path }) =>
         (value[word] ?? []).map((item, index) => ({ value: item, path: [...path, word, index] }))
       )
-    if (this.isFormer) return lists.flat()
     if (word === 'ports') return lists.findLast((list) => list.length > 0) ?? []
     return [...Map.groupBy(lists.flat(), ({ value }) => value).values()].flatMap((equal) => equal.slice(0, 1))
   }

@@ -51,7 +51,7 @@ export function readLinks(lab: ContainerlabFile): {
   const nodes = new Map<string, LinkedNode>()
   const outside: OutsideLink[] = []
   const networks = new Set<string>()
-  const inner = lab.isFormer ? new Map<string, InnerBridge>() : innerBridges(lab)
+  const inner = innerBridges(lab)
   const vlanOf = mergeBridges(lab, inner)
   const linked = (name: string): LinkedNode =>
     nodes.get(name) ?? (nodes.set(name, { nics: [], commands: [] }).get(name) as LinkedNode)

@@ -3,6 +3,7 @@ import { formatIpv4, hostRange, parseSubnet, type Subnet } from '#core/ip/ipv4.t
 import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
 import type { ForeignCommand } from '../../foreign.ts'
 import { portNetwork } from '../../network/real-network.ts'
+import { mentionsIpv6 } from '../../startup/commands.ts'
 import type { ContainerlabFile } from './file.ts'
 import type { LinkedNode } from './links.ts'
 
@@ -13,11 +14,6 @@ const largeSubnet = '172.20.0.0/16'
 
 type Family = keyof typeof defaultSubnets
 type Line = Pick<ForeignCommand, 'text' | 'chosenAddress'>
-
-/** Returns whether a node states an address of the management network. */
-export function statesManagementAddress(lab: ContainerlabFile, node: string): boolean {
-  return statedAddress(lab, node, 'ipv4') !== null || statedAddress(lab, node, 'ipv6') !== null
-}
 
 /** Returns the IPv4 gateway, which is the host. */
 export function gatewayOf(lab: ContainerlabFile, nodes: readonly string[]): string {
@@ -67,7 +63,7 @@ function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<strin
   const isMentioned = nodes.some(
     (node) =>
       statedAddress(lab, node, 'ipv6') !== null ||
-      lab.all(node, 'exec').some(({ value }) => lab.reader.mentionsIpv6([{ text: value, place: lab.at([]) }]))
+      lab.all(node, 'exec').some(({ value }) => mentionsIpv6([{ text: value, place: lab.at([]) }]))
   )
   const subnet = parseSubnet6(stated ?? (ipv4 == null && isMentioned ? defaultSubnets.ipv6 : ''))
   if (subnet === null) return new Map()
@@ -97,15 +93,14 @@ function addressLine(chosenAddress: string, prefix: number): Line {
   return { text: `ip address add ${chosenAddress}/${prefix} dev ${nic}`, chosenAddress }
 }
 
-/** Returns the vNIC of a node, and the commands for the addresses that it states. Release 0.2.0 imported only these. */
-export function statedManagementOf(lab: ContainerlabFile, node: string, ipv4Prefix?: number): LinkedNode {
+/** Returns the vNIC of a node, and the commands for the addresses that it states. */
+function statedManagementOf(lab: ContainerlabFile, node: string, ipv4Prefix: number): LinkedNode {
   const path = ['topology', 'nodes', node]
   const commands = (['ipv4', 'ipv6'] as const).flatMap((family): ForeignCommand[] => {
     const address = statedAddress(lab, node, family)
     if (address === null) return []
     const stated = /\/(\d+)$/.exec(lab.content.mgmt?.[`${family}-subnet`] ?? '')?.[1]
-    const prefix =
-      (family === 'ipv4' ? ipv4Prefix : undefined) ?? stated ?? defaultSubnets[family].split('/')[1]
+    const prefix = family === 'ipv4' ? ipv4Prefix : (stated ?? defaultSubnets.ipv6.split('/')[1])
     const text = `ip address add ${address}/${prefix} dev ${nic}`
     return [{ text, place: lab.at([...path, `mgmt-${family}`]), role: 'setting' }]
   })

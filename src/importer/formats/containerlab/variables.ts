@@ -5,13 +5,9 @@ const reference = /\$\$|\$\{(\w+)(?:(:?[-=+])((?:[^{}]|\{[^{}]*\})*))?\}|\$([A-Z
 
 /**
  * Replaces references to environment variables as containerlab does, with the operators `-`, `=` and `+`. A variable
- * that is not set and has no default stays as written, unless `onMissing` returns a replacement.
+ * that is not set and has no default stays as written.
  */
-export function expandVariables(
-  text: string,
-  env: Readonly<Record<string, string | undefined>>,
-  onMissing: (name: string) => string | void = () => {}
-): string {
+export function expandVariables(text: string, env: Readonly<Record<string, string | undefined>>): string {
   return text.replaceAll(
     reference,
     (all, braced?: string, operator: string = '', other: string = '', plain?: string) => {
@@ -19,10 +15,10 @@ export function expandVariables(
       const name = (braced ?? plain) as string
       const value = Object.hasOwn(env, name) ? env[name] : undefined
       const isSet = value !== undefined && !(operator.startsWith(':') && value === '')
-      if (operator.endsWith('+')) return isSet ? expandVariables(other, env, onMissing) : ''
+      if (operator.endsWith('+')) return isSet ? expandVariables(other, env) : ''
       if (isSet) return value
-      if (operator !== '') return expandVariables(other, env, onMissing)
-      return onMissing(name) ?? all
+      if (operator !== '') return expandVariables(other, env)
+      return all
     }
   )
 }

@@ -136,7 +136,6 @@ function readMachine(
     kind: services?.includes('IPForward') === true ? 'router' : 'host',
     image:
       image === '' ? null : { reference: image, place, settings: { command: ['tail', '-f', '/dev/null'] } },
-    definesRoutes: true,
     nics,
     commands: [...addresses, ...commands],
     env: {},

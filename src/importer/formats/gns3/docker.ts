@@ -10,7 +10,7 @@ import type {
   Notes,
   Place
 } from '../../foreign.ts'
-import { dhcpInterfaces, ifupSteps } from '../../startup/ifupdown.ts'
+import { busyboxIfupSteps, dhcpInterfaces } from '../../startup/ifupdown.ts'
 import { parseMac } from '../../network/mac.ts'
 import { dhcpScript } from '../dhcp-client.ts'
 import type { Gns3Node, Gns3Project } from './file.ts'
@@ -41,7 +41,6 @@ export function dockerParts(
   const place = context.project.placeOf(node.node_id)
   const files = filesOf(node, context)
   const command = programWords(start ?? '', place, context.notes)
-  const implied = ifupSteps(['ifup', '-a'], files, true) ?? []
   const interfaces = files.find(({ path }) => path === '/etc/network/interfaces')
   const configures = interfaces === undefined ? [] : ifup.map((text) => ({ text, place: interfaces.place }))
   return {
@@ -50,7 +49,7 @@ export function dockerParts(
       image == null ? null : { reference: image, place, settings: command.length === 0 ? {} : { command } },
     nics: withUnlinked(node, linked, files, context),
     commands: [...hostsCommands(node, place, context.notes), ...configures],
-    implied,
+    implied: interfaces === undefined ? [] : busyboxIfupSteps(interfaces),
     env: variablesOf(node, context),
     memoryMiB: memory == null || memory <= 0 ? null : Math.ceil(memory),
     files: dhcpInterfaces({ files }).length === 0 ? files : [...files, dhcpScript(place)]

@@ -112,7 +112,6 @@ function readNode(node: Gns3Node, nics: readonly ForeignNic[], context: ProjectC
     place,
     kind: null,
     image: null,
-    definesRoutes: true,
     nics,
     commands: [],
     env: {},
