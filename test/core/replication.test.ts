@@ -28,7 +28,7 @@ test('distant hosts form a site if they are neighbours', () => {
   assert.deepEqual(text(groupBySite(at(['abc', 'de', 'f']), [])), ['abc by abc', 'de by de'])
 })
 
-test('neighbours of the vSwitch and hosts of older releases get their own copies', () => {
+test('neighbours of the vSwitch and hosts that report no neighbours get their own copies', () => {
   assert.deepEqual(text(groupBySite(at(['abc', 'de', 'f'], { own: 'abc' }), [])), ['de by de'])
   assert.deepEqual(text(groupBySite(at(['abc', 'de'], { old: 'ae' }), [])), ['bc by bc'])
 })

@@ -20,7 +20,7 @@ function ownerWith(pings: Pick<Mesh, 'ping' | 'rttMs'>): RoundTrips {
   return all[0] as RoundTrips
 }
 
-test('the other hosts measure their distance to a host of an older release', async () => {
+test('the other hosts measure their distance to a host that does not answer', async () => {
   const ping = (peer: HostId): Promise<number> => Promise.resolve(peer === old ? 40 : 1)
   const between = roundTripsBetween(await ownerWith({ ping, rttMs: () => 300 }).addTo(hosts))
   assert.deepEqual([between?.(owner, other), between?.(old, owner), between?.(old, other)], [0, 40, 40])
