@@ -75,7 +75,7 @@ test('a host whose frames pass is not called dead while the daemons have no conn
       'status',
       /3 alive, 1 frames-only.*frames of h3 pass, but the daemons have no connection/
     )
-    const { path, frames = [] } = (await h2.json('ping', 'h3')) as HostPing
+    const { path, frames } = (await h2.json('ping', 'h3')) as HostPing
     assert.deepEqual([path, ...frames.map(({ ping }) => ping?.result)], ['none', 'passed', 'passed'])
     assert.match(await textOf(h2, 'show', 'net'), /^net is running frames of h3 pass, .* b running h3 /)
     assert.match(await textOf(h2, 'share', 'net'), /h3 viewer \(pending\) h1 frames-only/)

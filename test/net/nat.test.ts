@@ -23,7 +23,7 @@ before(() => startMesh(sites, ['cafe']))
 /** Returns how frames pass from one host to another. */
 async function framesBetween(from: LabHost, to: LabHost): Promise<string> {
   // While the path changes, the command can fail.
-  const { frames = [] } = JSON.parse((await from.runViolin(['ping', to.name, '--json'])).stdout) as HostPing
+  const { frames } = JSON.parse((await from.runViolin(['ping', to.name, '--json'])).stdout) as HostPing
   return frames.map(describePath).join()
 }
 

@@ -64,10 +64,8 @@ export class Moves {
       const entity = entityOf(spec, entityName)
       await this.#assertMovable(entity, target)
       const source = hostWithFiles(runs, entity)
-      assertCanHandOver(
-        entityName,
-        members.find(({ id }) => id === source && peers.stateOf(id) !== 'dead')
-      )
+      const holder = members.find(({ id }) => id === source && peers.stateOf(id) !== 'dead')
+      assertCanHandOver(entityName, holder)
       formerHosts = entity.hosts
       return withMove(spec, entityName, target.id, source)
     })
@@ -76,14 +74,7 @@ export class Moves {
     yield* changes.distribute(violin)
     const where = peers.nameOf(target.id)
     const moved = entityOf(violin.spec as Spec, entityName)
-    if (moved.stopped === true) {
-      yield* this.#warnOfKeptFiles(moved, target.id)
-      yield {
-        kind: 'done',
-        text: `${entityName} is stopped; it will start on ${where} (violin start ${violin.name}/${entityName})`
-      }
-      return
-    }
+    if (moved.stopped === true) return yield* this.#reportStopped(violin.name, moved, target.id)
     const possibleHosts = [...new Set([...moved.hosts, ...formerHosts])].filter((host) => host !== target.id)
     const hosts = [...new Set([target.id, ...possibleHosts, ...namedHosts(violin.spec as Spec)])]
     let latest: StatusMap = new Map()
@@ -119,11 +110,17 @@ export class Moves {
     )
   }
 
-  *#warnOfKeptFiles({ name, keptOn }: SpecEntity, target: HostId): Generator<Progress, void, void> {
-    if (keptOn === undefined || keptOn === target) return
+  *#reportStopped(
+    violin: string,
+    { name, keptOn }: SpecEntity,
+    target: HostId
+  ): Generator<Progress, void, void> {
+    const { peers } = this.#parts
+    if (keptOn !== undefined && keptOn !== target)
+      yield { kind: 'warning', text: `the files of ${name} stay on ${peers.nameOf(keptOn)} until it starts` }
     yield {
-      kind: 'warning',
-      text: `the files of ${name} stay on ${this.#parts.peers.nameOf(keptOn)} until it starts`
+      kind: 'done',
+      text: `${name} is stopped; it will start on ${peers.nameOf(target)} (violin start ${violin}/${name})`
     }
   }
 

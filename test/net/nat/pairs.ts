@@ -68,7 +68,7 @@ export async function tryPair(
     options.rate === true && pingMs !== null
       ? await measureRate({ host: one, ip: '10.0.0.1' }, { host: other, ip: '10.0.0.2' }, rateSeconds)
       : null
-  const { frames = [] } = JSON.parse((await one.runViolin(['ping', other.name, '--json'])).stdout) as HostPing
+  const { frames } = JSON.parse((await one.runViolin(['ping', other.name, '--json'])).stdout) as HostPing
   await one.runViolin(['delete', name, '--yes'])
   const path = frames.find(({ violin }) => violin === name)
   return {
