@@ -4,7 +4,6 @@ import { tokenFormat } from '#core/admission/token.ts'
 import { syncFormat } from '#core/records/sync.ts'
 import { oldestPeer, protocolVersions } from '#core/spec/capabilities.ts'
 
-
 /** Describes this build: its commit, the formats that it writes, and its oldest peer. */
 export function describeBuild(): string {
   const { record, image } = protocolVersions
