@@ -46,11 +46,6 @@ export interface SliceStart {
   readonly socket: number
   /** The sockets of each forwarding thread but the first. */
   readonly threadSockets?: readonly ThreadSockets[]
-  /**
-   * Addresses of this socket at the start. Only daemons of release 0.1.0 use them; later daemons set their own
-   * addresses in each key share.
-   */
-  readonly candidates: KeyShare['candidates']
   /** Folder of the daemon's socket for descriptors. */
   readonly daemon: string
   /** Folder with the changed files of machines that move here, by the entity's name (copies/archive.ts). */
@@ -174,10 +169,9 @@ export interface SliceMethods {
   counters: [Record<string, never>, SliceCounters]
   /**
    * Creates this side's key share of a new session with `peer`. The key share expires after 30 s without `trunkJoin`. `answers`
-   * is the peer's key share if the new key share replies to one, otherwise null. If `answers` is absent (a daemon of release
-   * 0.1.0), the new key share has no `kem`.
+   * is the peer's key share if the new key share replies to one, otherwise null. The daemon adds the `candidates`.
    */
-  trunkOffer: [{ readonly peer: HostId; readonly answers?: KeyShare | null }, KeyShare]
+  trunkOffer: [{ readonly peer: HostId; readonly answers: KeyShare | null }, KeyShare]
   /**
    * Completes a session from this side's key share, which has the index `ownIndex`, and the peer's key share. Replaces an older
    * session. `authUntilMs` is the time from now after which the session expires unless `trunkRenew` extends it.

@@ -87,7 +87,6 @@ export class Slice {
       violin: start.violin,
       self: start.self,
       keyOf: (host) => this.#keyOf(host),
-      candidates: () => start.candidates,
       request: (peer) => this.#control.emit({ kind: 'trunk-wanted', peer }),
       removeTrunk: (peer) => this.#forwarder.removeTrunk(this.#keyOf(peer))
     })

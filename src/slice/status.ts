@@ -112,7 +112,7 @@ export const keyShare = z.strictObject({
   kem: z.string().regex(kemText).exactOptional()
 })
 
-/** Slices of older releases omit the optional measurements. */
+/** Other hosts send this, too, and an older host omits the optional measurements. */
 export type TrunkStatus = Infer<typeof trunkStatus>
 const trunkStatus = z.object({
   peer: hostId,
@@ -197,7 +197,7 @@ export const sliceCounters = z.object({
     .array(z.object({ lan: word, drops: dropStatuses, access: accessCounters.exactOptional() }))
     .max(maxRows),
   trunks: trunkStatuses,
-  /** Processor time of each forwarding thread since its start; absent: a slice of an older release. */
+  /** Processor time of each forwarding thread since its start; absent: the counters come from an older host. */
   threadsCpuMs: z.array(count).max(maxThreads).exactOptional(),
   /** Absent: no thread has reported yet. */
   timing: z.object({ total: timing, recent: timing }).exactOptional()

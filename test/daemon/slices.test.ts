@@ -396,8 +396,8 @@ async function joinTrunk(
   await left.until('a trunk request', () =>
     hasReported((event) => event.kind === 'trunk-wanted' && event.peer === peer)
   )
-  const half = await one.call('trunkOffer', { peer })
-  const otherHalf = await other.call('trunkOffer', { peer: self })
+  const half = await one.createKeyShare(peer, null)
+  const otherHalf = await other.createKeyShare(self, half)
   const authUntilMs = 3_600_000
   await one.call('trunkJoin', { peer, ownIndex: half.index, half: otherHalf, authUntilMs })
   await other.call('trunkJoin', { peer: self, ownIndex: otherHalf.index, half, authUntilMs })

@@ -24,7 +24,6 @@ test('the status of a slice has a change of the vSwitch that happens during the 
       folder,
       images: folder,
       socket: openUdp(0, 0).fd,
-      candidates: [],
       ...{ daemon: '', moved: '', contents: '', acceleration: 'tcg', hasFlowCache: false }
     },
     machines: {},

@@ -146,17 +146,15 @@ export class MovedFiles {
   /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
   started(violin: ViolinView, machine: MachineSpec, status: EntityStatus): void {
     const { run, claim } = status
-    const { losses, snapshots } = this.#parts
+    const { losses } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
-    const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
     // An earlier daemon may have fetched the files.
     const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
-    // A slice of an older release does not report its runs.
     losses.started(
       violin,
       machine,
-      run ?? { id: '', origin: hasCopy ? [] : null },
+      run ?? { id: '', origin: null },
       claim,
       hasMoved || machine.keptSince !== undefined
     )

@@ -28,7 +28,7 @@ import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts
 import { linkProgram } from './program-copy.ts'
 import { createQemuView } from './qemu-view.ts'
 import { systemCallFilter } from '#process/confinement/seccomp.ts'
-import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'
+import { descriptorsOf, openTrunkSockets } from './trunk-socket.ts'
 import type { TapDescriptors } from './taps.ts'
 import { createUsrView, hideView, views } from './views.ts'
 import { prepareUnjailed, unjailedFolders } from './without-jail.ts'
@@ -136,10 +136,10 @@ export async function spawnJail(
   const isUnjailed = options.runsWithoutJail()
   const logPath = join(home, sliceFiles.log)
   await using log = await open(logPath, 'a', 0o600)
-  const { port, sockets } = openTrunkSockets(ports, threads)
+  const { sockets } = openTrunkSockets(ports, threads)
   const [first, ...others] = sockets
   try {
-    const launch = await launchCommand(options, { threads, port, user, isUnjailed })
+    const launch = await launchCommand(options, { threads, user, isUnjailed })
     // Detached, so that the slice keeps running after this daemon and gets no signals from the terminal.
     const [command, ...rest] = launch as [string, ...string[]]
     const child = spawn(command, rest, {
@@ -175,8 +175,6 @@ export async function spawnJail(
 
 interface Launch {
   readonly threads: number
-  /** The UDP port of the trunks. */
-  readonly port: number
   readonly user: number | null
   readonly isUnjailed: boolean
 }
@@ -184,7 +182,7 @@ interface Launch {
 /** Gives the slice its own links to its program and to the image `tiny`. Returns the command that starts it. */
 async function launchCommand(
   options: SliceOptions,
-  { threads, port, user, isUnjailed }: Launch
+  { threads, user, isUnjailed }: Launch
 ): Promise<string[]> {
   const { home, run } = pathsOf(options)
   const { violin, self, images } = options
@@ -198,7 +196,6 @@ async function launchCommand(
     folder: folders.folder,
     socket: inside.socket,
     ...(threads === 1 ? {} : { threadSockets: inheritedSockets(threads) }),
-    candidates: localCandidates(port, options.ports.ip),
     images: folders.images,
     acceleration: findAcceleration(),
     hasFlowCache: process.env['VIOLIN_FLOW_CACHE'] !== 'off',

@@ -27,8 +27,6 @@ export interface TrunkSessionsOptions {
   readonly violin: ViolinId
   readonly self: HostId
   readonly keyOf: (host: HostId) => HostKey
-  /** Returns the addresses of this slice's socket. */
-  readonly candidates: () => KeyShare['candidates']
   readonly request: (peer: HostId) => void
   readonly removeTrunk: (peer: HostId) => void
 }
@@ -102,14 +100,14 @@ export class TrunkSessions {
   }
 
   /** Creates a key share (see {@link createKeyShare}). Throws ViolinError `refused` for an unknown peer. */
-  createHalf(peer: HostId, answers?: KeyShare | null): KeyShare {
+  createHalf(peer: HostId, answers: KeyShare | null): KeyShare {
     if (!this.#accepts(peer))
       throw new ViolinError(
         'refused',
         `this host has no trunk to ${peer}`,
         'wait until both hosts have the same version of the VIOLIN'
       )
-    const localHalf = createKeyShare(this.#options.candidates(), answers)
+    const localHalf = createKeyShare([], answers)
     const ofPeer = [...this.#pending.entries()].filter(([, pending]) => pending.peer === peer)
     const oldest = ofPeer[0]
     if (ofPeer.length >= maxPending && oldest !== undefined) this.#dropHalf(oldest[0])

@@ -40,7 +40,7 @@ const plainFile = /^-.* (?:[a-z0-9-]+\.img|network|run)$/
 
 /**
  * Returns a script that prints the settings of the network that programs can change, and that criu does not restore in
- * an existing namespace. The kernel derives the table `local` from the addresses. Release 0.2.0 leaves the state of vNICs
+ * an existing namespace. The kernel derives the table `local` from the addresses. Hosts compare this text, in which the state UP is
  * UNKNOWN. A vNIC can be a veth on one host and a TAP on the next, so a veth is printed as a TAP with `qdisc`.
  */
 export function networkStateScript(tools: string, qdisc = 'noqueue'): string {

@@ -71,7 +71,7 @@ export class Agent {
   }
 
   /**
-   * Asks whether a program reads raw frames; the agents of release 0.3.0 ignore that. The guest merges frames only while
+   * Asks whether a program reads raw frames; an agent in a checkpoint of release 0.3.0 ignores that. The guest merges frames only while
    * the questions continue, because a reader that starts during a pause would get its first frames before the next one.
    */
   checkRawReader(): void {
