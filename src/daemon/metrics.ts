@@ -10,7 +10,7 @@ export interface ViolinMetrics {
   readonly name: string
   readonly entities: readonly EntityStatus[]
   readonly switches: readonly SwitchStatus[]
-  /** Null: the VIOLIN's slice does not answer, or runs an older release. */
+  /** Null: the VIOLIN's slice does not answer. */
   readonly counters: SliceCounters | null
 }
 

@@ -5,7 +5,7 @@
 
 /** Names in the host's folder of the image `tiny`, beside the files of the guest system (tiny.ts). */
 export const tinyNames = {
-  /** Folder with all files. The initrd beside it belongs to running slices of release 0.2.0, which have another kernel. */
+  /** Folder with all files. */
   current: 'current',
   initrd: 'initrd.img',
   preload: 'uml-preload-x64.so',

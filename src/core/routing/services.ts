@@ -4,7 +4,6 @@
  * is loaded, and /etc/dnsmasq.conf starts dnsmasq. Pure.
  */
 import { ascii } from '../base/derive.ts'
-import { findByName } from '../base/find-by-name.ts'
 import type { EntityFile, Spec, SpecEntity } from '../spec/spec.ts'
 import { clickStart } from './click.ts'
 import { dnsmasqFiles, dnsmasqServices, type MacOf } from './dnsmasq.ts'
@@ -134,18 +133,9 @@ export function servicesOf(spec: Spec, entity: SpecEntity, macOf: MacOf): Servic
     ...(isGenerated(rulesPath) ? ['rules'] : []),
     ...(isGenerated(multicast6Path) ? ['multicast6'] : []),
     ...(isGenerated(dnsmasqPath) ? dnsmasqServices(spec, entity) : []),
-    ...natServices(entity),
-    ...mtuServices(spec, entity)
+    ...natServices(entity)
   ]
   return { files, start: startScript(entity, [...serviceFiles, ...files]), services }
-}
-
-/** Slices of release 0.2.0 notice a new MTU only by these lines. Later ones ignore them, and compare the vNICs. */
-function mtuServices({ lans }: Spec, { nics }: SpecEntity): string[] {
-  return nics.flatMap(({ name, lan }) => {
-    const mtu = findByName(lans, lan)?.mtu
-    return mtu === undefined ? [] : [`mtu ${name} ${mtu}`]
-  })
 }
 
 function startScript(entity: SpecEntity, files: readonly EntityFile[]): string {

@@ -110,6 +110,7 @@ export function restartValues(machine: MachineSpec): object {
   return { ...Object.fromEntries(fields), services: servicesWithoutMtus(machine), files: ownFiles(machine) }
 }
 
+/** A daemon of release 0.4.0 also lists the MTU of each vNIC as a service. */
 function servicesWithoutMtus({ services = [] }: MachineSpec): string[] {
   return services.filter((line) => !line.startsWith('mtu '))
 }

@@ -226,18 +226,8 @@ async function openLeased(plan: DoorPlan, key: string): Promise<Door> {
 
 /** Returns the attachment that an earlier daemon opened; null: it differs from the plan, and must be closed. */
 export async function adoptAttached(plan: AttachedPlan, lease: Lease): Promise<AdoptedDoor | null> {
-  const isIntact =
-    (await isUpWith(plan.device, memberAddresses(plan.entity))) && !(await hasRecordRoutes(plan))
+  const isIntact = await isUpWith(plan.device, memberAddresses(plan.entity))
   return isIntact && isDeepEqual(lease.rules, rulesOf(plan)) ? leasedDoor(plan, lease) : null
-}
-
-/** Returns whether an interface has routes of the record in the main table, where release 0.3.0 installs them. */
-async function hasRecordRoutes({ entity, device }: AttachedPlan): Promise<boolean> {
-  const isListed = ({ to }: SpecRoute): boolean =>
-    entity.routes.some((one) => isDeepEqual(parseNetwork(one.to), parseNetwork(to)))
-  return (await routesThrough(device)).some(
-    (one) => one.table === undefined && one.via !== '' && isListed(one)
-  )
 }
 
 function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {

@@ -4,7 +4,7 @@ import type { FrameWay, ShowLan, ShowPath } from '#api/results.ts'
 import type { TrunkStatus } from '#slice/status.ts'
 import type { Detours } from './detours.ts'
 
-/** Returns the path of a trunk. Slices of release 0.1.0 report only whether a host of the VIOLIN relays. */
+/** Returns the path of a trunk. An older host may report only whether a host of the VIOLIN relays. */
 export function trunkPathOf(
   { up, path, relay, rttMs, jitterMs = null, loss = null, rate = null, datagramBytes }: TrunkStatus,
   nameOf: (host: HostId) => string

@@ -41,7 +41,7 @@ export class KernelChecks {
     kernelProtocol.serve(parts.mesh, () => this.#localGaps())
   }
 
-  /** Returns the warnings. A host that does not answer, such as one with an older release, causes none. */
+  /** Returns the warnings. A host that does not answer causes none. */
   async warningsOf(
     entities: readonly SpecEntity[],
     hostOf: (entity: SpecEntity) => HostId,

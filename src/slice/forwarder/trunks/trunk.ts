@@ -69,7 +69,7 @@ export class Trunk implements FrameSink, TrunkContext {
   useReportedMs: number = -Infinity
   /** When the last datagram arrived, on the stall-compensated clock; -Infinity: the peer's kernel refused one since. */
   lastContactMs: number = -Infinity
-  /** The hosts at the peer's site; null: the peer has not reported them, or has an older release. */
+  /** The hosts at the peer's site; null: the peer has not reported them. */
   neighbours: ReadonlySet<HostKey> | null = null
   up = false
   /** Whether it has a direct path, without a relay. */
