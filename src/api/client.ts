@@ -109,7 +109,7 @@ function checkRelease(daemon: Daemon, about: About): About {
   throw new ViolinError(
     'refused',
     `the daemon runs release ${about.version}, which is too old for this command`,
-    `restart it: ${daemon.remedies().restart}`
+    `restart it with \`${daemon.remedies().restart}\`; if VIOLINs run here, follow docs/guides/upgrade.md first`
   )
 }
 

@@ -62,25 +62,23 @@ test('`status` and `upgrade --check` name the older host with the remedy', async
   }
 })
 
-test('it gets no new machine and no frame', async () => {
+test('it gets no new machine', async () => {
   await apply(current, topology('other'))
   assert.deepEqual(await placesOf('other'), ['new', 'new'])
   refused(
     await current.runViolin(['apply', '-'], { input: topology('pinned', ', on: old') }),
-    /a cannot run on old, which runs code of a release before 0\.4\.0; upgrade old/
+    /a cannot run on old, which runs code of a release before 0\.4\.0; save .* upgrade old/
   )
-  const ping = await current.runViolin(['exec', 'net/b', '--', 'ping', '-c', '1', '-W', '1', '10.0.0.1'])
-  assert.match(ping.stdout, /0 packets received/)
 })
 
 test('no machine and no vSwitch moves to it or from it', async () => {
   refused(
     await current.runViolin(['migrate', 'net/b', '--to', 'old']),
-    /b cannot move to old, .*; upgrade old/
+    /b cannot move to old, .*; save .* upgrade old/
   )
   refused(
     await current.runViolin(['migrate', 'net/a', '--to', 'new']),
-    /a cannot move from old, .*; upgrade old/
+    /a cannot move from old, .*; save .* upgrade old/
   )
   refused(await current.runViolin(['migrate', 'net/lan1', '--to', 'old']), /old is not a candidate/)
   refused(
@@ -97,9 +95,20 @@ test('neither its age nor a drain of either host takes a machine from its files'
   await assertNothingMoved()
 })
 
+test('no host takes over a machine while the daemon of the other one is down', async () => {
+  for (const host of [old, current]) {
+    await host.stopDaemon()
+    await setTimeout(2 * hostLossTimeoutMs)
+    await host.startDaemon()
+    await until('old is alive', oldRow, (row) => row?.state === 'alive')
+    await assertNothingMoved()
+  }
+  await inside(current, 'net/b', 'ping', '-c', '1', '-w', '10', '10.0.0.1')
+})
+
 test('an unchanged file leaves its machine there, with a warning', async () => {
   const { stderr } = succeeded(await current.runViolin(['apply', '-'], { input: topology('net') }))
-  assert.match(stderr, /no frame passes to old, which runs code of a release before 0\.4\.0/)
+  assert.match(stderr, /old runs code of a release before 0\.4\.0/)
   await assertNothingMoved()
 })
 
@@ -107,7 +116,7 @@ test('a new command asks for the restart of an older daemon, and sends it no cha
   old.program = today
   refused(
     await old.runViolin(['drain']),
-    /the daemon runs release 0\.3\.0, which is too old for this command; restart it: /
+    /the daemon runs release 0\.3\.0, which is too old for this command; restart it with /
   )
   old.program = older.program
   assert.equal(((await old.json('hosts')) as HostRow[]).find(({ self }) => self)?.draining, false)
@@ -116,7 +125,7 @@ test('a new command asks for the restart of an older daemon, and sends it no cha
 test('after the upgrade and the reboot, its machine has its kept files and its frames pass', async () => {
   await restart(old, former.program)
   assert.equal((await until('the upgrade', oldRow, (row) => row?.version === '0.4.0'))?.isTooOld, true)
-  assert.match((await current.runViolin(['upgrade', '--check'])).stdout, /; reboot old/)
+  assert.match((await current.runViolin(['upgrade', '--check'])).stdout, /then\s+reboot\s+old/)
   await old.killAll()
   await old.startDaemon()
   await until('old is recent', oldRow, (row) => row?.isTooOld === undefined)

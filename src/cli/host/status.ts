@@ -116,7 +116,7 @@ export function hostProblems(hosts: readonly HostRow[]): Problem[] {
       : [{ name: 'mesh', detail: `no contact with ${names(lost)}`, remedy: `violin ping ${lost[0]}` }]),
     ...tooOld.slice(0, 1).map((first) => ({
       name: 'mesh',
-      detail: `no frame or machine goes to ${names(tooOld.map(({ name }) => name))}, where code of a release before ${oldestPeer} runs`,
+      detail: `no machine can move to or from ${names(tooOld.map(({ name }) => name))}, where code of a release before ${oldestPeer} runs`,
       remedy: olderHostRemedy(first.name, first.version ?? '')
     })),
     ...(unstarted.length === 0

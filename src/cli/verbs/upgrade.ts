@@ -1,9 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
-import { line, print, printJson, printLine, styled } from '#terminal/print.ts'
+import { line, print, printJson, styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, problemLines, switchFlag } from '../base/flags.ts'
 import { compareVersions, olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
 import { counted } from '#core/base/list-first.ts'
 
@@ -55,7 +55,7 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
       )
     )
     for (const { name, version } of hosts.filter(({ isTooOld }) => isTooOld))
-      printLine(`${name} ${runsOlderRelease}; ${olderHostRemedy(name, version ?? '')}`)
+      print(styled(...problemLines(`${name} ${runsOlderRelease}; ${olderHostRemedy(name, version ?? '')}`)))
   }
 })
 

@@ -168,7 +168,7 @@ function withLanSettings(nic: SpecNic, lans: readonly SpecLan[]): SpecNic {
   return { ...nic, ...(mtu === undefined ? {} : { mtu }), ...(cable === undefined ? {} : { cable }) }
 }
 
-/** Returns the configuration without some hosts, which get no trunk, no vote and no vSwitch. */
+/** Returns the configuration without revoked hosts, which get no trunk, no vote and no vSwitch. */
 export function withoutHosts(part: LocalPart, out: ReadonlySet<HostId>): LocalPart {
   if (out.size === 0) return part
   const stays = (host: HostId): boolean => !out.has(host)

@@ -1,6 +1,7 @@
 /**
  * Says where support for earlier releases ends, and how a user learns of it. An older host stays a member and keeps what
- * it runs, but gets no machine, vSwitch, move or trunk.
+ * it runs, but this release places nothing there, and moves nothing to it or from it. Its trunks are not cut: they show
+ * that a host lives while its daemon is down, so without them an upgrade would make others take over its machines.
  */
 import { oldestPeer } from './capabilities.ts'
 
@@ -21,7 +22,6 @@ export const runsOlderRelease: string = `runs code of a release before ${oldestP
 
 /** Returns what to do on an older host whose daemon has `version`. VIOLINs keep the code that started them. */
 export function olderHostRemedy(name: string, version: string): string {
-  return isOlderRelease(version)
-    ? `upgrade ${name} to ${oldestPeer} and reboot it (docs/guides/upgrade.md)`
-    : `reboot ${name} (docs/guides/upgrade.md)`
+  const steps = isOlderRelease(version) ? `upgrade ${name} to ${oldestPeer} and reboot it` : `reboot ${name}`
+  return `save the files of its machines, then ${steps} (docs/guides/upgrade.md)`
 }

@@ -473,14 +473,6 @@ export class Records {
     return host !== this.#self && isOlderHost(this.view.members.get(host)?.body)
   }
 
-  /** Returns which of the given hosts get no trunk, no vote and no vSwitch: the revoked and the older ones. */
-  excludedAmong(hosts: readonly HostId[]): ReadonlySet<HostId> {
-    return new Set([
-      ...this.membership.revokedAmong(hosts),
-      ...hosts.filter((host) => this.isOlderHost(host))
-    ])
-  }
-
   /** Returns whether the record of a member announces a capability. */
   hasCapability(host: HostId, capability: HostCapability): boolean {
     return hasCapability(this.view.members.get(host)?.body, capability)

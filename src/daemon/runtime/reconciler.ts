@@ -385,7 +385,7 @@ export class Reconciler {
       return [
         {
           violin,
-          part: withoutHosts(part, this.#parts.records.excludedAmong(hosts)),
+          part: withoutHosts(part, this.#parts.records.membership.revokedAmong(hosts)),
           deleted: false
         }
       ]

@@ -55,7 +55,7 @@ export class SliceSpecs {
     if (this.#claims.refusesAllOf(violin)) return { ...part, entities: [], lans: [], peers: [] }
     const hosts = part.lans.flatMap(({ members }) => members)
     const { membership } = this.#records
-    const allowed = withoutHosts(part, this.#records.excludedAmong(hosts))
+    const allowed = withoutHosts(part, membership.revokedAmong(hosts))
     const current = withConnectedHosts(allowed, (host) => membership.isConnected(host))
     return this.#relays() ? current : { ...current, relays: false }
   }

@@ -284,7 +284,7 @@ export class TrunkAgreement {
       if (members.includes(this.#options.self)) for (const host of members) hosts.add(host)
     }
     hosts.delete(this.#options.self)
-    for (const excluded of this.#options.records.excludedAmong([...hosts])) hosts.delete(excluded)
+    for (const revoked of this.#options.records.membership.revokedAmong(hosts)) hosts.delete(revoked)
     return hosts
   }
 }

@@ -7,13 +7,11 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
-/** Warns of each host of a VIOLIN with which this release has no trunk. */
+/** Warns of each host of a VIOLIN that is older than `oldestPeer`. */
 export function olderHostWarnings(spec: Spec, hosts: readonly PlacementHost[]): string[] {
   const named = new Set(namedHosts(spec))
   return hosts.flatMap(({ id, name, unavailableWhy, upgradeRemedy }) =>
-    named.has(id) && upgradeRemedy !== undefined
-      ? `no frame passes to ${name}, which ${unavailableWhy}; ${upgradeRemedy}`
-      : []
+    named.has(id) && upgradeRemedy !== undefined ? `${name} ${unavailableWhy}; ${upgradeRemedy}` : []
   )
 }
 
