@@ -209,9 +209,11 @@ export class KeptFiles {
     const { store, trash } = this.#parts
     const entity = this.#machineOf(id)
     if (entity === undefined || !entity.hosts.includes(host)) return false
-    for (const other of store.all())
-      if (other.violin === id.violin && other.entity === id.entity && other.since > id.since)
-        await this.#removals.get(keyOf(other))
+    const newer = store
+      .all()
+      .filter((other) => other.violin === id.violin && other.entity === id.entity && other.since > id.since)
+    // The request can arrive with the merge itself, before the reconciler has begun to move these to the trash.
+    for (const other of newer) if (!this.#isNeeded(other)) await this.#removalOf(other)
     const item = filesToReclaim(trash.all(), id, await this.formatOf(entity))
     if (item !== undefined) await this.#takeFromTrash(item, id, entity)
     return item !== undefined
