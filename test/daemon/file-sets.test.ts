@@ -113,7 +113,6 @@ test('a recovery file restores the same file sets', async () => {
 })
 
 test('a machine that has to wait keeps its contents, because its slice may still be starting it', async (t) => {
-  worker.slices.contentsFolder = join(worker.dir, 'contents')
   const topology = oneLan('waits', ['two', 'two'])
   const files = [{ path: '/large', mode: 0o644, data: new Uint8Array(2 ** 20) }]
   await apply({ ...topology, entities: topology.entities.map((entity) => ({ ...entity, files })) })

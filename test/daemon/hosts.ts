@@ -77,8 +77,8 @@ export class FakeSlices {
   /** Trunks that every slice reports. */
   trunks: SliceStatus['trunks'] = []
   readonly applyLimits = quiet
-  /** With this folder, the slices accept large files. */
-  contentsFolder: string | null = null
+  /** The folder for the large files of machines. `startHost` sets it. */
+  contentsFolder = ''
   /** Entities that have not finished their boot. */
   readonly booting: Set<string> = new Set<string>()
   /** Receives the events of the slices. */
@@ -124,7 +124,7 @@ export class FakeSlices {
     return {
       violin,
       movedFolder: '/nonexistent',
-      contentsFolder: this.contentsFolder ?? '/nonexistent',
+      contentsFolder: this.contentsFolder,
       // As a machine that cannot tell which files have changed.
       session: (): Promise<Duplex> => {
         const exit = encodeSessionFrame(sessionFrameType.exit, Uint8Array.of(0, 0, 0, 3))
@@ -265,6 +265,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
     isRevoked: () => records.set.isRevoked(host.chain),
     eventLog
   })
+  fakeSlices.contentsFolder = joinPath(dir, 'contents')
   const slices = fakeSlices as unknown as Slices
   const imageStore = new ImageStore(joinPath(dir, 'images'))
   const pathRates = undo.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
