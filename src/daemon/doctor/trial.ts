@@ -112,7 +112,7 @@ class Reports {
 
   add(event: SlicesEvent): void {
     if (event.kind === 'died') this.#death = event.reason
-    else if (event.event.kind === 'entity') {
+    else if (event.kind === 'slice' && event.event.kind === 'entity') {
       const { entity } = event.event
       if (entity.state === 'running' || entity.state === 'failed') this.#ended.set(entity.name, entity)
     }

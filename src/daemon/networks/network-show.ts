@@ -1,7 +1,7 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
 import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
 import { overlapWarnings } from '#core/access/sites.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { nullOn, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
 import { dnsWarnings } from '#core/names/bind.ts'
@@ -179,7 +179,9 @@ async function findWays(parts: Parts, violin: ViolinView, hosts: readonly HostId
   // A large private network has trunks only between the members that exchange frames.
   const tries = (host: HostId, { trunks }: SliceStatus): boolean =>
     !silent.has(host) && trunks.some(({ peer, up, path }) => peer === host && up && path === 'direct')
-  return { detours: await findDetours(slice, mesh.self, records.view, tries), framesOnly, silent }
+  // A slice that does not answer knows no ways.
+  const detours = await findDetours(slice, mesh.self, records.view, tries).catch(nullOn('timeout'))
+  return { detours, framesOnly, silent }
 }
 
 /** Returns a member with the way of frames to it. */

@@ -451,7 +451,7 @@ export class Reconciler {
       await this.#parts.slices.remove(violin)
       running.entities.clear()
       running.switches.clear()
-      Object.assign(running, { part, error: '' })
+      Object.assign(running, { part, error: '', silence: null })
       this.violins.changed(violin)
       return
     }

@@ -21,6 +21,8 @@ export interface Running {
   error: string
   /** Reason why the slice keeps a former version; absent or empty: it does not. */
   delay?: string
+  /** Why the slice does not answer; absent or null: it does. */
+  silence?: string | null
 }
 
 export class RunningViolins {
@@ -167,6 +169,16 @@ export class RunningViolins {
     const running = this.#running.get(violin)
     if (running === undefined || (running.delay ?? '') === delay) return
     running.delay = delay
+    this.changed(violin)
+  }
+
+  /** Sets why the slice of a VIOLIN does not answer; null: it answers again. */
+  setSilence(violin: ViolinId, evidence: string | null): void {
+    const running = this.#running.get(violin)
+    if (running === undefined) return
+    if (evidence !== null && running.silence == null)
+      this.#eventLog.add('slice-silent', this.subject(violin), `its slice does not answer: ${evidence}`)
+    running.silence = evidence
     this.changed(violin)
   }
 

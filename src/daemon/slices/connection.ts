@@ -22,6 +22,8 @@ export type SliceMessage = SliceEvent | { readonly kind: 'status'; readonly stat
 
 export interface ConnectionEvents {
   event(event: SliceMessage): void
+  /** Called for all data that the slice sends. */
+  heard?(): void
   /** Called once when either side closed the connection. */
   closed(): void
 }
@@ -84,6 +86,7 @@ export class SliceConnection {
   }
 
   #receive(chunk: Buffer): void {
+    this.#events.heard?.()
     try {
       this.#lines.push(chunk)
       for (let line = this.#lines.next(); line !== null; line = this.#lines.next()) {

@@ -4,13 +4,14 @@ import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
+import { hungAfterMs } from '#core/run/slice-silence.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
 import { openKeptFolder } from './kept-folder.ts'
 import { linkQemuKernel } from '#images/tiny.ts'
-import { isAlive, killProcess, type ProcessId, waitForExit } from '#process/process-id.ts'
+import { isAlive, kill, killProcess, type ProcessId, waitForExit } from '#process/process-id.ts'
 import {
   contentsFolder,
   type JailRecord,
@@ -25,14 +26,19 @@ import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
 import { hideView, showView } from './views.ts'
+import { Watchdog } from './watchdog.ts'
 
 /** Time limit for a regular stop, which takes as long as its slowest machine. */
 const stopTimeoutMs = 30_000
 /** Number and interval of attempts to reconnect while the process is alive. */
 const maxReconnects = 5
 const reconnectAfterMs = 500
+/** The requests of reports, which do not wait for a slice that does not answer. */
+const reportMethods: ReadonlySet<keyof SliceMethods> = new Set(['status', 'counters', 'ping', 'tryShortcuts'])
 
 export interface SliceListener {
+  /** `evidence` null: the slice answers again. */
+  silence(evidence: string | null): void
   event(event: SliceMessage): void
   died(reason: string): void
 }
@@ -45,6 +51,8 @@ export class Slice {
   readonly #options: SliceOptions
   readonly #process: ProcessId
   readonly #taps: TapMaker
+  readonly #watchdog: Watchdog
+  #wasHung = false
   #connection: SliceConnection | null = null
   #listener: SliceListener | null = null
   /** Events that arrived before the first listener. */
@@ -66,6 +74,16 @@ export class Slice {
       user: jail.user ?? (process.getuid?.() as number),
       folder: join(home, 'daemon'),
       sliceFolder: run
+    })
+    this.#watchdog = new Watchdog({
+      pid: jail.pid,
+      // No machine has this freeze, so the request does nothing. Slices of release 0.4.0 know it, too.
+      probe: () => void this.#request('thaw', { entity: '', freeze: '' }).catch(() => undefined),
+      onChange: () => this.#listener?.silence(this.#watchdog.evidence),
+      onHung: () => {
+        this.#wasHung = true
+        kill(this.#process, 'SIGKILL')
+      }
     })
   }
 
@@ -133,12 +151,12 @@ export class Slice {
     }
     const slice = new Slice(options, jail)
     try {
-      await slice.#connect()
+      await slice.#connectPatiently()
       return slice
     } catch (error: unknown) {
       slice.close()
-      // A slice that refuses obeys a newer daemon and must keep running. A slice that does not answer is useless.
-      if (error instanceof ViolinError && error.code === 'refused') throw error
+      // A slice that refuses obeys a newer daemon and must keep running.
+      if (!slice.#wasHung && error instanceof ViolinError && error.code === 'refused') throw error
       options.log.warn('slice does not answer', { violin: options.violin, error: errorData(error).message })
       await Slice.removeLeftovers(options)
       return null
@@ -165,7 +183,8 @@ export class Slice {
     method: M,
     params: SliceMethods[M][0]
   ): Promise<SliceMethods[M][1]> {
-    return this.#request(method, params)
+    const request = (): Promise<SliceMethods[M][1]> => this.#request(method, params)
+    return reportMethods.has(method) ? this.#watchdog.unlessSilent(request) : request()
   }
 
   #request<M extends Exclude<keyof SliceMethods, 'session' | 'hello'>>(
@@ -201,7 +220,8 @@ export class Slice {
   }
 
   /** Opens a session; the stream carries session frames (core/base/session.ts). Throws ViolinError. */
-  session(request: SliceSessionRequest | CopyRequest): Promise<Duplex> {
+  async session(request: SliceSessionRequest | CopyRequest): Promise<Duplex> {
+    this.#watchdog.assertAnswers()
     return openSession(pathsOf(this.#options).control, request)
   }
 
@@ -221,12 +241,29 @@ export class Slice {
     this.#connection?.close()
     this.#connection = null
     this.#taps.close()
+    this.#watchdog.close()
+  }
+
+  /** Waits until the slice answers or the watchdog has ended it. Its machines may have files in memory. */
+  async #connectPatiently(): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#connect()
+      } catch (error: unknown) {
+        if (errorData(error).code !== 'timeout') throw error
+        this.#options.log.warn('waiting for a slice', {
+          violin: this.violin,
+          reason: this.#watchdog.evidence
+        })
+      }
+    }
   }
 
   async #connect(): Promise<void> {
     const { control } = pathsOf(this.#options)
     const connection = await SliceConnection.open(control, this.pid, {
       event: (event) => this.#receive(event),
+      heard: () => this.#watchdog.heard(),
       closed: () => {
         // The slice may be alive when a replaced connection ends.
         if (this.#connection === connection) void this.#closed()
@@ -282,9 +319,14 @@ export class Slice {
       if (await this.#reconnect()) return
     }
     if (this.#isEnding) return
-    this.#isEnding = true
-    this.#taps.close()
-    this.#listener?.died(isAlive(this.#process) ? 'its connection broke' : 'its process exited')
+    this.close()
+    this.#listener?.died(this.#causeOfEnd())
+  }
+
+  #causeOfEnd(): string {
+    if (this.#wasHung)
+      return `it was ended after ${hungAfterMs / 1_000} s of silence: ${this.#watchdog.evidence}`
+    return isAlive(this.#process) ? 'its connection broke' : 'its process exited'
   }
 
   async #reconnect(): Promise<boolean> {

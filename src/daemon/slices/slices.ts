@@ -56,6 +56,8 @@ export interface SlicesOptions {
 
 export type SlicesEvent =
   | { readonly kind: 'slice'; readonly violin: ViolinId; readonly event: SliceMessage }
+  /** The slice does not answer; `evidence` null: it answers again. */
+  | { readonly kind: 'silence'; readonly violin: ViolinId; readonly evidence: string | null }
   /** The slice ended unexpectedly; it has to be restarted with back-off. */
   | { readonly kind: 'died'; readonly violin: ViolinId; readonly reason: string }
 
@@ -176,6 +178,7 @@ export class Slices {
     this.#slices.set(slice.violin, slice)
     slice.listen({
       event: (event) => this.#options.onEvent({ kind: 'slice', violin: slice.violin, event }),
+      silence: (evidence) => this.#options.onEvent({ kind: 'silence', violin: slice.violin, evidence }),
       died: (reason) => {
         if (this.#slices.get(slice.violin) !== slice) return
         this.#slices.delete(slice.violin)

@@ -60,12 +60,7 @@ export async function buildShow(
   })
   const lans =
     spec === null ? [] : await mapInTurns(spec.lans, (lan) => showLan(violin, spec, lan, statuses, nameOf))
-  const [dark, ...others] = lansWithoutCandidate(violin, statuses)
-  const problem = spec === null || dark === undefined ? null : missingVswitchProblem(spec, dark, nameOf)
-  const more =
-    others.length === 0
-      ? ''
-      : `, nor ${others.length === 1 ? 'has 1 other vLAN' : `have ${others.length} other vLANs`}`
+  const trouble = silenceTrouble(statuses, nameOf) ?? vswitchTrouble(violin, statuses, nameOf)
   return {
     name: violin.name,
     id: violin.id,
@@ -83,8 +78,30 @@ export async function buildShow(
     stale: [...statuses]
       .filter(([host, status]) => status === null && goneOf(host) === null)
       .map(([host]) => nameOf(host)),
-    ...(problem && { trouble: `${problem.what}${more}; ${problem.remedy}` })
+    ...(trouble === null ? {} : { trouble })
   }
+}
+
+/** Names the first host whose slice does not answer, with the evidence. */
+function silenceTrouble(statuses: StatusMap, nameOf: (host: HostId) => string): string | null {
+  for (const [host, status] of statuses)
+    if (status?.silence != null) return `its slice on ${nameOf(host)} does not answer: ${status.silence}`
+  return null
+}
+
+function vswitchTrouble(
+  violin: ViolinView,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): string | null {
+  const [dark, ...others] = lansWithoutCandidate(violin, statuses)
+  const problem =
+    violin.spec === null || dark === undefined ? null : missingVswitchProblem(violin.spec, dark, nameOf)
+  const more =
+    others.length === 0
+      ? ''
+      : `, nor ${others.length === 1 ? 'has 1 other vLAN' : `have ${others.length} other vLANs`}`
+  return problem && `${problem.what}${more}; ${problem.remedy}`
 }
 
 /** Replaces the missing statuses of some hosts by the states of entities that these hosts last published. */
@@ -255,7 +272,7 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   const isSettled = preferred !== undefined && preferred.report.state !== 'stopped'
   const claimant = isSettled ? null : publishedClaimHolder(violin.runs, entity)
   const isSilent = claimant !== null && statuses.get(claimant) == null
-  if (preferred !== undefined && !isSilent) return reportedState(preferred.host, preferred.report)
+  if (preferred !== undefined && !isSilent) return reportedState(preferred, statuses)
   const unansweredState = (host: HostId): EntityState =>
     statuses.has(host)
       ? { host, state: 'unreachable', reason: 'its host does not answer', ...none }
@@ -295,7 +312,10 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   return { host: first, state: 'pending', reason: trouble === '' ? reason : trouble, ...none }
 }
 
-function reportedState(host: HostId, report: EntityStatus): EntityState {
+function reportedState(
+  { host, report }: { readonly host: HostId; readonly report: EntityStatus },
+  statuses: StatusMap
+): EntityState {
   const { state, reason, bootMs, again, isChanging = false, warnings = [] } = report
   const nics = new Map(report.nics.map((nic) => [nic.name, nic]))
   return {
@@ -307,7 +327,8 @@ function reportedState(host: HostId, report: EntityStatus): EntityState {
     again: state === 'failed' && again,
     isChanging,
     warnings,
-    ...(report.canEnter && { canEnter: true })
+    ...(report.canEnter && { canEnter: true }),
+    ...(statuses.get(host)?.silence != null && { state: 'unreachable', reason: 'its slice does not answer' })
   }
 }
 

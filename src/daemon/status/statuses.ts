@@ -32,6 +32,8 @@ export interface HostStatus {
   readonly startFailure?: StartFailure | null
   /** Why its settings exclude the owners of the VIOLIN; absent: a daemon before release 0.5.0. */
   readonly ownerRefusal?: string | null
+  /** Why its slice does not answer, so that `entities` is outdated; absent or null: it answers. */
+  readonly silence?: string | null
   readonly entities: readonly EntityStatus[]
   readonly switches: readonly SwitchStatus[]
   /** Digest of all other fields, for requests that wait for a change. */
@@ -44,6 +46,7 @@ const status: z.ZodType<HostStatus> = z.object({
   trouble: text,
   startFailure: z.object({ version: z.number(), message: text, remedy: text }).nullable().exactOptional(),
   ownerRefusal: text.nullable().exactOptional(),
+  silence: text.nullable().exactOptional(),
   entities: z.array(entityStatus).max(specLimits.entities),
   switches: z.array(switchStatus).max(specLimits.lans),
   digest: text
@@ -179,14 +182,16 @@ export class Statuses {
 
   #now(violin: ViolinId): HostStatus {
     const running = this.#reconciler.violins.get(violin)
+    const silence = running?.silence ?? null
     const content = {
       holds: this.#records.view.violins.get(violin)?.version ?? 0,
       runs: running === null ? null : (running.part?.version ?? 0),
       trouble: this.#records.clockIsWrong ? clockIsWrong : running?.error || (running?.delay ?? ''),
       startFailure: this.#reconciler.startFailures.of(violin),
       ownerRefusal: this.#reconciler.ownerRefusalOf(violin),
+      silence,
       entities: this.#reconciler.violins.entities(violin),
-      switches: [...(running?.switches.values() ?? [])],
+      switches: silence !== null ? [] : [...(running?.switches.values() ?? [])],
       // Without this field, release 0.4.0 plans a restart for each new vNIC with an MTU.
       hotplugsMtu: true
     }

@@ -329,6 +329,8 @@ export class Violins {
         shown.lans
       )
     let paths = pathsOf(trunks)
+    // A slice that does not answer explains the missing paths to its host.
+    if (shown.trouble !== undefined) return { ...shown, state: 'degraded', paths }
     if (shown.state !== 'running' || missingPaths(paths, shown.stale).length === 0) return { ...shown, paths }
     // Hosts that have just started may still be agreeing on trunk keys.
     await setTimeout(pathGraceMs)

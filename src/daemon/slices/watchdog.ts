@@ -1,0 +1,98 @@
+/** Probes a slice, and samples its threads while it does not answer. core/run/slice-silence.ts judges the samples. */
+import { ViolinError } from '#core/base/errors.ts'
+import { evidenceOf, isHung, noSilence, sampleEveryMs, withSample } from '#core/run/slice-silence.ts'
+import { sampleThreads } from './threads.ts'
+
+const probeEveryMs = 5_000
+
+interface WatchdogOptions {
+  /** The first process of the jail. */
+  readonly pid: number
+  /** Sends a request that the slice answers at once. */
+  readonly probe: () => void
+  /** Called when {@link Watchdog.evidence} has changed. */
+  readonly onChange: () => void
+  readonly onHung: () => void
+}
+
+export class Watchdog {
+  readonly #options: WatchdogOptions
+  readonly #probes: NodeJS.Timeout
+  /** Runs while a probe is unanswered. */
+  #samples: NodeJS.Timeout | undefined
+  #silence = noSilence
+  #evidence: string | null = null
+  #isClosed = false
+  readonly #waiting = new Set<(error: ViolinError) => void>()
+
+  constructor(options: WatchdogOptions) {
+    this.#options = options
+    this.#probes = setInterval(() => this.#probe(), probeEveryMs).unref()
+  }
+
+  /** Why the slice does not answer; null: it does. */
+  get evidence(): string | null {
+    return this.#evidence
+  }
+
+  /** Handles any message of the slice. */
+  heard(): void {
+    clearInterval(this.#samples)
+    this.#samples = undefined
+    this.#silence = noSilence
+    this.#setEvidence(null)
+  }
+
+  /** Throws ViolinError `timeout` while the slice does not answer. */
+  assertAnswers(): void {
+    if (this.#evidence !== null) throw silenceError(this.#evidence)
+  }
+
+  /** Sends a request. Throws ViolinError `timeout` as soon as the slice counts as not answering. */
+  async unlessSilent<T>(request: () => Promise<T>): Promise<T> {
+    this.assertAnswers()
+    this.#probe()
+    const { promise, reject } = Promise.withResolvers<never>()
+    this.#waiting.add(reject)
+    try {
+      return await Promise.race([request(), promise])
+    } finally {
+      this.#waiting.delete(reject)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearInterval(this.#probes)
+    clearInterval(this.#samples)
+  }
+
+  #probe(): void {
+    if (this.#samples !== undefined || this.#isClosed) return
+    this.#samples = setInterval(() => this.#sample(), sampleEveryMs).unref()
+    this.#options.probe()
+  }
+
+  #sample(): void {
+    this.#silence = withSample(this.#silence, sampleThreads(this.#options.pid))
+    this.#setEvidence(evidenceOf(this.#silence) ?? this.#evidence)
+    if (!isHung(this.#silence)) return
+    this.close()
+    this.#options.onHung()
+  }
+
+  #setEvidence(evidence: string | null): void {
+    if (evidence === this.#evidence) return
+    this.#evidence = evidence
+    if (evidence !== null) for (const reject of this.#waiting) reject(silenceError(evidence))
+    this.#options.onChange()
+  }
+}
+
+function silenceError(evidence: string): ViolinError {
+  return new ViolinError(
+    'timeout',
+    `the slice does not answer: ${evidence}`,
+    'run `violin status` on its host'
+  )
+}

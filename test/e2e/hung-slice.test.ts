@@ -1,0 +1,93 @@
+/** A slice that does not answer is named at once, and replaced only if it cannot recover. */
+import assert from 'node:assert/strict'
+import { existsSync, mkdtempSync, rmdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, describe, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import { hungAfterMs } from '#core/run/slice-silence.ts'
+import type { LabHost } from '#lab/host.ts'
+import { sliceOf } from './cache-namespace.ts'
+import { apply, exec, inside, meshOf, show, until } from './world.ts'
+
+const lab = await meshOf('owner', 'stopped', 'frozen', 'restarted')
+after(() => lab[Symbol.asyncDispose]())
+const owner = lab.host('owner')
+for (const { name } of lab.hosts.slice(1)) {
+  await apply(
+    owner,
+    `name: ${name}
+driver: netns
+lans: { lan1: { subnet: 10.0.0.0/24 } }
+hosts: { a: { lan: lan1, on: ${name} } }`
+  )
+  await inside(owner, `${name}/a`, 'touch', '/root/work')
+}
+
+const becomes = ({ name }: LabHost, state: string, timeoutMs = 30_000) =>
+  until(
+    state,
+    () => show(owner, name),
+    ({ entities }) => entities[0]?.state === state,
+    timeoutMs
+  )
+
+async function assertNamed(host: LabHost, evidence: string): Promise<void> {
+  await becomes(host, 'unreachable')
+  for (const viewer of [owner, host]) {
+    const { stdout } = await viewer.runViolin(['status', '--json'])
+    assert.ok(stdout.includes(`its slice on ${host.name} does not answer: ${evidence}`), stdout)
+  }
+}
+
+/** Freezes a process in a control group of its own, until the result is disposed. */
+function freeze(pid: number): Disposable {
+  const [root, file, frozen] = existsSync('/sys/fs/cgroup/freezer')
+    ? ['/sys/fs/cgroup/freezer', 'freezer.state', 'FROZEN']
+    : ['/sys/fs/cgroup', 'cgroup.freeze', '1']
+  const group = mkdtempSync(join(root, 'violin-test-'))
+  writeFileSync(join(group, 'cgroup.procs'), String(pid))
+  writeFileSync(join(group, file), frozen)
+  return {
+    [Symbol.dispose]() {
+      writeFileSync(join(root, 'cgroup.procs'), String(pid))
+      rmdirSync(group)
+    }
+  }
+}
+
+describe('a slice that does not answer', { concurrency: true }, () => {
+  test('is named, and replaced after a minute if a signal has stopped it', async () => {
+    const host = lab.host('stopped')
+    const pid = sliceOf(host)
+    process.kill(pid, 'SIGSTOP')
+    await assertNamed(host, 'a signal has stopped it')
+    assert.match((await exec(owner, 'stopped/a', 'true')).stderr, /does not answer/)
+    await becomes(host, 'running', 2 * hungAfterMs)
+    assert.notEqual(sliceOf(host), pid)
+    assert.match(await host.violin('events'), /ended after 60 s of silence/)
+  })
+
+  test('keeps the files in its memory while it is frozen', async () => {
+    const host = lab.host('frozen')
+    {
+      using _frozen = freeze(sliceOf(host))
+      await assertNamed(host, 'its control group is frozen')
+      await setTimeout(hungAfterMs + 5_000)
+    }
+    await becomes(host, 'running')
+    await inside(owner, 'frozen/a', 'ls', '/root/work')
+  })
+
+  test('also gets its minute from a daemon that starts meanwhile', async () => {
+    const host = lab.host('restarted')
+    await host.stopDaemon()
+    const pid = sliceOf(host)
+    process.kill(pid, 'SIGSTOP')
+    const started = host.violin('daemon', '--detach')
+    await setTimeout(0.75 * hungAfterMs)
+    process.kill(pid, 'SIGCONT')
+    await started
+    await becomes(host, 'running')
+    await inside(owner, 'restarted/a', 'ls', '/root/work')
+  })
+})
