@@ -6,6 +6,7 @@ import { limitRepeats, type Log } from '#core/base/log.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { makeFolder } from '#process/durable.ts'
+import { assertWritable } from '#process/files/writable.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import type { Store } from '#store/contract.ts'
 import { openOrRepair } from '#store/level.ts'
@@ -21,6 +22,7 @@ import { Records } from './records/records.ts'
 import { assertNoOlderSlices } from './recovery/older-slices.ts'
 import { finishRestore } from './recovery/restore.ts'
 import { copyPrograms, type Programs } from './slices/program-copy.ts'
+import { useReserve } from './local/disk-reserve.ts'
 
 export interface OpenHost {
   readonly dir: string
@@ -46,8 +48,10 @@ export async function openHost(
   daemonLog: Log,
   cleanup: AsyncDisposableStack
 ): Promise<OpenHost> {
+  assertWritable(dir)
   const identity = await loadIdentity(dir)
   await assertNoOlderSlices(dir, identity.mesh)
+  const hasUsedReserve = useReserve(dir)
   const { store, repair } = await openOrRepair(join(dir, 'store'))
   cleanup.adopt(store, (one) => one.close())
   await finishRestore(dir, identity, store)
@@ -58,6 +62,8 @@ export async function openHost(
   const log = limitRepeats(daemonLog, () => performance.now())
   const settings = await Settings.load(dir, hostMemoryMiB)
   const host = await loadHost(dir, identity, () => settings.limits)
+  if (hasUsedReserve)
+    eventLog.add('disk-full', null, `the disk of ${dir} is full; the daemon started with its reserve`)
   if (settings.notice !== null) eventLog.add('settings', null, settings.notice)
   if (repair !== null) eventLog.add('store-mended', null, `${repair}; other members send the missing records`)
   const exposed = await findReadableSecrets(dir)

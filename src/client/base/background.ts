@@ -1,11 +1,12 @@
 /** Starts the daemon in the background and waits until it answers. */
-import { closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { isServing } from '#api/client.ts'
-import { noHostRemedy, ViolinError } from '#core/base/errors.ts'
+import { errorData, noHostRemedy, ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
 import type { ProgramCommand } from './program.ts'
+import { assertWritable } from '#process/files/writable.ts'
 
 const pollIntervalMs = 100
 
@@ -17,6 +18,7 @@ export async function startInBackground(dir: string, command: ProgramCommand): P
       `a daemon already runs for ${dir}`,
       'end it with `violin daemon --stop`, or use another --dir'
     )
+  assertWritable(dir)
   const path = join(dir, 'daemon.log')
   const log = openLog(path, dir)
   const start = fstatSync(log).size
@@ -27,7 +29,10 @@ export async function startInBackground(dir: string, command: ProgramCommand): P
   })
   closeSync(log)
   if (!(await waitUntilServing(dir, () => child.exitCode !== null || child.signalCode !== null)))
-    throw startupError(readFileSync(path).subarray(start).toString(), path)
+    throw startupError(
+      existsSync(path) ? readFileSync(path).subarray(start).toString() : 'the disk is full',
+      path
+    )
   child.unref()
   return path
 }
@@ -68,6 +73,8 @@ function openLog(path: string, dir: string): number {
   try {
     return openSync(path, 'a', 0o600)
   } catch (error: unknown) {
+    // A daemon without a log is better than none.
+    if (errorData(error).code === 'disk-full') return openSync('/dev/null', 'a')
     throw new ViolinError('not-initialised', `there is no host in ${dir} yet`, noHostRemedy, { cause: error })
   }
 }

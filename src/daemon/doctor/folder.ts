@@ -20,12 +20,14 @@ import { checkNeighbourTables } from './neighbour-tables.ts'
 import type { Check, FolderState } from '#api/results.ts'
 import type { WallTime } from '#core/base/ids.ts'
 import { describeGap } from '#core/spec/driver-gaps.ts'
+import { assertWritable } from '#process/files/writable.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { isAlive } from '#process/process-id.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
 
 /** Minimum free disk space. A host writes little, but must not lose the records that it signs. */
 const minFreeMiB = 64
+const minFreeInodes = 1_024
 
 export interface FolderChecks {
   /** Null: it has no readable identity. */
@@ -151,7 +153,15 @@ async function unwatchedExit(dir: string): Promise<readonly Check[]> {
 
 async function disk(dir: string): Promise<Check> {
   const folder = existingFolder(dir)
-  const { bavail, bsize } = await statfs(folder)
+  try {
+    assertWritable(folder)
+  } catch (error: unknown) {
+    return failedBy('disk', error)
+  }
+  const { bavail, bsize, files, ffree } = await statfs(folder)
+  // A file system without a limit of inodes reports none.
+  if (files > 0 && ffree < minFreeInodes)
+    return failed('disk', `${ffree} inodes free for ${dir}`, `delete some files: df -i ${folder}`)
   const freeMiB = Math.floor((bavail * bsize) / 2 ** 20)
   const detail = `${freeMiB} MiB free for ${dir}`
   return freeMiB >= minFreeMiB

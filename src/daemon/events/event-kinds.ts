@@ -109,6 +109,7 @@ export const eventKinds = {
   'clock-right': 'The clock of this host agrees with those of its neighbours again.',
   'neighbour-table-full':
     'The kernel dropped packets of this host or its `netns` machines; raise its limit by the command in the text.',
+  'disk-full': 'The daemon started on a full disk, with a part of its reserve; free some space.',
   'store-failed': 'The store cannot be written; correct the cause in the text, such as a full disk.',
   'store-well': 'The store can be written again.',
   'store-mended': 'The store was damaged and was repaired; the text says where the damaged copy is.',
@@ -152,6 +153,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'network-key',
   'key-twice',
   'clock-wrong',
+  'disk-full',
   'store-failed',
   'store-mended',
   'records-unread'

@@ -11,7 +11,7 @@ import { hostIdOf } from '#core/admission/host-id.ts'
 import { networkKeyBytes } from '#core/admission/token.ts'
 import { quote } from '#core/base/shell.ts'
 import { hex, unhex } from '#core/base/derive.ts'
-import { reasonOf, noHostRemedy, ViolinError } from '#core/base/errors.ts'
+import { reasonOf, noHostRemedy, ViolinError, nullOn } from '#core/base/errors.ts'
 import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { parseJson } from '#core/base/json.ts'
@@ -22,6 +22,7 @@ import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
 import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 import { udpPortsOf } from './ports.ts'
+import { reserveFolderName } from './disk-reserve.ts'
 
 export const eventsFolderName = 'events'
 /** Unknown fields come from newer releases and are ignored. */
@@ -364,7 +365,8 @@ export async function loadIdentity(dir: string): Promise<Identity> {
   const membership = await readFile(join(folder, 'membership')).catch(() => new Uint8Array())
   const chain = verifyChain(membership, mesh as PublicKey, crypto)
   if (isInvalidChain(chain) || chain.subject !== host.publicKey) throw damagedIdentity(dir, 'membership')
-  await chmod(folder, 0o700)
+  // `violin status` also reads a folder that is read-only.
+  await chmod(folder, 0o700).catch(nullOn('EROFS'))
   if (announce !== undefined) await moveAnnounced(folder, text, announce)
   return {
     name,
@@ -409,6 +411,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'snapshots',
     'programs',
     'images',
+    reserveFolderName,
     eventsFolderName,
     pendingJoinsName,
     settingsCopyName
