@@ -7820,6 +7820,12 @@ components:
         trouble:
           description: "Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works."
           type: string
+        failures:
+          description: "The names, routes, filters and routers that fail for this host, each as `problem; remedy`;
+            absent: none."
+          type: array
+          items:
+            type: string
         members:
           description: "Number of members; null: unknown, because this host is not a member."
           anyOf:
@@ -7967,6 +7973,12 @@ components:
         trouble:
           description: "Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works."
           type: string
+        failures:
+          description: "The names, routes, filters and routers that fail for this host, each as `problem; remedy`;
+            absent: none."
+          type: array
+          items:
+            type: string
         open:
           description: Whether this host can join by itself.
           type: boolean

@@ -234,6 +234,8 @@ export interface NetworkRow {
   readonly detached: string | null
   /** Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works. */
   readonly trouble?: string
+  /** The names, routes, filters and routers that fail for this host, each as `problem; remedy`; absent: none. */
+  readonly failures?: readonly string[]
   /** Number of members; null: unknown, because this host is not a member. */
   readonly members: number | null
   /** Whether this host can join by itself. */

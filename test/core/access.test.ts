@@ -5,7 +5,7 @@ import { accessWarnings, missingVswitch, withBoundAccess } from '#core/access/bi
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
 import { withRoutersOfSites } from '#core/access/sites.ts'
-import { acceptableRoutes } from '#core/layout/networks.ts'
+import { acceptableRoutes } from '#core/networks/routers.ts'
 import { exitWarnings, withDevice } from '#core/networks/devices.ts'
 import { withGuests, withoutEntity } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'

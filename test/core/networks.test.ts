@@ -3,7 +3,6 @@ import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
 import { attachedRules } from '#core/doors/jetway-rules.ts'
 import {
-  acceptableRoutes,
   checkOfferedRoutes,
   checkSubnet,
   networkTopology,
@@ -15,6 +14,7 @@ import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { withEntity } from '#core/layout/doors.ts'
 import { formatOwnRoutes, parseOwnRoutes } from '#core/networks/mapped-routes.ts'
+import { acceptableRoutes, besideOwnRoutes, chooseRoutes } from '#core/networks/routers.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
 const empty = (): Spec =>
@@ -65,7 +65,7 @@ test('a host can offer only private networks', () => {
     assert.throws(() => checkOfferedRoutes([text]), /is not the subnet of a site/, text)
 })
 
-test('members take the routes of the others, the first offer of each', () => {
+test('members take the routes of the others, also those within a wider one', () => {
   const spec = networkOf({ a: ['192.168.7.0/24'], b: [], c: ['192.168.7.128/25', '172.16.0.0/16'] })
   assert.deepEqual(spec.entities.map(offeredRoutes), [
     ['192.168.7.0/24'],
@@ -74,6 +74,7 @@ test('members take the routes of the others, the first offer of each', () => {
   ])
   assert.deepEqual(acceptableRoutes(spec, 'b'), [
     { to: '192.168.7.0/24', via: '10.84.3.1' },
+    { to: '192.168.7.128/25', via: '10.84.3.3' },
     { to: '172.16.0.0/16', via: '10.84.3.3' }
   ])
   assert.deepEqual(
@@ -117,4 +118,29 @@ test('a mapped route has two private subnets of one size, which no other route o
   assert.throws(() => parseOwnRoutes(['192.168.1.0/24=10.9.0.0/16']), /differ in size/)
   for (const other of ['', '8.8.8.0/24', '10.9.0.0/24=10.8.0.0/24', '10.9.0.0/24; flush ruleset'])
     assert.throws(() => parseOwnRoutes([`192.168.1.0/24=${other}`]), /is not the subnet of a site/)
+})
+
+test('a route leaves its router only when that fails and another one is better', () => {
+  const to = '192.168.7.0/24'
+  const afterB = (probes: Record<string, boolean>, dead = '') =>
+    chooseRoutes(
+      ['a', 'b'].map((via) => ({ to, via, isDead: via === dead })),
+      [{ to, via: 'b' }],
+      (via) => probes[via] ?? null
+    )[0]?.via
+  for (const probes of [{}, { a: true }, { a: true, b: true }, { a: false, b: false }])
+    assert.equal(afterB(probes), 'b')
+  assert.equal(afterB({ a: true, b: true }, 'b'), 'b')
+  assert.equal(afterB({ b: false }, 'a'), 'b')
+  assert.equal(afterB({ a: true, b: false }), 'a')
+  assert.equal(afterB({ b: false }), 'a')
+  assert.equal(afterB({}, 'b'), 'a')
+})
+
+test('local subnets and narrower routes of other networks keep their traffic', () => {
+  const offers = ['10.20.0.0/16', '10.20.200.128/25', '10.20.7.0/24'].map((to) => ({ to, via: 'a' }))
+  assert.deepEqual(
+    besideOwnRoutes(offers, ['10.20.200.0/24', '10.20.200.1/32'], ['10.20.7.0/24', '10.0.0.0/8']),
+    { usable: [offers[0]], excepted: ['10.20.200.0/24', '10.20.7.0/24'] }
+  )
 })

@@ -90,12 +90,12 @@ async function readFolder({ dir, service }: Context, hasDaemon: boolean): Promis
   return state?.dir === dir ? state : runDaemonTask('folder', dir, {})
 }
 
-/** Returns failed checks, traffic that a firewall drops, missing jails, and the limitations that can end a membership or a mesh. */
+/** Returns failed checks and parts of private networks, traffic that a firewall drops, missing jails, and the limitations that can end a membership or a mesh. */
 function problemsOf(checks: readonly Check[]): Problem[] {
   return checks
     .filter(
       ({ name, ok, limited }) =>
-        !ok || (limited === true && ['identity', 'admins', 'firewall', 'jails'].includes(name))
+        !ok || (limited === true && /^(identity|admins|firewall|jails|private network .+)$/.test(name))
     )
     .map(({ name, detail, remedy }) => ({ name, detail, remedy }))
 }

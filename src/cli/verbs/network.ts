@@ -248,9 +248,14 @@ export const network: RouteMap<Context> = buildRouteMap({
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 
-function troubleLines({ name, detached, trouble }: Omit<NetworkRow, 'members'>): readonly Styled[] {
+function troubleLines({
+  name,
+  detached,
+  trouble,
+  failures = []
+}: Omit<NetworkRow, 'members'>): readonly Styled[] {
   if (detached != null) return [line(`this host is not attached to ${name}: ${detached}`)]
-  return trouble === undefined ? [] : problemLines(trouble)
+  return (trouble === undefined ? failures : [trouble, ...failures]).flatMap(problemLines)
 }
 
 function textOf(shown: NetworkShow): Styled {

@@ -1,5 +1,6 @@
 /** The access rules of a private network with the addresses of its ports, as the filter (frame/filter) needs them. */
 import type { HostId } from '../base/ids.ts'
+import { routerProbeNetwork } from '../networks/routers.ts'
 import type { Access } from '../spec/access/words.ts'
 import type { Spec, SpecLan } from '../spec/spec.ts'
 import { type AddressRange, includesAddress, isPublic, rangesOf } from './addresses.ts'
@@ -23,7 +24,10 @@ export interface PolicyPort extends Pick<BoundPort, 'key' | 'addresses' | 'route
 export function lanAccessOf(spec: Spec, lan: SpecLan): LanAccess | undefined {
   const { access, lans } = spec
   if (access === undefined || lan.name !== lans[0]?.name) return undefined
-  return { access, subnets: subnetsOf(spec), ports: boundPorts(spec) }
+  const ports = boundPorts(spec).map((port) =>
+    port.routes.length === 0 ? port : { ...port, routes: [...port.routes, routerProbeNetwork] }
+  )
+  return { access, subnets: subnetsOf(spec), ports }
 }
 
 /** Returns the candidates for the vSwitch of a vLAN: those of its `members` that the rules trust, or else its own. */

@@ -25,7 +25,7 @@ export function withRoutersOfSites(spec: Spec): Spec {
   return { ...spec, entities }
 }
 
-/** Returns a line for each route that overlaps an earlier one of another member, or only those that concern one member. */
+/** Returns a line for each route that competes with an earlier one of another member, or only those that concern one member. */
 export function overlapWarnings({ name, entities, access }: Spec, only?: string): string[] {
   const offers = entities.flatMap((entity) =>
     offeredRoutes(entity).map((to) => ({
@@ -35,13 +35,14 @@ export function overlapWarnings({ name, entities, access }: Spec, only?: string)
     }))
   )
   return offers.flatMap((offer, index) => {
+    // The longest prefix wins, except that a listed site excludes the routes of other members.
+    const competes = ({ to, isListed }: typeof offer): boolean =>
+      to === offer.to || (isListed !== offer.isListed && overlapsText(to, offer.to))
     const first = offers
       .slice(0, index)
-      .find(
-        ({ to, by }) => by !== offer.by && [by, offer.by].includes(only ?? by) && overlapsText(to, offer.to)
-      )
+      .find((one) => one.by !== offer.by && [one.by, offer.by].includes(only ?? one.by) && competes(one))
     // The owner has named two routers of one site.
-    if (first === undefined || (first.isListed && offer.isListed && first.to === offer.to)) return []
+    if (first === undefined || (first.isListed && offer.isListed)) return []
     const { to, by } = first.by === only ? first : offer
     const what = first.to === offer.to ? `both route ${to}` : `route ${first.to} and ${offer.to}`
     const remedy = `violin network join ${name} --route ${to}=FREE_SUBNET`

@@ -4,6 +4,8 @@
  */
 import { overlapsText } from '../ip/networks.ts'
 import type { RoutePair } from '../networks/mapped-routes.ts'
+import { exitProbe } from '../networks/exits.ts'
+import { routerProbeNetwork } from '../networks/routers.ts'
 import { carriedMark, chain, matching } from './exit-rules.ts'
 import { attachedPrefix, jetwayPrefix } from './interface-names.ts'
 import { bypassMark } from './mesh-bypass.ts'
@@ -16,12 +18,19 @@ export interface ForwardSide {
   readonly subnets: readonly string[]
   /** The routes to other sites that it has installed. */
   readonly accepted: readonly string[]
+  /** The subnets within those routes that it reaches in another way. */
+  readonly excepted: readonly string[]
+  /** The accepted routes whose routers it probes. */
+  readonly probed: readonly string[]
   /** The bridges of its containers. */
   readonly bridges: readonly string[]
   readonly routes: readonly RoutePair[]
   /** The local subnets of those routes whose hosts may open connections. */
   readonly site: readonly string[]
 }
+
+/** Counts the packets to the subnets of {@link ForwardSide.probed}. */
+export const usageChain = 'usage'
 
 const pass = `meta mark set ${carriedMark} accept`
 
@@ -31,7 +40,7 @@ export function forwardTableOf(device: string): string {
 
 /** Returns rules that replace the table of a member; none: it needs no table. */
 export function forwardRules(side: ForwardSide): string[] {
-  if (side.bridges.length + side.routes.length === 0) return []
+  if (side.bridges.length + side.routes.length + side.probed.length === 0) return []
   const table = `inet ${forwardTableOf(side.device)}`
   const { from, to, fromSite, fromContainers } = matchesOf(side)
   const mapped = side.routes.filter(
@@ -58,6 +67,12 @@ export function forwardRules(side: ForwardSide): string[] {
       all(from, translatedFrom(mapped.map(({ offered }) => offered)), 'ip protocol != icmp drop')
     ),
     ...chain(table, 'forward', 'filter hook forward priority -30', markingRules(side)),
+    ...chain(
+      table,
+      usageChain,
+      'filter hook postrouting priority 0',
+      all(to, matching('daddr', side.probed), 'counter')
+    ),
     ...chain(table, 'postrouting', 'nat hook postrouting priority 90', [
       ...outwards,
       // The first translation counts. This one changes nothing, and so keeps a router from masquerading its LAN here.
@@ -69,7 +84,7 @@ export function forwardRules(side: ForwardSide): string[] {
 
 function sourceRules(side: ForwardSide): string[] {
   const { fromSite, fromContainers } = matchesOf(side)
-  const answers = all(fromContainers, 'ct status dnat ct direction reply', matching('daddr', side.accepted))
+  const answers = all(fromContainers, 'ct status dnat ct direction reply', otherSites('daddr', side))
   return [
     // The uplink or a container must not pose as a host of the site.
     ...all('iifname != "lo"', fromSite, 'fib saddr . iif oif missing drop'),
@@ -81,14 +96,22 @@ function sourceRules(side: ForwardSide): string[] {
 
 function markingRules(side: ForwardSide): string[] {
   const { from, to, fromSite, toNetwork, fromContainers, toContainers } = matchesOf(side)
-  const betweenSites = all(matching('saddr', side.accepted), matching('daddr', side.site))
+  const betweenSites = all(otherSites('saddr', side), matching('daddr', side.site))
+  const unmapped = side.site.filter((subnet) =>
+    side.routes.some(({ local, offered }) => local === subnet && offered === subnet)
+  )
   // A router's own address on its LAN is part of the route.
   const published = translatedFrom([...side.addresses, ...side.routes.map(({ local }) => local)])
   return [
+    `${from} ip daddr ${routerProbeNetwork} tcp dport ${exitProbe.port} reject with tcp reset`,
     // Other firewalls may accept members and sites by their addresses alone.
     ...all(`iifname != "${side.device}"`, [...matching('saddr', side.subnets), ...betweenSites], 'drop'),
-    // The mark would open the other door, too. An invalid packet would leave without its translation.
+    // The mark would open the other door, too.
     ...all([`${from} oifname`, `${to} iifname`], [`"${attachedPrefix}*"`, `"${jetwayPrefix}*"`], 'accept'),
+    // Each router of a site may see only one direction of a connection, whose packets then count as invalid.
+    ...all(to, matching('saddr', unmapped), otherSites('daddr', side), pass),
+    ...all(from, otherSites('saddr', side), matching('daddr', unmapped), pass),
+    // Any other invalid packet would leave without its translation.
     'ct state invalid accept',
     ...all(to, fromSite, pass),
     ...all(from, betweenSites, pass),
@@ -103,9 +126,10 @@ function markingRules(side: ForwardSide): string[] {
 type Matches = Record<'from' | 'to', string> &
   Record<'fromSite' | 'toNetwork' | 'fromContainers' | 'toContainers', string[]>
 
-function matchesOf({ device, bridges, subnets, accepted, site }: ForwardSide): Matches {
+function matchesOf(side: ForwardSide): Matches {
+  const { device, bridges, subnets, site } = side
   const containers = bridges.length === 0 ? [] : [`{ ${bridges.map((name) => `"${name}"`).join(', ')} }`]
-  const toNetwork = matching('daddr', [...subnets, ...accepted])
+  const toNetwork = [...matching('daddr', subnets), ...otherSites('daddr', side)]
   return {
     from: `iifname "${device}"`,
     to: `oifname "${device}"`,
@@ -114,6 +138,12 @@ function matchesOf({ device, bridges, subnets, accepted, site }: ForwardSide): M
     fromContainers: all('iifname', containers),
     toContainers: all('oifname', containers)
   }
+}
+
+/** Matches the addresses that the accepted routes lead to. */
+function otherSites(field: 'saddr' | 'daddr', { accepted, excepted }: ForwardSide): string[] {
+  const matches = matching(field, accepted)
+  return excepted.length === 0 ? matches : all(matches, `ip ${field} != { ${excepted.join(', ')} }`)
 }
 
 /** Matches the connections whose destination was in these networks before its translation. */

@@ -18,12 +18,13 @@ export function routeTableOf(device: string): number {
 
 /**
  * Returns commands for `ip -4` that lead new connections, and packets from `sources`, to the table.
- * Packets with another source keep their usual routes, so answers leave where their requests arrived.
+ * Packets with another source keep their usual routes, so answers leave where their requests arrived. So do packets to `excepted`.
  */
 export function addRulesCommands(
   device: string,
   sources: readonly string[],
-  ownPorts: readonly string[]
+  ownPorts: readonly string[],
+  excepted: readonly string[]
 ): string[] {
   const table = routeTableOf(device)
   const add = (step: number, rule: string): string =>
@@ -32,6 +33,7 @@ export function addRulesCommands(
     // The kernel ignores a `goto` until its target exists.
     add(2, 'nop'),
     ...meshSelectors(ownPorts).map((packets) => add(0, `${packets} goto ${table + 2}`)),
+    ...excepted.map((subnet) => add(0, `to ${subnet} goto ${table + 2}`)),
     ...['0.0.0.0/32', ...sources].map((from) => add(1, `from ${from} lookup ${table}`))
   ]
 }

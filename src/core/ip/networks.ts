@@ -57,3 +57,9 @@ export function overlapsText(a: string, b: string): boolean {
   const [first, second] = [parseNetwork(a), parseNetwork(b)]
   return first !== null && second !== null && overlaps(first, second)
 }
+
+/** As {@link contains}, for texts. */
+export function containsText(outer: string, inner: string): boolean {
+  const [first, second] = [parseNetwork(outer), parseNetwork(inner)]
+  return first !== null && second !== null && contains(first, second)
+}

@@ -6,7 +6,7 @@
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
 import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
-import { contains, type Network, overlaps, parseNetwork } from '../ip/networks.ts'
+import { contains, type Network, overlapsText, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity, SpecRoute, Topology } from '../spec/spec.ts'
 import { withoutPrefixLength } from './addresses.ts'
 import { isAttached, withoutEntities, withoutPortals } from './doors.ts'
@@ -121,28 +121,20 @@ export function routesToOtherLans(entity: SpecEntity): readonly SpecRoute[] {
 }
 
 /**
- * Returns the routes that a member can accept from the others. Omits networks that are not private (RFC 1918), and
- * those that overlap the VIOLIN's own subnets or an earlier offer. Offers of dead hosts come last.
+ * Returns the routes that the other members offer, in the order of the record. Omits networks that are not private
+ * (RFC 1918), and those that overlap the VIOLIN's own subnets.
  */
-export function acceptableRoutes(
+export function routeOffers(
   { lans, entities }: Spec,
-  self: string,
-  isDead: (host: HostId) => boolean = () => false
-): readonly SpecRoute[] {
-  const used = lans.flatMap(({ subnet }) => (subnet === undefined ? [] : [parseNetwork(subnet) as Network]))
-  const routes: SpecRoute[] = []
-  const rank = ({ hosts }: SpecEntity): number => Number(hosts.some(isDead))
-  const routers = entities.filter((entity) => entity.name !== self && offeredRoutes(entity).length > 0)
-  for (const entity of routers.toSorted((a, b) => rank(a) - rank(b))) {
-    for (const to of offeredRoutes(entity)) {
-      const network = parseNetwork(to)
-      if (!isSite(network)) continue
-      if (used.some((other) => overlaps(other, network))) continue
-      used.push(network)
-      routes.push({ to, via: ownAddress(entity) as string })
-    }
-  }
-  return routes
+  self: string
+): (SpecRoute & { readonly host: HostId })[] {
+  return entities
+    .filter(({ name }) => name !== self)
+    .flatMap((entity) =>
+      offeredRoutes(entity)
+        .filter((to) => isSiteSubnet(to) && !lans.some(({ subnet = '' }) => overlapsText(subnet, to)))
+        .map((to) => ({ to, via: ownAddress(entity) as string, host: entity.hosts[0] as HostId }))
+    )
 }
 
 /** Returns the private subnet of twice the size, over which a route to the subnet itself takes precedence; else the same. */

@@ -67,6 +67,7 @@ export function exitsOf(
  */
 export function probeAddressOf(network: string, exit: HostId): string {
   let hash = 0
+  // The modulus leaves the last addresses to routers (routers.ts).
   for (const letter of `${network} ${exit}`) hash = (hash * 31 + letter.charCodeAt(0)) % 32_749
   return `198.19.${128 + (hash >> 8)}.${hash & 0xff}`
 }

@@ -37,6 +37,8 @@ export const hostCapabilities = {
   ipv6Off: { name: 'ipv6-off', version: 1 },
   /** Rare signs of life are enough for it at present (records/quiet.ts). */
   quiet: { name: 'quiet', version: 1 },
+  /** As the router of a subnet, it answers probes (networks/routers.ts). */
+  routerProbes: { name: 'router-probes', version: 1, since: '0.5.0' },
   /** It has ids for machines with `users:`. */
   subordinateIds: { name: 'subordinate-ids', version: 1 },
   /** Its operator permits machines with `usr: host`. */

@@ -10,7 +10,7 @@ import type { HostId } from '#core/base/ids.ts'
 import { portalAddress, tunnelledNetworks, tunnelMtu } from '#core/doors/portal-rules.ts'
 import { domainOf } from '#core/doors/zone.ts'
 import { overlapsText } from '#core/ip/networks.ts'
-import { acceptableRoutes } from '#core/layout/networks.ts'
+import { acceptableRoutes } from '#core/networks/routers.ts'
 import {
   type DeviceEntity,
   devicesOf,

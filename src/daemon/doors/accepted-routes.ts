@@ -6,7 +6,8 @@ import {
   routeTableOf,
   rulePriorities
 } from '#core/doors/route-table.ts'
-import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { attachedPrefix } from '#core/doors/interface-names.ts'
+import { parseNetwork } from '#core/ip/networks.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 import { ownRoutes } from './attached.ts'
@@ -17,50 +18,64 @@ interface MemberSide {
   readonly device: string
   /** Its IPv4 address there, and the subnets whose packets it forwards. */
   readonly sources: readonly string[]
+  /** The subnets within the routes that keep their own routes. */
+  readonly excepted: readonly string[]
   /** The ports of this host's daemon and trunks. */
   readonly ownPorts: readonly string[]
 }
 
-/**
- * Replaces the accepted routes of an interface by `desired`, except those that overlap with other routes of this host.
- * Restores what another program has removed. Returns the installed routes. Throws ViolinError.
- */
+interface HostRoutes {
+  /** The accepted routes of the interface. */
+  readonly present: readonly SpecRoute[]
+  /** The destinations of the accepted routes of other interfaces. */
+  readonly elsewhere: readonly string[]
+  /** All other destinations of other interfaces. */
+  readonly local: readonly string[]
+}
+
+/** Returns the IPv4 routes of this host, from the view of one interface. Throws ViolinError. */
+export async function readRoutes(device: string): Promise<HostRoutes> {
+  const all = (await ownRoutes('-4')).map(({ to, via, dev, table }) => ({
+    // ip(8) prints the route to one address without its prefix length.
+    to: to.includes('/') ? to : `${to}/32`,
+    via,
+    isOwn: dev === device,
+    isAccepted: dev.startsWith(attachedPrefix) && table === `${routeTableOf(dev)}`
+  }))
+  return {
+    present: all.filter(({ isOwn, isAccepted }) => isOwn && isAccepted),
+    elsewhere: all.filter(({ isOwn, isAccepted }) => !isOwn && isAccepted).map(({ to }) => to),
+    local: all.filter(({ isOwn, isAccepted }) => !isOwn && !isAccepted).map(({ to }) => to)
+  }
+}
+
+/** Replaces the accepted routes of an interface, and restores the rules that another program has removed. Throws ViolinError. */
 export async function setAcceptedRoutes(
-  side: MemberSide,
+  { device, sources, excepted, ownPorts }: MemberSide,
+  present: readonly SpecRoute[],
   desired: readonly SpecRoute[]
-): Promise<readonly SpecRoute[]> {
-  const { device, sources, ownPorts } = side
-  const table = `${routeTableOf(device)}`
-  const all = await ownRoutes('-4')
-  const present = all.filter((route) => route.dev === device && route.table === table)
-  const others = all.flatMap(({ to, dev }) => (dev === device ? [] : (parseNetwork(to) ?? [])))
-  const usable = desired.filter(({ to }) => {
-    const network = parseNetwork(to)
-    return network !== null && !others.some((one) => overlaps(one, network))
-  })
-  const missingIn =
-    (routes: readonly SpecRoute[]) =>
-    ({ to, via }: SpecRoute): boolean =>
-      // ip(8) prints the route to one address without its prefix length.
-      !routes.some((one) => one.via === via && isDeepEqual(parseNetwork(one.to), parseNetwork(to)))
+): Promise<void> {
+  const table = routeTableOf(device)
   const command =
     (verb: string) =>
     ({ to, via }: SpecRoute): string =>
       `route ${verb} ${to} via ${via} dev ${device} table ${table} proto ${acceptedProtocol}`
   const commands = [
-    ...present.filter(missingIn(usable)).map(command('del')),
-    ...usable.filter(missingIn(present)).map(command('replace'))
+    ...present.filter(({ to }) => !desired.some((one) => one.to === to)).map(command('del')),
+    ...desired
+      .filter(({ to, via }) => !present.some((one) => one.to === to && one.via === via))
+      .map(command('replace'))
   ]
-  if (usable.length > 0 || present.length > 0) {
-    const rules = usable.length === 0 ? [] : addRulesCommands(device, sources, ownPorts)
+  if (desired.length > 0 || present.length > 0) {
+    const rules = desired.length === 0 ? [] : addRulesCommands(device, sources, ownPorts, excepted)
     const loaded = (await loadedRoutingRules('-4', acceptedProtocol)).filter(({ priority }) =>
       rulePriorities(device).includes(priority)
     )
     const isLoaded = (source: string): boolean =>
       loaded.some(({ from }) => isDeepEqual(parseNetwork(from), parseNetwork(source)))
-    if (loaded.length !== rules.length || !sources.every(isLoaded))
+    const isExcepted = (subnet: string): boolean => loaded.some(({ to }) => to === subnet)
+    if (loaded.length !== rules.length || !sources.every(isLoaded) || !excepted.every(isExcepted))
       commands.push(...removeRulesCommands(device), ...rules)
   }
   if (commands.length > 0) await ip(commands, null, '-4')
-  return usable
 }

@@ -52,7 +52,7 @@ interface OwnRoute extends SpecRoute {
 export async function ownRoutes(family: '-4' | '-6'): Promise<readonly OwnRoute[]> {
   const rows = routeRows.parse(await ipJson(family, 'route', 'show', 'table', 'all'))
   return rows.flatMap(({ dst: to, dev = '', gateway: via = '', table }) => {
-    // This host withdraws an accepted route when another one overlaps it.
+    // An accepted route yields to every narrower route of this host.
     const isSummary = via !== '' && (table === undefined || dev.startsWith(attachedPrefix))
     return to === 'default' ? [] : [{ to, via, dev, table, isSummary }]
   })

@@ -39,6 +39,8 @@ const ruleRows = z.array(
     priority: z.number(),
     src: z.string().optional(),
     srclen: z.number().optional(),
+    dst: z.string().optional(),
+    dstlen: z.number().optional(),
     protocol: z.string().optional()
   })
 )
@@ -47,10 +49,16 @@ const ruleRows = z.array(
 export async function loadedRoutingRules(
   family: '-4' | '-6',
   protocol: number
-): Promise<{ readonly priority: number; readonly from: string }[]> {
+): Promise<{ readonly priority: number; readonly from: string; readonly to: string }[]> {
   const rows = ruleRows.parse(await ipJson('-details', '-Numeric', family, 'rule', 'show'))
   return rows.flatMap((row) =>
-    row.protocol === `${protocol}` ? { priority: row.priority, from: `${row.src}/${row.srclen ?? 32}` } : []
+    row.protocol === `${protocol}`
+      ? {
+          priority: row.priority,
+          from: `${row.src}/${row.srclen ?? 32}`,
+          to: `${row.dst}/${row.dstlen ?? 32}`
+        }
+      : []
   )
 }
 
@@ -61,8 +69,16 @@ export async function nft(commands: readonly string[], namespace: number | null 
 
 /** Returns whether a chain of a table of the family `inet` exists and has a rule. */
 export async function hasRules(table: string, chain: string): Promise<boolean> {
-  const text = await run([programPath('nft'), '-j', 'list', 'chain', 'inet', table, chain]).catch(() => '')
-  return text.includes('"rule"')
+  return (await listChain(table, chain)).includes('"rule"')
+}
+
+/** Returns the packets of the first counter in such a chain; 0: it has none. */
+export async function countedPackets(table: string, chain: string): Promise<number> {
+  return Number(/"packets": *(\d+)/.exec(await listChain(table, chain))?.[1] ?? 0)
+}
+
+function listChain(table: string, chain: string): Promise<string> {
+  return run([programPath('nft'), '-j', 'list', 'chain', 'inet', table, chain]).catch(() => '')
 }
 
 /** Removes a table of the family `inet` if it exists. Throws ViolinError. */

@@ -42,11 +42,16 @@ export async function setProbeRoutes({ violin, device }: Attachment, exits: read
 
 /** Returns whether an exit forwards packets of this host. Needs the routes of {@link setProbeRoutes}. Never rejects. */
 export async function probe({ violin, address }: Attachment, { host }: Exit): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>()
-  const socket = connect({ host: probeAddressOf(violin, host), port: exitProbe.port, localAddress: address })
-  socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'ECONNREFUSED'))
+  return (await sendProbe(address, probeAddressOf(violin, host))) === 'ECONNREFUSED'
+}
+
+/** Returns the error code with which the connection of a test ends; null: it timed out. Never rejects. */
+export async function sendProbe(source: string, destination: string): Promise<string | null> {
+  const { promise, resolve } = Promise.withResolvers<string | null>()
+  const socket = connect({ host: destination, port: exitProbe.port, localAddress: source })
+  socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code ?? null))
   // After a stall of this process, the answer must be read before the time-out counts.
-  using _timer = setTimeout(() => setImmediate(resolve, false), probeTimeoutMs)
+  using _timer = setTimeout(() => setImmediate(resolve, null), probeTimeoutMs)
   return await promise.finally(() => socket.destroy())
 }
 
@@ -65,37 +70,45 @@ export async function probeNames({ violin }: Attachment, { host }: Exit, domain:
   return ((await ask()) ?? (await ask())) !== null
 }
 
-/** Tests exits repeatedly, each on its own, so that a silent one delays no other. */
-export class ExitMonitor {
+/** Tests exits or routers repeatedly, each on its own, so that a silent one delays no other. */
+export class ProbeMonitor<Target extends unknown[]> {
+  readonly #test: (...target: Target) => Promise<boolean>
+  readonly #keyOf: (...target: Target) => string
   readonly #onChange: () => void
   readonly #watched = new Map<string, { works: boolean | null; timer: NodeJS.Timeout | null }>()
 
-  /** Calls `onChange` after the first test of an exit, and when its result changes. */
-  constructor(onChange: () => void) {
+  /** Calls `onChange` after the first test of a target, and when its result changes. */
+  constructor(
+    test: (...target: Target) => Promise<boolean>,
+    keyOf: (...target: Target) => string,
+    onChange: () => void
+  ) {
+    this.#test = test
+    this.#keyOf = keyOf
     this.#onChange = onChange
   }
 
-  /** Replaces the exits that are tested. */
-  watch(targets: readonly (readonly [Attachment, Exit])[]): void {
-    const wanted = new Map(targets.map((target) => [keyOf(...target), target]))
+  /** Replaces the targets that are tested. */
+  watch(targets: readonly Target[]): void {
+    const wanted = new Map(targets.map((target) => [this.#keyOf(...target), target]))
     for (const [key, { timer }] of this.#watched) {
       if (wanted.has(key)) continue
       if (timer !== null) clearTimeout(timer)
       this.#watched.delete(key)
     }
-    for (const [key, target] of wanted) if (!this.#watched.has(key)) this.#start(key, ...target)
+    for (const [key, target] of wanted) if (!this.#watched.has(key)) this.#start(key, target)
   }
 
   /** Returns the result of the last test; null: there is none yet. */
-  works(from: Attachment, exit: Exit): boolean | null {
-    return this.#watched.get(keyOf(from, exit))?.works ?? null
+  works(...target: Target): boolean | null {
+    return this.#watched.get(this.#keyOf(...target))?.works ?? null
   }
 
-  #start(key: string, from: Attachment, exit: Exit): void {
+  #start(key: string, target: Target): void {
     const state: { works: boolean | null; timer: NodeJS.Timeout | null } = { works: null, timer: null }
     this.#watched.set(key, state)
     const test = async (): Promise<void> => {
-      const works = await probe(from, exit)
+      const works = await this.#test(...target)
       if (this.#watched.get(key) !== state) return
       state.timer = setTimeout(() => void test(), probeEveryMs)
       if (works === state.works) return
@@ -106,6 +119,12 @@ export class ExitMonitor {
   }
 }
 
-function keyOf({ violin, device, address }: Attachment, { host, ipv4 }: Exit): string {
+export class ExitMonitor extends ProbeMonitor<[Attachment, Exit]> {
+  constructor(onChange: () => void) {
+    super(probe, keyOfExit, onChange)
+  }
+}
+
+function keyOfExit({ violin, device, address }: Attachment, { host, ipv4 }: Exit): string {
   return [violin, device, address, host, ipv4].join(' ')
 }

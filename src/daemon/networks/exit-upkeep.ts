@@ -241,10 +241,7 @@ export class ExitUpkeep {
   }
 
   /** Returns the exits of a network that this host must test: for itself, and for the devices whose portal it is. */
-  #targetsIn(
-    { id, spec, attachment, exits }: ExitNetwork,
-    choice: ExitChoice | null
-  ): (readonly [Attachment, Exit])[] {
+  #targetsIn({ id, spec, attachment, exits }: ExitNetwork, choice: ExitChoice | null): [Attachment, Exit][] {
     if (typeof attachment === 'string' || !this.#probed.has(id)) return []
     const choices = devicesOf(spec).flatMap(({ hosts, device: { exit } }) =>
       exit === undefined || !hosts.includes(this.#parts.host.identity.id)

@@ -1,6 +1,6 @@
 /** Keeps this host attached to its private networks, and applies the names and routes from their records. */
 import { isAtSite, withRoutersOfSites } from '#core/access/sites.ts'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
 import { exitProbe } from '#core/networks/exits.ts'
 import type { ForwardSide } from '#core/doors/forward-rules.ts'
@@ -16,21 +16,30 @@ import {
   subnetsOfLan,
   withJoinedAddresses
 } from '#core/networks/joined-subnets.ts'
-import { acceptableRoutes, entryOf, routesToOtherLans, withoutAttachedHosts } from '#core/layout/networks.ts'
+import { acceptableRoutes, type RouteCandidate } from '#core/networks/routers.ts'
+import {
+  entryOf,
+  offeredRoutes,
+  ownAddress,
+  routeOffers,
+  routesToOtherLans,
+  withoutAttachedHosts
+} from '#core/layout/networks.ts'
 import { addressOf, namesOf } from '#core/layout/addresses.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import type { Spec, SpecRoute } from '#core/spec/spec.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import type { Sources } from '../dns/answers.ts'
 import type { NamedLink, NameService } from '../dns/name-service.ts'
 import { routesThrough } from '../doors/attached.ts'
 import { ip } from '../doors/tools.ts'
+import { isForwarding } from '../exits/forwarding.ts'
 import { readChoice } from '../exits/guard.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { portRanges } from '../local/ports.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
-import { MemberForwarding } from './member-forwarding.ts'
+import { type ForwardStep, MemberForwarding } from './member-forwarding.ts'
 import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
 import type { OwnEntries } from './own-entries.ts'
@@ -50,6 +59,9 @@ interface Parts extends Pick<
   readonly entries: Pick<OwnEntries, 'pending'>
 }
 
+/** The steps of an update. A failed step stops no other. */
+type Step = 'memberships' | 'names' | 'interfaces' | ForwardStep
+
 interface Member extends Joined {
   readonly row: NetworkMembership
   /** The name that the network had at the join. A later one could take the domain of another network. */
@@ -61,8 +73,8 @@ export class JoinedNetworks {
   readonly #unlisten: readonly (() => void)[]
   readonly #timer: NodeJS.Timeout
   /** Stays open, so that an update that was requested before `close` still removes names. */
-  readonly #loop: ReconcileLoop<'all'> = new ReconcileLoop(
-    () => this.#loop.attempt('all', () => this.#applyRecords()),
+  readonly #loop: ReconcileLoop<Step> = new ReconcileLoop(
+    () => this.#applyRecords(),
     (failure) => this.#parts.eventLog.add('network-failed', null, failure)
   )
   readonly #repair: NetworkRepair
@@ -70,9 +82,9 @@ export class JoinedNetworks {
   readonly #namesByAddress = new Map<ViolinId, Map<string, string>>()
   /** The owner's names for the clients of this host's portal and exit, since the last update. */
   readonly #sharedNames = new Map<ViolinId, OwnerNames>()
-  /** The accepted routes of the last update, by network. */
-  #routes: readonly (readonly SpecRoute[])[] = []
-  readonly #forwarding = new MemberForwarding(() => this.update())
+  /** The acceptable routes of the last update, by network. */
+  #routes: readonly (readonly RouteCandidate[])[] = []
+  readonly #forwarding = new MemberForwarding(this.#loop, () => this.update())
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -94,7 +106,40 @@ export class JoinedNetworks {
 
   /** Why the last update failed; null: it succeeded. */
   get failure(): string | null {
-    return this.#loop.failureOf('all')
+    const [step] = this.#loop.failedSubjects
+    return step === undefined ? null : this.#loop.failureOf(step)
+  }
+
+  /** Returns the parts of a network that do not work for this host, each as `problem; remedy`. */
+  failuresOf(id: ViolinId): string[] {
+    const { memberships, records, doors } = this.#parts
+    const row = memberships.get(id)
+    if (row?.entity == null) return []
+    const device = doors.deviceOf(id, row.entity) ?? ''
+    const failed = (step: Step, what: string, remedy = 'see `violin doctor`'): string[] => {
+      const failure = this.#loop.failureOf(step)
+      return failure === null ? [] : [`${what}: ${failure.replaceAll('; ', ', ')}; ${remedy}`]
+    }
+    const routers = (records.view.violins.get(id)?.spec?.entities ?? []).filter((entity) =>
+      this.#forwarding.hasFailed(device, ownAddress(entity) ?? '')
+    )
+    const disabled = `IP forwarding is disabled, so this host does not route ${row.routes.join(', ')}; enable it: sysctl net.ipv4.ip_forward=1`
+    return [
+      ...failed('memberships', 'cannot store the membership'),
+      ...failed(
+        'names',
+        'cannot write names to the hosts file',
+        'make it writable, or use none: violin settings set hostsFile null'
+      ),
+      ...failed('interfaces', 'cannot update the interface'),
+      ...failed(`routes ${device}`, 'cannot install the accepted routes'),
+      ...failed(`filter ${device}`, 'cannot load the filter for sites and containers'),
+      ...(row.routes.length === 0 || isForwarding('ipv4') ? [] : [disabled]),
+      ...routers.map(
+        (router) =>
+          `${router.name}, a router of ${offeredRoutes(router).join(', ')}, answers no probe; run \`violin status\` on ${router.name}`
+      )
+    ]
   }
 
   close(): void {
@@ -171,14 +216,20 @@ export class JoinedNetworks {
   }
 
   async #applyRecords(): Promise<void> {
-    await this.#storeJoined()
-    await this.#followRenames()
-    await this.#dropRemoved()
-    const serving = this.#parts.nameService.update(this.#namedLinks())
-    await this.#parts.names.write(this.#hostsRows())
-    await this.#updateRoutes()
-    await this.#forgetNeighbours()
-    await serving
+    await this.#loop.attempt('memberships', async () => {
+      await this.#storeJoined()
+      await this.#followRenames()
+      await this.#dropRemoved()
+    })
+    await Promise.all([
+      this.#loop.attempt('names', async () => this.#parts.names.write(this.#hostsRows())),
+      this.#loop.attempt('interfaces', async () => {
+        const serving = this.#parts.nameService.update(this.#namedLinks())
+        await this.#updateRoutes()
+        await this.#forgetNeighbours()
+        await serving
+      })
+    ])
   }
 
   /** Stores what a membership still lacks, so that no later version can replace it. */
@@ -323,11 +374,12 @@ export class JoinedNetworks {
       const { violin, entity, row, subnets } = member
       const device = doors.deviceOf(violin.id, entity)
       const entry = entryOf(violin.spec, host.identity.id)
+      const address = this.#ownAddress(member)
       // The kernel accepts no route through an interface without its address.
       if (
         device === null ||
         entry === undefined ||
-        this.#ownAddress(member) === undefined ||
+        address === undefined ||
         doors.blockedReason(violin.id, entity) !== ''
       )
         return []
@@ -336,6 +388,7 @@ export class JoinedNetworks {
         row.siteToSite === true && isAtSite(violin.spec?.access, route, host.identity.id)
       return {
         device,
+        address,
         subnets,
         routes,
         addresses: addressesOf(withJoinedAddresses(entry, subnets)),
@@ -347,14 +400,20 @@ export class JoinedNetworks {
     await this.#forwarding.apply(plans)
   }
 
-  #routesOf({ violin, entity, row, subnets }: Member): readonly SpecRoute[] {
+  #routesOf({ violin, entity, row, subnets }: Member): readonly RouteCandidate[] {
     if (!row.acceptsRoutes) return []
     const entry = entryOf(violin.spec, this.#parts.host.identity.id)
     const isJoined = isWithin(subnets)
-    const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
+    const { peers, records } = this.#parts
+    const offers = routeOffers(withRoutersOfSites(this.#withoutFormerMembers(violin)), entity)
     return [
       ...(entry === undefined ? [] : routesToOtherLans(entry)),
-      ...acceptableRoutes(withRoutersOfSites(this.#withoutFormerMembers(violin)), entity, isDead)
+      ...offers.map(({ to, via, host }) => ({
+        to,
+        via,
+        isDead: peers.stateOf(host) === 'dead',
+        answersProbes: records.hasCapability(host, 'routerProbes')
+      }))
     ].filter(({ via }) => isJoined(via))
   }
 

@@ -2,22 +2,34 @@
 import { forwardRules, type ForwardSide, forwardTableOf } from '#core/doors/forward-rules.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import type { SpecRoute } from '#core/spec/spec.ts'
-import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
+import { besideOwnRoutes, chooseRoutes, planProbes, type RouteCandidate } from '#core/networks/routers.ts'
+import { readRoutes, setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ownRoutes } from '../doors/attached.ts'
 import { containerBridges } from '../doors/container-bridges.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
 import { deleteTable, hasRules, nft } from '../doors/tools.ts'
+import type { ReconcileLoop } from '../local/reconcile-loop.ts'
+import { RouterProbes } from './router-probes.ts'
 
-export interface ForwardPlan extends Omit<ForwardSide, 'accepted' | 'bridges'> {
-  readonly acceptable: readonly SpecRoute[]
+/** The steps for an interface, which fail separately. */
+export type ForwardStep = `${'routes' | 'filter'} ${string}`
+type Steps = Pick<ReconcileLoop<ForwardStep>, 'attempt' | 'setFailure'>
+type Routed = Pick<ForwardSide, 'accepted' | 'excepted' | 'probed'>
+
+export interface ForwardPlan extends Omit<ForwardSide, keyof Routed | 'bridges'> {
+  /** The IPv4 address of the member. */
+  readonly address: string
+  readonly acceptable: readonly RouteCandidate[]
   readonly ownPorts: readonly string[]
 }
 
 export class MemberForwarding {
   /** What each interface forwards. */
   readonly sides: Map<string, ForwardSide> = new Map()
+  readonly #steps: Steps
   readonly #onChange: () => void
+  /** Has an entry for each interface until its table is removed. */
+  readonly #probes = new Map<string, RouterProbes>()
   /** The rules of each interface as last loaded; empty: it has no table. */
   readonly #loaded = new Map<string, string>()
   #bridges: readonly string[] = []
@@ -26,7 +38,8 @@ export class MemberForwarding {
   #isClosed = false
 
   /** `onChange` asks for another {@link apply}. */
-  constructor(onChange: () => void) {
+  constructor(steps: Steps, onChange: () => void) {
+    this.#steps = steps
     this.#onChange = onChange
   }
 
@@ -34,40 +47,76 @@ export class MemberForwarding {
   close(): void {
     this.#isClosed = true
     this.#watch(false)
+    for (const probes of this.#probes.values()) probes.stop()
   }
 
-  /** Notices the first bridge of containers, and a table that `nft flush ruleset` has removed. */
+  /** Returns whether the router with this address has failed its last probe. */
+  hasFailed(device: string, router: string): boolean {
+    return this.#probes.get(device)?.forwards(router) === false
+  }
+
+  /** Notices traffic to probed routers, the first bridge of containers, and a table that `nft flush ruleset` has removed. */
   async check(): Promise<void> {
+    await Promise.all(Array.from(this.#probes.values(), (probes) => probes.checkUsage()))
     if (this.#loaded.size === 0) return
     const intact = await Promise.all(Array.from(this.#loaded.keys(), (device) => this.#isIntact(device)))
     if (!this.#isClosed && (intact.includes(false) || !isDeepEqual(containerBridges(), this.#bridges)))
       this.#onChange()
   }
 
-  /** Makes the host forward for exactly these interfaces. Throws ViolinError. */
+  /** Makes the host forward for exactly these interfaces. Reports each failure as that of a {@link ForwardStep}. */
   async apply(plans: readonly ForwardPlan[]): Promise<void> {
     const bridges = (this.#bridges = containerBridges())
     this.#watch(!this.#isClosed && plans.some(({ acceptable }) => acceptable.length + bridges.length > 0))
-    for (const device of this.#loaded.keys()) {
+    for (const [device, probes] of this.#probes) {
       if (this.#isClosed || plans.some((plan) => plan.device === device)) continue
-      await this.#load(device, '')
-      this.#loaded.delete(device)
+      probes.stop()
       this.sides.delete(device)
+      this.#steps.setFailure(`routes ${device}`, null)
+      await this.#steps.attempt(`filter ${device}`, async () => {
+        await this.#load(device, '')
+        this.#loaded.delete(device)
+        this.#probes.delete(device)
+      })
     }
     for (const plan of plans) {
-      const { device, addresses, site, acceptable } = plan
-      const containers = acceptable.length === 0 ? [] : await subnetsOn(bridges)
-      const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
-      const accepted = (await setAcceptedRoutes({ ...plan, sources }, acceptable)).map(({ to }) => to)
-      const side = { ...plan, accepted, bridges }
-      await this.#load(device, forwardRules(side).join('\n'))
+      const { device } = plan
+      let routed: Routed = { accepted: [], excepted: [], probed: [] }
+      await this.#steps.attempt(`routes ${device}`, async () => {
+        routed = await this.#setRoutes(plan)
+      })
+      const side = { ...plan, ...routed, bridges }
+      await this.#steps.attempt(`filter ${device}`, () => this.#load(device, forwardRules(side).join('\n')))
       this.sides.set(device, side)
     }
   }
 
+  async #setRoutes(plan: ForwardPlan): Promise<Routed> {
+    const { device, address, addresses, site, acceptable } = plan
+    const probes = this.#probes.get(device) ?? new RouterProbes(device, this.#onChange)
+    this.#probes.set(device, probes)
+    const containers = acceptable.length === 0 ? [] : await subnetsOn(this.#bridges)
+    const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
+    const { present, local, elsewhere } = await readRoutes(device)
+    const { usable, excepted } = besideOwnRoutes(acceptable, local, elsewhere)
+    const chosen = chooseRoutes(usable, present, (router) => probes.forwards(router))
+    const probed = planProbes(usable)
+    await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...probed.routes])
+    if (!this.#isClosed) probes.setRoutes(address, probed.routes)
+    return { accepted: chosen.map(({ to }) => to), excepted, probed: probed.subnets }
+  }
+
   async #load(device: string, rules: string): Promise<void> {
     if (rules === this.#loaded.get(device) && (await this.#isIntact(device))) return
-    await (rules === '' ? deleteTable(forwardTableOf(device)) : nft([rules]))
+    const table = forwardTableOf(device)
+    this.#loaded.delete(device)
+    try {
+      await (rules === '' ? deleteTable(table) : nft([rules]))
+    } catch (error: unknown) {
+      // The former rules may pass what is no longer permitted. Without their marks, the door drops it.
+      await deleteTable(table)
+      throw error
+    }
     this.#loaded.set(device, rules)
   }
 

@@ -38,7 +38,7 @@ interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slice
   readonly admission: NetworkAdmission
   readonly reconciler: Reconciler
   readonly frameContacts: FrameContacts
-  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'nameWarnings' | 'installedRoutes'>
+  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'failuresOf' | 'nameWarnings' | 'installedRoutes'>
   readonly exits: Pick<Exits, 'show'>
 }
 
@@ -133,6 +133,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
       ? `it has no settings for it, as after a restore; run \`violin network join ${violin.name}\``
       : (joined.detachedReason(violin.id, name) ?? missingVswitch(violin.spec as Spec))
   const detached = ownEntity === undefined ? null : detachedReason(ownEntity)
+  const failures = joined.failuresOf(violin.id)
   const trouble = detached === null ? vswitchTrouble(violin, parts) : null
   return {
     name: violin.name,
@@ -146,6 +147,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
     address: ownEntity === undefined ? null : ownAddress(ownEntity),
     detached,
     ...(trouble === null ? {} : { trouble }),
+    ...(failures.length === 0 ? {} : { failures }),
     members: entities.filter(isAttached).length,
     open: true
   }

@@ -315,6 +315,7 @@ export class Networks {
       ? []
       : [...overlapWarnings(spec, entity), ...siteWarnings(row, spec, host.identity.id)])
       yield { kind: 'warning', text }
+    for (const text of this.#parts.joined.failuresOf(id)) yield { kind: 'warning', text }
     for (const text of await doors.firewalls.warnings(id)) yield { kind: 'warning', text }
     const place =
       attached === null
