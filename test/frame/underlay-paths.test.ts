@@ -317,3 +317,29 @@ test('uses a backup uplink only while the default route fails', () => {
   network.run(25_000)
   assert.equal(paths.current?.uplink, 0)
 })
+
+/** Returns a network whose trunk uses the nearer of two relays. */
+function withTwoRelays(): Network {
+  const network = new Network()
+  network.rtt.set(near.ip, 3).set(far.ip, 40)
+  for (const { ip, port } of [near, far]) network.paths.addPath(pathKind.relayed, ip, port, 0)
+  network.run(500)
+  assert.equal(network.paths.current?.ip, near.ip)
+  return network
+}
+
+test('leaves a relay that has become slow', () => {
+  const network = withTwoRelays()
+  network.rtt.set(near.ip, 300)
+  network.run(10_000)
+  assert.equal(network.paths.current?.ip, far.ip)
+})
+
+test('leaves a relay that loses a probe, and does not return at its next answers', () => {
+  const network = withTwoRelays()
+  network.silent.add(near.port)
+  network.run(1_200)
+  network.silent.clear()
+  network.run(60_000)
+  assert.equal(network.paths.current?.ip, far.ip)
+})

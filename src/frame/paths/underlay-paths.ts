@@ -56,9 +56,13 @@ const maxTimeoutMs = 2_000
 const missedForFallback = 2
 /** Cost added per step in {@link rankOf}, so that any path of a preferred rank is cheaper. */
 const rankCostMs = 1e6
+/** Cost of an indirect path that loses every probe. So a distant relay replaces a near one that is lossy. */
+const lossCostMs = 1_000
 /** Another path replaces the one in use only if its cost is lower by this factor and this time. */
 const betterFactor = 0.8
 const betterMs = 0.5
+/** The same time for an indirect path, whose round trip varies with the load of other hosts. */
+const betterRelayMs = 20
 
 export interface PathCandidate {
   readonly ip: Ip
@@ -71,6 +75,8 @@ export interface PathCandidate {
   rttMs: number | null
   /** Smoothed deviation from {@link rttMs}. */
   jitterMs: number
+  /** Smoothed share of the probes that were missed while the path was reachable. */
+  loss: number
   /** Whether the peer has answered here and has not missed {@link maxMissed} probes in a row since then. */
   isReachable: boolean
   missed: number
@@ -224,6 +230,7 @@ export class UnderlayPaths {
       ? 0
       : candidate.jitterMs * 0.75 + Math.abs(sample - (candidate.rttMs as number)) * 0.25
     candidate.rttMs = restarts ? sample : (candidate.rttMs as number) * 0.875 + sample * 0.125
+    candidate.loss *= 0.875
     candidate.isReachable = true
     candidate.missed = 0
     candidate.probesSent = 0
@@ -239,7 +246,7 @@ export class UnderlayPaths {
       if (!isEnclosed(silent) || nowMs < silent.nextMs || silent.probesSent <= searchFastProbes) continue
       const port = this.#nextRelay()
       if (port === null) return
-      this.#candidates[index] = { ...silent, port, learned: false, rttMs: null, sentMs: Number.NaN }
+      this.#candidates[index] = { ...silent, port, learned: false, rttMs: null, loss: 0, sentMs: Number.NaN }
     }
   }
 
@@ -256,6 +263,7 @@ export class UnderlayPaths {
   #miss(candidate: PathCandidate, nowMs: number): void {
     candidate.sentMs = Number.NaN
     candidate.missed++
+    if (candidate.isReachable) candidate.loss = candidate.loss * 0.875 + 0.125
     if (candidate.missed >= maxMissed) candidate.isReachable = false
     // Probe the path in use again at once, because frames may be lost until another path is chosen.
     if (candidate === this.current) candidate.nextMs = nowMs
@@ -274,7 +282,7 @@ export class UnderlayPaths {
     if (current === null || !current.isReachable) {
       this.current = best
     } else if (best !== null && best !== current) {
-      const better = cost(best) < cost(current) * betterFactor - betterMs
+      const better = isClearlyCheaper(best, current)
       if (better || current.missed >= (rankOf(best) > 0 ? missedForFallback : 1)) this.current = best
     }
     // A spare path is probed rarely, so its last answer may be old, and its next probe far away.
@@ -379,6 +387,7 @@ function newCandidate(
     kind,
     rttMs: null,
     jitterMs: 0,
+    loss: 0,
     isReachable: false,
     missed: 0,
     probesSent: 0,
@@ -408,7 +417,15 @@ function rankOf({ kind, uplink }: PathCandidate): number {
 
 function cost(candidate: PathCandidate | null): number {
   if (candidate === null || candidate.rttMs === null) return Infinity
-  return candidate.rttMs + rankOf(candidate) * rankCostMs
+  const lossMs = isIndirect(candidate) ? candidate.loss * lossCostMs : 0
+  return candidate.rttMs + lossMs + rankOf(candidate) * rankCostMs
+}
+
+/** Leaves the cost of the ranks out of the margin, which no difference between two relays would exceed. */
+function isClearlyCheaper(path: PathCandidate, current: PathCandidate): boolean {
+  const rankMs = rankOf(current) * rankCostMs
+  const marginMs = isIndirect(current) ? betterRelayMs : betterMs
+  return cost(path) - rankMs < (cost(current) - rankMs) * betterFactor - marginMs
 }
 
 /** Returns whether a third host or the daemons forward the datagrams of a path. */
