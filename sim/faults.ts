@@ -31,6 +31,14 @@ export type Fault =
   | { readonly kind: 'suspend'; readonly host: HostRef; readonly forMs: number }
   /** Stalls one thread, or all of them (a frozen host). */
   | { readonly kind: 'stall'; readonly host: HostRef; readonly part: StallTarget; readonly forMs: number }
+  /** Loses a share of the datagrams from and to a host, and delays the others. Connections are not affected. */
+  | {
+      readonly kind: 'impair'
+      readonly host: number
+      readonly loss: number
+      readonly delayMs: number
+      readonly forMs: number
+    }
   /** Gives these daemons 7 % of a processor, in short turns at random times. */
   | { readonly kind: 'starve'; readonly hosts: readonly number[]; readonly forMs: number }
   /**
@@ -112,6 +120,8 @@ export function describeFault(fault: Fault): string {
       return `${fault.kind} ${fault.host}${forMs}`
     case 'stall':
       return `stall ${fault.part} of ${fault.host}${forMs}`
+    case 'impair':
+      return `impair ${fault.host} by ${Math.round(100 * fault.loss)} % loss and ${Math.round(fault.delayMs)} ms${forMs}`
     case 'starve':
       return `starve the daemons of ${fault.hosts.join(',')}${forMs}`
     case 'churn':

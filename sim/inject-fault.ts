@@ -35,6 +35,8 @@ function startFault(world: World, fault: LastingFault): (() => void) | null {
       return suspend(world, world.resolve(fault.host), fault.forMs)
     case 'stall':
       return injectStall(world, world.resolve(fault.host), fault)
+    case 'impair':
+      return withTopologyChange(world, world.network.impair(fault))
     case 'starve':
       return starve(world, fault)
     case 'churn':

@@ -123,6 +123,13 @@ export abstract class Datagram {
   abstract refuse(): void
 }
 
+/** Additional loss and delay of each datagram from or to a host. */
+interface Impairment {
+  readonly host: number
+  readonly loss: number
+  readonly delayMs: number
+}
+
 export class Network {
   readonly plan: NetworkPlan
   /** Observes every sent message; null: no tracing. */
@@ -137,6 +144,7 @@ export class Network {
   readonly #partitions: Int16Array[] = []
   /** Number of active NATs in front of each host. */
   readonly #nats = new Map<number, number>()
+  readonly #impairments: Impairment[] = []
   readonly #paths = new PathTable()
 
   constructor(plan: NetworkPlan, clock: Clock, random: Random, hosts: number) {
@@ -161,7 +169,12 @@ export class Network {
 
   /** Whether any path between running hosts can be blocked. */
   get hasBrokenPaths(): boolean {
-    return this.#cuts.size > 0 || this.#partitions.length > 0 || this.#nats.size > 1
+    return (
+      this.#cuts.size > 0 ||
+      this.#partitions.length > 0 ||
+      this.#nats.size > 1 ||
+      this.#impairments.length > 0
+    )
   }
 
   cut(from: number, to: number): void {
@@ -193,6 +206,16 @@ export class Network {
         else this.#nats.delete(index)
       }
     }
+  }
+
+  /** Impairs a host until the returned function is called. */
+  impair(impairment: Impairment): () => void {
+    this.#impairments.push(impairment)
+    return () => void this.#impairments.splice(this.#impairments.indexOf(impairment), 1)
+  }
+
+  isImpaired(index: number): boolean {
+    return this.#impairments.some(({ host }) => host === index)
   }
 
   /** Whether peers can open a connection to the host. */
@@ -227,7 +250,9 @@ export class Network {
 
   /** Draws the arrival time of a datagram sent now; Infinity: lost. */
   drawArrival(from: number, to: number): number {
-    const delay = this.#delayMs(from, to)
+    let delay = this.#delayMs(from, to)
+    for (const { host, loss, delayMs } of this.#impairments)
+      if (host === from || host === to) delay += this.#random.chance(loss) ? Infinity : delayMs
     return this.#random.next() < this.#lossOf(from, to) ? Infinity : this.#clock.now + delay
   }
 

@@ -122,6 +122,7 @@ function mapFaultHosts(fault: Fault, { one, some }: HostMapping): Fault {
     case 'stall':
     case 'drain':
       return { ...fault, host: one(fault.host) }
+    case 'impair':
     case 'skew':
     case 'disk-full':
     case 'disk-lost':

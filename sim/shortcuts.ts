@@ -47,7 +47,6 @@ export class VirtualShortcuts {
       },
       takeUse: (peer) => fabric.shortcuts.takeUse(world.hostByKey(peer).index),
       roundTripMs: (peer) => trunkTo(peer)?.roundTripMs(host) ?? null,
-      isDirect: (peer) => trunkTo(peer)?.isDirect(host) === true,
       needTrunk: (peer) => {
         world.createTrunk(host.index, world.hostByKey(peer).index)
         trunkTo(peer)?.noteUse()

@@ -234,7 +234,10 @@ export class VirtualTrunk implements Trunk, Wire {
   }
 
   #bothResponsive(): boolean {
-    return this.hosts.every((host) => host.threads.worker.stalledMs <= maxUnansweredMs)
+    const { network } = this.#world
+    return this.hosts.every(
+      ({ index, threads }) => threads.worker.stalledMs <= maxUnansweredMs && !network.isImpaired(index)
+    )
   }
 
   #directWorks(): boolean {

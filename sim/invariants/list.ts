@@ -22,6 +22,7 @@ import { settled } from './settled.ts'
 import { shutOut } from './shut-out.ts'
 import { stays } from './stays.ts'
 import { supersededPorts } from './superseded-ports.ts'
+import { unharmed } from './unharmed.ts'
 
 export const invariants: readonly Invariant[] = [
   oneSwitch,
@@ -34,6 +35,7 @@ export const invariants: readonly Invariant[] = [
   noFalseTakeover,
   noFalseDeath,
   flowing,
+  unharmed,
   oneCopy,
   converged,
   settled,

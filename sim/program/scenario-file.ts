@@ -44,6 +44,7 @@ const faults = z.discriminatedUnion('kind', [
     part: z.enum(['worker', 'main', 'daemon', 'all']),
     forMs
   }),
+  z.strictObject({ kind: z.literal('impair'), host: index, loss, delayMs: ms, forMs }),
   z.strictObject({ kind: z.literal('starve'), hosts: indexes, forMs }),
   z.strictObject({ kind: z.literal('churn'), everyMs, awayMs: ms, forMs }),
   z.strictObject({

@@ -11,8 +11,9 @@ function detourOf(path: ShowPath['path'], active: string): string | null | undef
     ?.vswitch
 }
 
-test('frames pass the vSwitch of a third host if their hosts have no direct path', () => {
-  assert.equal(detourOf('relayed', 'c'), 'c')
+test('frames pass the vSwitch of a third host if their hosts have no path', () => {
+  assert.equal(detourOf('none', 'c'), 'c')
+  assert.equal(detourOf('relayed', 'c'), null)
   assert.equal(detourOf('direct', 'c'), null)
   assert.equal(detourOf('relayed', 'a'), null)
 })

@@ -72,17 +72,34 @@ test('established flows lose no frame when the host of the vSwitch loses power',
   assert.equal(count(frames, 'lost'), 0)
 })
 
-test('frames pass the vSwitch within 500 ms after their direct path has failed', () => {
+test('frames pass the vSwitch within 500 ms after their direct path has failed, and then a relay', () => {
   const edges = [1, 2, 3, 4, 5, 6, 7]
   const frames = established(play(8, { kind: 'cut', from: edges, to: edges, both: false, forMs: 5_000 }))
   const lastLossAt = Math.max(...frames.flatMap(({ at, way }) => (way === 'lost' ? [at] : [])))
   assert.ok(lastLossAt > faultAt && lastLossAt < faultAt + 500, `${lastLossAt - faultAt} ms`)
-  assert.equal(count(frames, 'direct'), 0)
+  assert.equal(frames.find(({ way }) => way !== 'lost')?.way, 'vswitch')
+  assert.equal(frames.at(-1)?.way, 'direct')
 })
 
-test('frames keep passing the vSwitch where the direct path is clearly longer', () => {
+test('frames take their own path although the round trip through the vSwitch is shorter', () => {
   const delayMs = [0, 1, 2, 3].map((from) => [0, 1, 2, 3].map((to) => (from === 0 || to === 0 ? 2 : 30)))
   const frames = play(4, null, { network: { delayMs, jitterMs: 0.2, loss: 0 } })
-  assert.equal(count(frames, 'vswitch'), frames.length)
+  assert.ok(count(frames, 'direct') > 0.9 * frames.length)
   assert.ok(frames.length > 100)
 })
+
+for (const [state, loss, delayMs] of [
+  ['lossy', 0.3, 0],
+  ['slow', 0, 500]
+] as const)
+  test(`direct and relayed flows keep their shortcuts while the only vSwitch is ${state}`, () => {
+    const forMs = 30_000
+    const frames = play(6, null, {
+      lans: [{ hosts: [0, 1, 2, 3, 4, 5], candidates: [0] }],
+      steps: [
+        { atMs: 0, fault: { kind: 'nat', hosts: [2, 3, 4, 5], forMs } },
+        { atMs: 4_000, fault: { kind: 'impair', host: 0, loss, delayMs, forMs } }
+      ]
+    })
+    assert.ok(count(frames, 'direct') > 0.85 * frames.length)
+  })

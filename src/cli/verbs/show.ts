@@ -221,7 +221,7 @@ function pathTable({ paths = [] }: Show, wide: boolean): readonly Styled[] {
       ? [row.hosts.join(' – '), describePath(row), null, null, null, null]
       : [
           row.hosts.join(' – '),
-          (row.shortcuts?.length ?? 0) > 0 ? 'shortcut' : describePath(row),
+          row.path === 'direct' && (row.shortcuts?.length ?? 0) > 0 ? 'shortcut' : describePath(row),
           milliseconds(row.rttMs),
           formatLoss(row.loss),
           formatRate(row.rate ?? 0) || null,

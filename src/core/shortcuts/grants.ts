@@ -1,17 +1,15 @@
 /** The part of the vSwitch in shortcuts: it tells two edges that exchange frames which MACs the other one owns. */
 import type { HostKey, Instant, Mac } from '../base/ids.ts'
 import { maxShortcutPorts } from './message.ts'
-import { leaseMs, renewMs, type ShortcutEnvironment } from './types.ts'
+import { leaseMs, retryMs, type ShortcutEnvironment } from './types.ts'
 
 export class Grants {
   readonly #env: Pick<ShortcutEnvironment, 'send' | 'roundTripMs'>
   /** As the election decides. */
   readonly #macs = new Map<HostKey, readonly Mac[]>()
   readonly #owners = new Map<Mac, HostKey>()
-  /** For each edge that has asked for shortcuts, the hosts about which it got a grant, and when. */
+  /** For each edge, the hosts about which it got a grant, and when. */
   readonly #granted = new Map<HostKey, Map<HostKey, Instant>>()
-  /** When an edge that has not asked was last told of a peer. */
-  readonly #invitedAt = new Map<HostKey, Instant>()
 
   constructor(env: Pick<ShortcutEnvironment, 'send' | 'roundTripMs'>) {
     this.#env = env
@@ -30,29 +28,18 @@ export class Grants {
 
   /** Handles that an edge sends frames to some MACs. */
   receiveWant(from: HostKey, macs: readonly Mac[], now: Instant): void {
-    if (!this.#granted.has(from)) this.#granted.set(from, new Map())
     for (const owner of new Set(macs.map((mac) => this.#owners.get(mac)))) {
       if (owner === undefined || owner === from) continue
-      if (this.#granted.has(owner)) {
-        this.#grant(from, owner, now)
-        this.#grant(owner, from, now)
-      } else if (now - (this.#invitedAt.get(owner) ?? -Infinity) >= renewMs / 2) {
-        // The owner answers with a `want` of its own, unless its release has no shortcuts.
-        this.#invitedAt.set(owner, now)
-        this.#send(owner, from)
-      }
+      this.#grant(from, owner, now)
+      this.#grant(owner, from, now)
     }
   }
 
-  /** Forgets that a host has asked, because its restart has ended its shortcuts. */
-  peerRestarted(host: HostKey): void {
-    this.#granted.delete(host)
-  }
-
-  /** Both edges renew, so about half of the grants can be left out. */
+  /** Answers every retry, but requests of both edges at the same time only once. */
   #grant(edge: HostKey, about: HostKey, now: Instant): void {
-    const peers = this.#granted.get(edge) as Map<HostKey, Instant>
-    if (now - (peers.get(about) ?? -Infinity) < renewMs / 2) return
+    const peers = this.#granted.get(edge) ?? new Map<HostKey, Instant>()
+    this.#granted.set(edge, peers)
+    if (now - (peers.get(about) ?? -Infinity) < retryMs / 2) return
     peers.set(about, now)
     this.#send(edge, about)
   }

@@ -16,7 +16,7 @@ export interface Want {
 export interface Grant {
   readonly kind: 'grant'
   readonly host: HostKey
-  /** Round trip between the vSwitch and that host, in whole ms. */
+  /** Round trip between the vSwitch and that host, in whole ms. Only edges of 0.4 read it. */
   readonly rttMs: number
   readonly macs: readonly Mac[]
 }

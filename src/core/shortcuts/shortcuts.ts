@@ -1,6 +1,7 @@
 /**
- * Lets two edges of a vLAN exchange unicast frames directly. A frame never waits for this: it passes the vSwitch until
- * its shortcut works, and again as soon as that is in doubt.
+ * Lets two edges of a vLAN exchange unicast frames on their own trunk, whichever path it takes. A frame never waits for
+ * this: it passes the vSwitch until its shortcut works, and again as soon as that is in doubt. A shorter round trip
+ * through the vSwitch does not count, because it shows neither the rate nor the loss of that way.
  *
  * 1. An edge tells the vSwitch to which MACs it sends (`want`).
  * 2. The vSwitch tells both edges which MACs the other one owns (`grant`, grants.ts). A grant has a lease.
@@ -18,26 +19,18 @@ import {
   leaseMs,
   lingerMs,
   renewMs,
+  retryMs,
   type ShortcutEnvironment
 } from './types.ts'
 
 /** Least interval between two requests for new MACs. */
 const wantGapMs = 20
-/** A direct path is clearly worse than the way through the vSwitch above this multiple of it, plus `worseMs`. */
-const worseFactor = 1.25
-const worseMs = 5
-/** A shortcut in use is left only after it has been worse for this long: one late probe says little. */
-const worseForMs = 3_000
 
 interface Peer {
   macs: readonly Mac[]
   /** Of the own ports and `macs`, as in a hello to the peer and in one from it. */
   ownDigest: number
   peerDigest: number
-  /** Round trip through the vSwitch. */
-  detourMs: number
-  /** When the direct path last was not clearly worse. */
-  betterAt: number
   grantedAt: number
   usedAt: number
   nextHelloAt: number
@@ -95,8 +88,12 @@ export class Shortcuts {
     for (const [host, peer] of this.#peers) this.#setMacs(host, peer, peer.macs, now)
   }
 
-  /** Sets the vSwitch that this host follows, which can be itself. */
+  /**
+   * Sets the vSwitch that this host follows, which can be itself. A lossy or slow vSwitch often counts as lost (null).
+   * As with its tags, its grants are accepted until this host follows another one.
+   */
   setActive(active: HostKey | null, now: Instant): void {
+    if (active === null && this.#active !== this.#env.self) return
     if (active !== this.#active && this.#peers.size > 0) this.#renewAt = now
     this.#active = active
   }
@@ -108,7 +105,6 @@ export class Shortcuts {
 
   /** Handles that a trunk has lost its path, or has a new session. */
   trunkChanged(host: HostKey, now: Instant): void {
-    this.#grants.peerRestarted(host)
     const peer = this.#peers.get(host)
     if (peer === undefined) return
     peer.hello = null
@@ -124,7 +120,7 @@ export class Shortcuts {
   receive(from: HostKey, message: ShortcutMessage, now: Instant): void {
     if (!this.#members.has(from)) return
     if (message.kind === 'hello') this.#receiveHello(from, message, now)
-    else if (message.kind === 'grant' && from === this.#active) this.#receiveGrant(from, message, now)
+    else if (message.kind === 'grant' && from === this.#active) this.#receiveGrant(message, now)
     else if (message.kind === 'want' && this.#active === this.#env.self)
       this.#grants.receiveWant(from, message.macs, now)
   }
@@ -145,7 +141,7 @@ export class Shortcuts {
       this.#env.send(this.#active, { kind: 'want', macs: macs.splice(0, maxShortcutPorts) })
   }
 
-  /** Asks again for each peer to which frames go. One of its MACs stands for it. */
+  /** Asks again for each peer to which frames go, sooner while a grant is overdue. One MAC stands for a peer. */
   #renew(now: Instant): void {
     this.#renewAt = this.#peers.size === 0 ? Infinity : now + renewMs
     for (const [host, peer] of this.#peers) {
@@ -154,10 +150,11 @@ export class Shortcuts {
       if (mac === undefined || now - peer.usedAt >= idleMs) continue
       this.#wanted.add(mac)
       this.#wantAt = now
+      if (now - peer.grantedAt > renewMs + retryMs) this.#renewAt = now + retryMs
     }
   }
 
-  #receiveGrant(active: HostKey, { host, macs, rttMs }: Grant, now: Instant): void {
+  #receiveGrant({ host, macs }: Grant, now: Instant): void {
     const env = this.#env
     if (host === env.self || !this.#members.has(host)) return
     // A machine has moved, and the grant without it is late.
@@ -168,27 +165,20 @@ export class Shortcuts {
     let peer = this.#peers.get(host)
     const isNew = peer === undefined
     peer ??= {
-      ...{
-        macs: [],
-        ownDigest: 0,
-        peerDigest: 0,
-        detourMs: 0,
-        grantedAt: now,
-        usedAt: now,
-        nextHelloAt: now
-      },
-      ...{
-        hello: null,
-        echoedAt: -Infinity,
-        betterAt: -Infinity,
-        receiveTag: env.tags.allocate(host),
-        sendTag: null
-      }
+      macs: [],
+      ownDigest: 0,
+      peerDigest: 0,
+      grantedAt: now,
+      usedAt: now,
+      nextHelloAt: now,
+      hello: null,
+      echoedAt: -Infinity,
+      receiveTag: env.tags.allocate(host),
+      sendTag: null
     }
     this.#peers.set(host, peer)
     if (isNew) this.#renewAt = now
     peer.grantedAt = now
-    peer.detourMs = rttMs + (env.roundTripMs(active) ?? 0)
     env.needTrunk(host)
     if (isNew || digestOf(this.#ports, macs) !== peer.ownDigest) this.#setMacs(host, peer, macs, now)
     else this.#update(host, peer, now)
@@ -234,10 +224,8 @@ export class Shortcuts {
           digest
         })
     }
-    if ((env.roundTripMs(host) ?? Infinity) <= worseFactor * peer.detourMs + worseMs) peer.betterAt = now
-    const isBetter = this.#active === null || (env.isDirect(host) && now - peer.betterAt < worseForMs)
     const works = hello?.digest === peer.peerDigest && now < this.#trustedUntil(host, peer)
-    const sendTag = works && isBetter ? hello.tag : null
+    const sendTag = works ? hello.tag : null
     if (sendTag === peer.sendTag && !hasNewMacs) return
     peer.sendTag = sendTag
     env.setShortcut(host, { macs, receiveTag, sendTag })

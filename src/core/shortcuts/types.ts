@@ -7,6 +7,8 @@ import type { ShortcutMessage } from './message.ts'
 export const leaseMs = 3_000
 /** Interval at which an edge renews its grants. */
 export const renewMs = 500
+/** The same while a grant is overdue. A lossy vSwitch then gets twenty more requests before the lease ends. */
+export const retryMs = 100
 /** A shortcut without frames is renewed for this long. */
 export const idleMs = 10_000
 export const helloMs = 100
@@ -35,8 +37,6 @@ export interface ShortcutEnvironment {
   takeUse(peer: HostKey): boolean
   /** Returns the round trip of the trunk to a host; null: it has no path. */
   roundTripMs(host: HostKey): number | null
-  /** Returns whether no third host and no daemon forwards the datagrams to a host. */
-  isDirect(host: HostKey): boolean
   /** Repeated with each grant. Edges of a large vLAN have no trunk to each other otherwise. */
   needTrunk(host: HostKey): void
 }

@@ -180,7 +180,7 @@ async function findWays(parts: Parts, violin: ViolinView, hosts: readonly HostId
   if (slice === null || vswitchTrouble(violin, parts) !== null) return { detours: null, framesOnly, silent }
   // A large private network has trunks only between the members that exchange frames.
   const tries = (host: HostId, { trunks }: SliceStatus): boolean =>
-    !silent.has(host) && trunks.some(({ peer, up, path }) => peer === host && up && path === 'direct')
+    !silent.has(host) && trunks.some(({ peer, up }) => peer === host && up)
   // A slice that does not answer knows no ways.
   const detours = await findDetours(slice, mesh.self, records.view, tries).catch(nullOn('timeout'))
   return { detours, framesOnly, silent }

@@ -75,7 +75,7 @@ export function showPaths(
   return [...rows.values()]
 }
 
-/** Names the vSwitch of a third host that the frames of a pair pass. An idle pair with a direct path would take a shortcut. */
+/** Names the vSwitch of a third host that the frames of a pair pass. An idle pair with a path would take a shortcut. */
 export function withDetours(paths: readonly ShowPath[], lans: readonly ShowLan[]): ShowPath[] {
   const served = lans.map((lan) => ({ ...lan, hosts: new Set(lan.ports.map(({ host }) => host)) }))
   return paths.map((row) => {
@@ -84,7 +84,7 @@ export function withDetours(paths: readonly ShowPath[], lans: readonly ShowLan[]
         active !== null &&
         row.hosts.every((host) => hosts.has(host) && host !== active) &&
         row.shortcuts?.includes(name) !== true &&
-        (switching !== undefined || row.path !== 'direct')
+        (switching !== undefined || row.path === 'none')
     )
     return { ...row, vswitch: detour?.vswitch.active ?? null }
   })

@@ -120,6 +120,14 @@ export class Sites implements AsyncDisposable {
     return Number(bytes)
   }
 
+  /** Drops a percentage of the packets between a host's site and the Internet, in each direction. */
+  setLoss(host: LabHost, percent: number): void {
+    const router = this.#routers.get(host.name) as string
+    const drop = percent === 0 ? '' : `numgen random mod 100 < ${percent} drop;`
+    this.#nft(router, 'add table ip lossy; delete table ip lossy')
+    this.#nft(router, `table ip lossy { chain forward { type filter hook forward priority 0; ${drop} }; }`)
+  }
+
   /** Gives a host behind a NAT another address in its network. */
   changeAddress(host: LabHost): void {
     ip('-n', host.namespace, '-4', 'address', 'flush', 'dev', 'wan')

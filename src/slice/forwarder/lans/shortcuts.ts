@@ -32,7 +32,6 @@ export function createShortcuts(
     setShortcut: (peer, shortcut) => table.set(trunks.toPeer(peer).index, shortcut),
     takeUse: (peer) => table.takeUse(trunks.toPeer(peer).index),
     roundTripMs: (host) => trunks.find(host)?.paths.current?.rttMs ?? null,
-    isDirect: (host) => trunks.find(host)?.direct === true,
     needTrunk: (host) => trunks.noteUse(host)
   })
 }
