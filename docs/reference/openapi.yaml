@@ -285,6 +285,11 @@ paths:
                     properties:
                       name:
                         type: string
+                      unanswered:
+                        description: Addresses that `violin join` gave to a member, if no other member answers there.
+                        type: array
+                        items:
+                          type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /cancelInvite:

@@ -129,7 +129,11 @@ export interface Service extends ClassService, DeviceService, TrashService {
   /** Creates an invite, with which hosts join the mesh. */
   invite(request: InviteRequest): Promise<{ readonly token: string; readonly expiresAt: string }>
   /** Waits until a host that has just joined has exchanged records with a member, and returns its name then. */
-  finishJoin(request: Record<string, never>): Promise<{ readonly name: string }>
+  finishJoin(request: Record<string, never>): Promise<{
+    readonly name: string
+    /** Addresses that `violin join` gave to a member, if no other member answers there. */
+    readonly unanswered?: readonly string[]
+  }>
   /** Cancels an invite that this mesh created. */
   cancelInvite(request: { readonly token: string }): Promise<Record<string, never>>
   /** Lists the open invites that this host created. With `cancel`, first cancels the invite with that id. */

@@ -11,6 +11,8 @@ export interface Tasks {
   /** Returns the id that this host will have after `join`. */
   id: [object, { readonly id: HostId }]
   join: [JoinOptions & { readonly token: string }, Joined]
+  /** Stores addresses that the daemon dials at its start, or at `finishJoin`. */
+  via: [Pick<JoinOptions, 'via'>, object]
   /** Replaces the identity of a clone. */
   rejoin: [JoinOptions & { readonly token: string }, Rejoined]
   /** Fails unless `replace-mesh` is possible. `state` is the answer of the daemon; null: none runs. */
@@ -76,8 +78,10 @@ export interface Joined {
   /** The member that admitted this host. */
   readonly through: HostId
   readonly listen: readonly string[]
-  /** The host had already joined with this invite. `through` may then be the inviter. */
+  /** The host had already joined this mesh. `through` may then be the inviter. */
   readonly repeated?: true
+  /** The host did not become a member by this invite. */
+  readonly otherInvite?: true
 }
 
 export interface BackupOptions {

@@ -55,6 +55,7 @@ export function createEntrances(plane: ControlPlane, doors: Doors, cleanup: Asyn
       attachments: attaching.attachments,
       portals: devices.portals,
       departure: plane.moving.departure,
+      dialHints: () => plane.membership.hintDialler.dial(),
       unlessCloned: plane.membership.unlessCloned
     },
     cleanup

@@ -17,7 +17,14 @@ import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { markMeshSockets } from './local/bypass.ts'
 import { folderState } from './doctor/folder.ts'
-import { foundMesh, parseEndpoints, parseListen, prepareJoin, joinMesh } from './membership/founding.ts'
+import {
+  foundMesh,
+  parseEndpoints,
+  parseListen,
+  prepareJoin,
+  saveVia,
+  joinMesh
+} from './membership/founding.ts'
 import { cloneOptions, replaceIdentity } from './recovery/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -66,6 +73,7 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   init: async (dir) => foundMesh(dir, await options(founding)),
   id: prepareJoin,
   join: (dir) => options(joining).then(({ token, ...rest }) => joinMesh(dir, token, rest)),
+  via: (dir) => options(joining.pick({ via: true })).then(({ via }) => saveVia(dir, via)),
   async rejoin(dir) {
     const { token, ...rest } = await options(joining)
     await resumeGuard(dir)

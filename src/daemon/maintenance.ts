@@ -27,7 +27,7 @@ export async function startMaintenance(
 ): Promise<void> {
   const { basics } = plane
   const { host, records, settings, eventLog, log } = basics
-  const { admins, corrections } = plane.membership
+  const { admins, corrections, hintDialler } = plane.membership
   const { reconciler } = plane.runtime
   const { violins, frameContacts } = plane.status
   const { departure, adaptations } = plane.moving
@@ -38,7 +38,7 @@ export async function startMaintenance(
   await syncAfterRestore(basics)
   await publish()
   const checkMembership = await keepMembership(
-    { ...basics, admins, corrections },
+    { ...basics, admins, corrections, hintDialler },
     { publish, inTurn: (work) => plane.editing.changes.inTurn(work) },
     cleanup
   )

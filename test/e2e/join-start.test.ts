@@ -39,7 +39,7 @@ test('a mesh with another host is not given up, even if that host never started'
   const token = (await first.violin('invite', '--dir', foreign)).trim()
   for (const dir of [first.folder, idle])
     refused(await first.runViolin(['join', token, '--yes', '--dir', dir]), /a mesh with other hosts/)
-  refused(await first.runViolin(['join', token, '--yes', '--dir', foreign]), /a host of this mesh/)
+  assert.match(await first.violin('join', token, '--yes', '--dir', foreign), /has already joined/)
   await first.violin('daemon', '--stop', '--dir', foreign)
   assert.match(await first.violin('revoke', 'idle'), /^revoked idle /)
 })

@@ -49,10 +49,6 @@ test('the daemon finishes a join whose command and daemon were killed, and a rep
     /this host is worker in the private network home: 10\.84\.3\.50/
   )
   assert.match(await h2.violin('join', command[2] as string), /worker .* has already joined the mesh/)
-  refused(
-    await h2.runViolin(['network', 'join', await invite()]),
-    /already a member of a mesh, by another invite/
-  )
 })
 
 test('refuses an address that is in use, or outside the subnet', async () => {

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { isAbsence, isServing } from '#api/client.ts'
 import type { About } from '#api/results.ts'
-import type { JoinOptions, Rejoined } from '#api/tasks.ts'
+import type { Joined, JoinOptions, Rejoined } from '#api/tasks.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isNumbered } from '#core/base/name.ts'
 import { findProcess, kill, waitForExit } from '#process/process-id.ts'
@@ -49,7 +49,7 @@ export async function warnOfOtherName({ service }: Context, { name }: NewHost): 
 }
 
 /**
- * Joins the mesh of an invite unless this host has joined with it, and starts the daemon, which joins the private network.
+ * Joins the mesh of an invite unless this host is a member, and starts the daemon, which joins the private network.
  * Throws ViolinError.
  */
 export async function joinMesh(
@@ -59,19 +59,45 @@ export async function joinMesh(
 ): Promise<void> {
   await assertRoot(context)
   const joining = runDaemonTask('join', context.dir, { token, ...options })
-  const { name, repeated } = await withProgressLine('contacting members of the mesh', joining).catch(
-    (error: unknown) => {
-      if (errorData(error).code !== 'already-initialised') throw error
-      throw new ViolinError(
-        'already-initialised',
-        'this host is already a member of a mesh, by another invite',
-        'join by the name of the private network: violin network join NAME; a clone first needs `violin rejoin TOKEN --name NAME`'
-      )
-    }
-  )
-  if (repeated !== true) reportLine(`${name} joined the mesh`)
+  const joined = await withProgressLine('contacting members of the mesh', joining).catch((error: unknown) => {
+    if (errorData(error).code !== 'already-initialised') throw error
+    throw new ViolinError(
+      'already-initialised',
+      'this host is already a member of another mesh',
+      'use another folder (--dir), or `violin leave` first'
+    )
+  })
+  if (joined.repeated !== true) reportLine(`${joined.name} joined the mesh`)
+  reportOtherInvite(joined)
   await ensureDaemon(context)
+  if (joined.repeated === true) await finishJoin(context)
   await warnOfOtherName(context, options)
+}
+
+/** Reports that an invite created no host, which the operator of a clone would expect. */
+export function reportOtherInvite({ name, otherInvite }: Joined): void {
+  if (otherInvite !== true) return
+  reportLine(`${name} is already a member, and uses only the addresses of the invite`)
+  reportLine('a clone or a revoked host needs `violin rejoin TOKEN --name NAME`')
+}
+
+/** Makes a member dial addresses, and starts its daemon for that. Throws ViolinError. */
+export async function dialVia(context: Context, via: readonly string[]): Promise<void> {
+  await assertRoot(context)
+  await runDaemonTask('via', context.dir, { via })
+  await ensureDaemon(context)
+  await finishJoin(context)
+}
+
+/** Waits until the daemon has contacted the mesh, and warns of addresses that do not answer. Throws ViolinError. */
+export async function finishJoin({ service }: Context): ReturnType<Context['service']['finishJoin']> {
+  const finished = await withProgressLine('fetching the records of the mesh', service.finishJoin({}))
+  const addresses = finished.unanswered?.map((address) => address.replace(/\/p2p\/.*/, ''))
+  if (addresses !== undefined)
+    reportLine(
+      `warning: no member answers at ${addresses.join(', ')}; the daemon retries for an hour, and --via names another address`
+    )
+  return finished
 }
 
 /** Stops the daemon, and joins as a new host. After a failure the former host runs as before. Throws ViolinError. */

@@ -7,7 +7,7 @@ import { paragraph, printJson, printLine, report } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { isStoreLocked } from '#client/base/background.ts'
 import { runDaemonTask } from '#client/base/program.ts'
-import { ensureDaemon, replaceHost, startNewHost } from '../base/setup.ts'
+import { ensureDaemon, finishJoin, replaceHost, reportOtherInvite, startNewHost } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
 import {
   viaFlag,
@@ -30,7 +30,7 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
   docs: {
     brief: 'Join a mesh with an invite',
     fullDescription:
-      'If another host has the name, this host gets it with a number. Repeating the command with the same invite changes nothing. If this host is the only one of another mesh, the command offers to give that mesh up once the invite is accepted. Its VIOLINs then end, and their kept files go to the trash.'
+      'If another host has the name, this host gets it with a number. A member of the mesh only dials the addresses of the invite and of --via, even if the invite is used or has expired. If this host is the only one of another mesh, the command offers to give that mesh up once the invite is accepted. Its VIOLINs then end, and their kept files go to the trash.'
   },
   parameters: {
     flags: {
@@ -75,12 +75,12 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
       if (errorData(error).code !== 'already-initialised') throw error
       return replaceMesh(this, joinOptions, yes)
     })
+    reportOtherInvite(joined)
     await (start ? ensureDaemon(this) : startNewHost(this.dir))
     const isRunning = await isServing(this.dir)
-    const { name } = isRunning
-      ? await withProgressLine('fetching the records of the mesh', this.service.finishJoin({}))
-      : joined
-    if (json === true) return printJson({ ...joined, name })
+    const finished = isRunning ? await finishJoin(this) : joined
+    if (json === true) return printJson({ ...joined, ...finished })
+    const { name } = finished
     printLine(`${name} (${joined.id}) ${joined.repeated === true ? 'has already joined' : 'joined'} the mesh`)
     const next = process.stdout.isTTY ? `${typedCommand(this.dir)} daemon --detach` : 'violin daemon'
     if (!isRunning) printLine(`next: run \`${next}\``)

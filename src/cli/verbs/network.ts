@@ -9,7 +9,7 @@ import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
 import { describePath } from '../base/path.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { assertRoot, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
+import { assertRoot, dialVia, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
 import {
@@ -138,7 +138,7 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
   },
   parameters: {
     flags: {
-      via: listFlag('ADDRESS', 'With an invite: address of a member to ask before those of the invite'),
+      via: listFlag('ADDRESS', 'Address of a member, if the known ones or those of the invite do not answer'),
       ip: textFlag(
         'ADDRESS',
         'IPv4 address of this host in the private network (default: the next free one)'
@@ -164,7 +164,10 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
       ...(isInvite ? {} : { name: what })
     }
     if (isInvite) await joinMesh(this, await readToken(what), { via, network: request, ...nameOf(flags) })
-    else await warnOfOtherName(this, flags)
+    else {
+      if (via.length > 0) await dialVia(this, via)
+      await warnOfOtherName(this, flags)
+    }
     const joining = this.service.joinNetwork(request)
     await showProgress(joining, flags.json === true, 'looking for the private network')
   }

@@ -17,6 +17,7 @@ import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from 
 import { parseJson } from '#core/base/json.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
+import { dialHintsName } from './dial-hints-file.ts'
 import { pendingJoinsName } from './pending-joins-file.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
@@ -413,6 +414,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'images',
     reserveFolderName,
     eventsFolderName,
+    dialHintsName,
     pendingJoinsName,
     settingsCopyName
   ])

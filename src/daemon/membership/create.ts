@@ -6,6 +6,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import { Admins } from './admins.ts'
 import { CloneCheck } from './clone-check.ts'
 import { Corrections, watchDuplicateIdentity } from './duplicate-identity.ts'
+import { HintDialler } from './hint-dialler.ts'
 import { Invites } from './invites.ts'
 import { JoinServer } from './join-server.ts'
 import { JoinTimes } from './join-times.ts'
@@ -20,6 +21,7 @@ type Needs = HostParts<'dir' | 'host' | 'records' | 'store' | 'mesh' | 'peers' |
 export interface Membership {
   readonly admins: Admins
   readonly admittedHosts: AdmittedHosts
+  readonly hintDialler: HintDialler
   readonly invites: Invites
   readonly joinTimes: JoinTimes
   readonly revocations: Revocations
@@ -43,6 +45,7 @@ export function createMembership(needs: Needs): Membership {
   return {
     admins,
     admittedHosts,
+    hintDialler: new HintDialler(needs),
     joinTimes,
     corrections,
     invites,
@@ -65,11 +68,13 @@ export function createMembership(needs: Needs): Membership {
  * minute.
  */
 export async function keepMembership(
-  needs: Needs & Pick<Membership, 'admins' | 'corrections'>,
+  needs: Needs & Pick<Membership, 'admins' | 'corrections' | 'hintDialler'>,
   { publish, inTurn }: { readonly publish: () => Promise<boolean> } & Pick<RecordRenewalParts, 'inTurn'>,
   cleanup: AsyncDisposableStack
 ): Promise<() => void> {
-  const { host, records, mesh, eventLog, log, admins, corrections } = needs
+  const { host, records, mesh, eventLog, log, admins, corrections, hintDialler } = needs
+  cleanup.defer(() => hintDialler.close())
+  void hintDialler.dial()
   const renewal = new Renewal({ ...needs, inTurn, onMembershipChanged: publish })
   const onMembershipChanged = (): Promise<unknown> => publish().then(() => renewal.records.renewViolins())
   renewal.watchAdmins()

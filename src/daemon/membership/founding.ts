@@ -17,6 +17,7 @@ import { clockToleranceMs } from '#core/records/set.ts'
 import { parseAddress } from '#mesh/addresses.ts'
 import { never } from '#core/admission/never.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
+import { saveDialHints } from '../local/dial-hints-file.ts'
 import {
   assertNotInitialised,
   dropJoinKey,
@@ -82,14 +83,17 @@ export async function prepareJoin(dir: string): Promise<{ readonly id: HostId }>
 }
 
 /**
- * Joins the mesh of a token through any member at its addresses. A host that has joined with this token keeps its identity.
- * Throws ViolinError with the reason.
+ * Joins the mesh of a token through any member at its addresses. A member of that mesh keeps its identity, and only
+ * stores the addresses for its daemon. Throws ViolinError with the reason.
  */
 export async function joinMesh(dir: string, text: string, options: JoinOptions): Promise<Joined> {
   const token = parseToken(text.trim(), crypto, publicKeyOfSeed)
   if (token instanceof ViolinError) throw token
   const former = await formerJoin(dir, token)
-  if (former !== null) return withFreePort(dir, former, options)
+  if (former !== null) {
+    await saveDialHints(dir, { via: parseEndpoints(options.via), ofInvite: token.addresses })
+    return withFreePort(dir, former, options)
+  }
   try {
     return await createMember(dir, token, text.trim(), options)
   } catch (error: unknown) {
@@ -98,6 +102,13 @@ export async function joinMesh(dir: string, text: string, options: JoinOptions):
     if (other === null) throw error
     return other
   }
+}
+
+/** Stores addresses for the daemon of a member to dial. Throws ViolinError `not-initialised`, `usage`. */
+export async function saveVia(dir: string, via: readonly string[] = []): Promise<object> {
+  await loadIdentity(dir)
+  await saveDialHints(dir, { via: parseEndpoints(via), ofInvite: [] })
+  return {}
 }
 
 /** Throws ViolinError `token-expired`. */
@@ -147,14 +158,15 @@ async function createMember(dir: string, token: Token, text: string, options: Jo
   return { id: hostIdOf(chain.subject), name, mesh: token.root, through, listen }
 }
 
-/** Returns the result of an earlier join with this invite; null: the folder has no such host. */
+/** Returns the result of an earlier join of the invite's mesh; null: the folder has no such host. */
 async function formerJoin(dir: string, token: Token): Promise<Joined | null> {
   const identity = await loadIdentity(dir).catch(() => null)
-  if (identity === null || slotOf(identity.chain)?.token !== token.invite.subject) return null
+  if (identity === null || identity.mesh !== token.root) return null
   const { id, name, mesh, listen, chain } = identity
   const link = chain.path.at(-1)
   const through = hostIdOf(link?.kind === 'joined' ? link.witness : token.invite.issuer)
-  return { id, name, mesh, through, listen, repeated: true }
+  const isOther = slotOf(chain)?.token !== token.invite.subject
+  return { id, name, mesh, through, listen, repeated: true, ...(isOther && { otherInvite: true }) }
 }
 
 /** With `anyPort`, moves a host that has already joined to another port if its own is taken. */

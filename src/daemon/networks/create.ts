@@ -35,6 +35,8 @@ interface Needs
   readonly portals: NetworksParts['portals']
   readonly departure: RenameParts['departure']
   readonly unlessCloned: (change: AsyncIterable<Progress>) => AsyncGenerator<Progress, void, void>
+  /** Dials the addresses that a command has stored; returns them if no member answers. */
+  readonly dialHints: () => Promise<readonly string[]>
 }
 
 type ChangeMethod =
@@ -90,7 +92,10 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
   const api: HostNetworks['api'] = {
     createNetwork: (request) => networks.create(request),
     joinNetwork: (request) => pendingJoins.join(request),
-    finishJoin: () => finishJoin({ ...needs, ownName }),
+    async finishJoin() {
+      const unanswered = await needs.dialHints()
+      return { ...(await finishJoin({ ...needs, ownName })), ...(unanswered.length > 0 && { unanswered }) }
+    },
     leaveNetwork: ({ name }) => unlessCloned(pendingJoins.leave(name)),
     enableNetworkIpv6: ({ name }) => networks.enableIpv6(name),
     rename: ({ name }) => unlessCloned(ownName.rename(name)),

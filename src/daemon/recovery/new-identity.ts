@@ -12,6 +12,7 @@ import { renameDurably } from '#process/durable.ts'
 import { waitForExit } from '#process/process-id.ts'
 import { openOrRepair } from '#store/level.ts'
 import { eventsFolderName, loadIdentity } from '../local/identity.ts'
+import { dialHintsName } from '../local/dial-hints-file.ts'
 import { pendingJoinsName } from '../local/pending-joins-file.ts'
 import { readJail } from '../slices/start.ts'
 import { joinMesh, nameOf } from '../membership/founding.ts'
@@ -26,6 +27,7 @@ const formerState = [
   'shared-notes',
   'snapshots',
   eventsFolderName,
+  dialHintsName,
   pendingJoinsName
 ]
 

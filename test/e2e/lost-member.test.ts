@@ -1,0 +1,53 @@
+/** A member finds its mesh again after the only host that it can dial has got another address. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import type { LabHost } from '#lab/host.ts'
+import { emptyHosts } from './joining.ts'
+import { succeeded, until } from './world.ts'
+
+const lab = await emptyHosts(2)
+after(() => lab[Symbol.asyncDispose]())
+const [server, member] = lab.hosts as [LabHost, LabHost]
+
+const invite = async (): Promise<string> => ((await server.json('invite')) as { token: string }).token
+const notices = async (...command: readonly string[]): Promise<string> =>
+  succeeded(await member.runViolin(command)).stderr
+
+async function moveServer(port: number): Promise<void> {
+  await server.violin('daemon', '--stop')
+  await server.violin('daemon', '--detach', '--listen', `0.0.0.0:${port}`)
+}
+
+async function isConnectedTo(port: number): Promise<boolean> {
+  const { stdout } = succeeded(await member.run(['ss', '-Htn', 'state', 'established', `dport = :${port}`]))
+  return stdout.trim() !== ''
+}
+
+for (const host of lab.hosts) host.presetSettings({ mdns: false })
+await server.violin('network', 'create', 'home', '--name', 'server')
+const usedInvite = await invite()
+// As behind a NAT, the server cannot dial the member.
+await member.violin('join', usedInvite, '--name', 'member', '--listen', '127.0.0.1:4700')
+await member.violin('network', 'join', usedInvite)
+
+test('a used invite warns if nobody answers, and connects with --via', async () => {
+  await moveServer(5001)
+  assert.match(await notices('network', 'join', usedInvite), /warning: no member answers at .*4780/)
+  const via = `${server.address}:5001`
+  assert.doesNotMatch(await notices('network', 'join', usedInvite, '--via', via), /no member answers/)
+  assert.ok(await isConnectedTo(5001))
+})
+
+test('--via needs no invite', async () => {
+  await moveServer(5002)
+  await member.violin('network', 'join', 'home', '--via', `${server.address}:5002`)
+  assert.ok(await isConnectedTo(5002))
+})
+
+test('a daemon that starts later dials the addresses of a new invite', async () => {
+  await member.violin('daemon', '--stop')
+  await moveServer(5003)
+  assert.match(await notices('join', await invite()), /already a member.*violin rejoin/s)
+  await member.violin('daemon', '--detach')
+  await until('a connection to the server', () => isConnectedTo(5003), Boolean)
+})
