@@ -33,7 +33,7 @@ export interface Bounds {
    * connection is closed by mistake less than once a day.
    */
   readonly pingTimeoutMs: number
-  /** Interval at which a host with few connections dials a random peer that is not connected. This never stops. */
+  /** Interval at which a host with few connections dials one more peer, and a host with none dials all. This never stops. */
   readonly redialIntervalMs: number
   /** Delay before a lost peer is dialled again; doubles each time. */
   readonly minRedialDelayMs: number
@@ -182,6 +182,10 @@ export const fastRedialTimeoutMs = 5_000
 export const maxFastRedials = 64
 /** Maximum disconnected peers whose last contact is remembered. */
 export const maxFormerPeers: number = 16 * 1024
+/** Delay from the start to the first round of dials; doubles up to `redialIntervalMs`. */
+export const firstRoundDelayMs = 2_000
+/** Maximum peers that a host without a connection dials in one round. Each address costs a socket. */
+export const maxDialsWhileAlone = 64
 /** Known peers that are dialled in parallel at the start. */
 export const maxInitialDials = 8
 /** Maximum peers discovered by mDNS that wait to be dialled; any machine on the LAN can announce itself. */

@@ -51,7 +51,7 @@ export interface MeshOptions {
   readonly refusalReason?: (peer: HostId, presented: Uint8Array) => Uint8Array | null
   /** Called with the reason when a peer refuses this host's membership. */
   readonly onRefused?: (reason: Uint8Array, peer: HostId) => void
-  /** Returns known peers. All are dialled at the start, then one at a time while there are too few connections. */
+  /** Returns known peers. All are dialled at the start and without a connection, and one at a time with too few. */
   readonly knownPeers: () => readonly { readonly id: HostId; readonly addresses: readonly string[] }[]
   readonly mdns: boolean
   /** Returns how to reach an address through a proxy; null: it has none. Default: none has. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import type { PeerId, PeerStore } from '@libp2p/interface'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -32,6 +32,37 @@ function redialOver(
   )
 }
 
+/** Advances the mocked timers, and lets promises settle each second. */
+async function pass(t: TestContext, ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += 1_000) {
+    t.mock.timers.tick(1_000)
+    await new Promise(setImmediate)
+  }
+}
+
+test('dials all of fifty members in every 15 s while it has no connection, and then only one', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
+  const peers = Array.from({ length: 49 }, (_, i) => ({ id: `p${i}` as HostId, addresses: [`/p${i}`] }))
+  const dialled: unknown[] = []
+  let connections = 0
+  const timeOut: RedialOptions['dial'] = ([address]) => {
+    dialled.push(address)
+    return new Promise((_resolve, reject) => setTimeout(() => reject(new Error('no answer')), 10_000))
+  }
+  const redial = redialOver(timeOut, new AbortController(), {
+    knownPeers: () => peers,
+    connections: () => connections
+  })
+  t.after(() => redial.stop())
+  const dialsIn = (ms: number): Promise<unknown[]> => pass(t, ms).then(() => dialled.splice(0))
+  assert.equal(new Set(await dialsIn(3_000)).size, 49)
+  await dialsIn(120_000)
+  const round = await dialsIn(15_000)
+  assert.deepEqual([round.length, new Set(round).size], [49, 49])
+  connections = 1
+  assert.equal((await dialsIn(15_000)).length, 1)
+})
+
 test('dials a peer that refuses only once, however often it announces itself', async () => {
   const dialled: string[] = []
   const closing = new AbortController()
@@ -54,8 +85,8 @@ test('dials a peer that refuses only once, however often it announces itself', a
   }
 })
 
-test('dials each relayed peer once before it dials any again', (t) => {
-  t.mock.timers.enable({ apis: ['setInterval'] })
+test('dials each relayed peer once before it dials any again', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
   const peers = Array.from({ length: 10 }, (_, i) => ({ id: `p${i}` as HostId, addresses: [`/p${i}`] }))
   const dialled: string[] = []
   const redial = redialOver(
@@ -68,9 +99,9 @@ test('dials each relayed peer once before it dials any again', (t) => {
       relayed: () => true
     }
   )
-  t.mock.timers.tick(20 * defaultBounds.redialIntervalMs)
+  await pass(t, 20 * defaultBounds.redialIntervalMs)
   redial.stop()
-  assert.deepEqual([new Set(dialled.slice(0, 10)).size, new Set(dialled.slice(10)).size], [10, 10])
+  assert.deepEqual([new Set(dialled.slice(0, 10)).size, new Set(dialled.slice(10, 20)).size], [10, 10])
 })
 
 test('aborts a dial that is under way when it stops', async () => {

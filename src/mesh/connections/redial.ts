@@ -1,7 +1,7 @@
 /**
  * Dials peers automatically. At the start it dials known peers, then the unconnected ones in turn, one every 15 s, until
- * there are enough connections. It redials a lost peer repeatedly for two minutes. Peers discovered by mDNS are
- * dialled one at a time.
+ * there are enough connections. Without any connection it dials all of them in each round, with back-off. It redials a
+ * lost peer repeatedly for two minutes. Peers discovered by mDNS are dialled one at a time.
  */
 import { performance } from 'node:perf_hooks'
 import { asError, ViolinError } from '#core/base/errors.ts'
@@ -9,6 +9,8 @@ import { answerTimeout } from '../limits/answer-timeout.ts'
 import {
   refusedRedialMs,
   fastRedialTimeoutMs,
+  firstRoundDelayMs,
+  maxDialsWhileAlone,
   maxInitialDials,
   maxDiscovered,
   maxFastRedials,
@@ -55,20 +57,21 @@ export class Redial {
   readonly #options: RedialOptions
   /** Aborted when this host stops dialling or closes. */
   readonly #signal: AbortSignal
-  readonly #timer: NodeJS.Timeout
+  #timer: NodeJS.Timeout | undefined
   readonly #discovered = new Map<HostId, KnownPeer>()
   readonly #lost = new Map<HostId, LostPeer>()
   /** Time at which each peer refused this host or was refused. The oldest entries are dropped. */
   readonly #refusedAt = new Map<HostId, number>()
-  /** Peers that were dialled in this round. Without rounds, chance would delay some peers for minutes. */
-  readonly #hadTurn = new Set<HostId>()
+  /** Peers that rounds have dialled, the most recent last. Without turns, chance would delay some peers for minutes. */
+  #hadTurn: readonly HostId[] = []
+  readonly #underWay = new Set<HostId>()
   readonly #stopped = new AbortController()
   #isDialling = false
 
   constructor(options: RedialOptions, closing: AbortSignal) {
     this.#options = options
     this.#signal = AbortSignal.any([closing, this.#stopped.signal])
-    this.#timer = setInterval(() => void this.#dialNextMissing(), options.bounds.redialIntervalMs)
+    this.#scheduleRound(firstRoundDelayMs)
     void this.#dialInitially()
   }
 
@@ -76,7 +79,7 @@ export class Redial {
   discovered(peer: KnownPeer): void {
     if (this.#signal.aborted || this.#isDirect(peer.id) || this.#discovered.size >= maxDiscovered) return
     // Peers repeat their announcements.
-    if (performance.now() - (this.#refusedAt.get(peer.id) ?? -Infinity) < refusedRedialMs) return
+    if (this.#hasRefused(peer.id)) return
     this.#discovered.set(peer.id, peer)
     void this.#dialDiscovered()
   }
@@ -104,7 +107,7 @@ export class Redial {
   /** Dials no peer any more, and aborts dials that are under way. */
   stop(): void {
     this.#stopped.abort()
-    clearInterval(this.#timer)
+    clearTimeout(this.#timer)
     for (const peer of this.#lost.keys()) this.forget(peer)
   }
 
@@ -139,21 +142,40 @@ export class Redial {
     const next = async (): Promise<void> => {
       for (let peer = missing.pop(); peer !== undefined; peer = missing.pop()) {
         if (this.#hasEnough()) return
-        await this.#dial(peer)
+        if (!this.#underWay.has(peer.id)) await this.#dial(peer)
       }
     }
     await Promise.all(Array.from({ length: maxInitialDials }, next))
   }
 
-  async #dialNextMissing(): Promise<void> {
+  /** Runs rounds at intervals that double up to the regular one. */
+  #scheduleRound(wantedMs: number): void {
+    const delayMs = Math.min(wantedMs, this.#options.bounds.redialIntervalMs)
+    this.#timer = setTimeout(() => {
+      this.#scheduleRound(2 * delayMs)
+      for (const peer of this.#takeTurns()) void this.#dial(peer)
+    }, delayMs)
+  }
+
+  /** Returns the peers of a round: those that have waited longest. */
+  #takeTurns(): readonly KnownPeer[] {
     const missing = this.#missing()
     // Even with enough connections, keep dialling relayed peers: a direct connection is better than a relayed one.
     const candidates = this.#hasEnough() ? missing.filter(({ id }) => this.#options.relayed(id)) : missing
-    if (candidates.every(({ id }) => this.#hadTurn.has(id))) this.#hadTurn.clear()
-    const peer = shuffled(candidates).find(({ id }) => !this.#hadTurn.has(id))
-    if (peer === undefined) return
-    this.#hadTurn.add(peer.id)
-    await this.#dial(peer)
+    const places = new Map(this.#hadTurn.map((id, place) => [id, place]))
+    const queue = shuffled(candidates).toSorted((a, b) => (places.get(a.id) ?? -1) - (places.get(b.id) ?? -1))
+    const due = queue
+      .filter(({ id }) => !this.#underWay.has(id))
+      // A host that all members refuse must not cost each of them a handshake in every round.
+      .filter(({ id }, place) => place === 0 || !this.#hasRefused(id))
+      .slice(0, this.#options.connections() === 0 ? maxDialsWhileAlone : 1)
+    const waiting = queue.filter((peer) => places.has(peer.id) && !due.includes(peer))
+    this.#hadTurn = [...waiting, ...due].map(({ id }) => id)
+    return due
+  }
+
+  #hasRefused(peer: HostId): boolean {
+    return performance.now() - (this.#refusedAt.get(peer) ?? -Infinity) < refusedRedialMs
   }
 
   async #dialDiscovered(): Promise<void> {
@@ -188,6 +210,7 @@ export class Redial {
   ): Promise<boolean> {
     if (this.#signal.aborted) return false
     const signal = AbortSignal.any([this.#signal, answerTimeout(timeoutMs * this.#options.slowdown())])
+    this.#underWay.add(id)
     try {
       await dial(id, withPeer(id, addresses), signal)
     } catch (error: unknown) {
@@ -195,6 +218,8 @@ export class Redial {
       if (!(error instanceof ViolinError && error.code === 'not-a-member')) return true
       this.#recordRefusal(id)
       return false
+    } finally {
+      this.#underWay.delete(id)
     }
     return true
   }
