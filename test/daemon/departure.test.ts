@@ -6,6 +6,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { Progress } from '#api/results.ts'
 import { SentFiles } from '#daemon/files/sent-files.ts'
+import { joinMesh } from '#daemon/membership/founding.ts'
 import { Departure } from '#daemon/moves/departure.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
@@ -184,4 +185,33 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
       assert.equal(await nextAfter(100_000, false, send), `net/stuck: sent ${mib} MiB`)
   assert.equal(await nextAfter(120_000, false, begin()), 'net/stuck did not move: stopped')
   assert.equal(await nextAfter(0, false), 'giving up the files of net/stuck')
+})
+
+test('the use of an ephemeral invite stays free after the record of the departure has expired', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const [server] = (await meshOf(['server'], stack)) as [TestHost]
+  const { token } = await server.invites.create({
+    expiresMs: 3600_000,
+    uses: 1,
+    role: 'member',
+    ephemeralMs: 30_000
+  })
+  const join = (name: string): Promise<unknown> =>
+    joinMesh(`${server.dir}-${name}`, token, { name, listen: ['/ip4/127.0.0.1/tcp/0'] })
+  await join('first')
+  const first = stack.adopt(await startHost(`${server.dir}-first`), (host) => host.close())
+  await leaveMesh(first)
+  // Anti-entropy omits records that expire so soon, and gossip may not have started yet.
+  await server.records.add(first.records.membership.hostRecords().map(({ bytes }) => bytes))
+  assert.equal(server.peers.stateOf(first.mesh.self), 'left')
+  const later = server.records.now + 120_000
+  t.mock.getter(server.records, 'now', () => later)
+  await publishHostRecord(server.host, server.records, {
+    addresses: server.mesh.addresses(),
+    draining: true,
+    left: false
+  })
+  assert.ok(!server.records.view.members.has(first.mesh.self))
+  await join('second')
+  await assert.rejects(join('third'), /used up/)
 })

@@ -1,6 +1,5 @@
 /** Answers the join protocol: invites, renewals, promotions, and appeals against a revocation. */
 import { type Chain, inviteOf, isInvalidChain, slotOf, verifyChain } from '#core/admission/chain.ts'
-import { releasesSlot } from '#core/admission/ephemeral.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { answerJoinRequest, encodeJoinAnswer, type JoinAnswer, maxJoinBytes } from '#core/admission/join.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
@@ -37,6 +36,9 @@ export class JoinServer {
   constructor(parts: JoinServerParts) {
     this.#parts = parts
     this.#confirmation = new JoinConfirmation(parts)
+    parts.records.onChange((changed) => {
+      for (const record of changed) if (record.kind === 'host') this.#grants.releaseIfLeft(record)
+    })
     const limits = { allowStrangers: true, maxRequestBytes: Math.max(maxJoinBytes, maxAppealBytes) }
     parts.mesh.serve('join', limits, async (body, from, signal) =>
       encodeJoinAnswer(await this.#answer(body, from, signal))
@@ -82,13 +84,7 @@ export class JoinServer {
         const claim = slotOf(chain)
         return claim?.token === token ? [[claim.slot, chain.subject] as const] : []
       })
-    const released = [...records.view.members.values()].flatMap(({ record: { chain }, body, key }) => {
-      const claim = releasesSlot(chain, body) ? slotOf(chain as Chain) : null
-      return claim?.token === token ? [[claim.slot, key] as const] : []
-    })
-    const granted = [...this.#grants.slots(token, records.now)].filter(
-      ([, host]) => !released.some(([, key]) => key === host)
-    )
+    const granted = this.#grants.slots(token, records.now)
     return new Map([...absent, ...granted, ...records.set.usedSlots(token)])
   }
 

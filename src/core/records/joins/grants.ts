@@ -1,6 +1,6 @@
 /** Reserves the slots and names that a member has granted, until the records of the new hosts show them. */
 import { type Chain, slotOf } from '../../admission/chain.ts'
-import { isEphemeral } from '../../admission/ephemeral.ts'
+import { isEphemeral, releasesSlot } from '../../admission/ephemeral.ts'
 import type { PublicKey, WallTime } from '../../base/ids.ts'
 import type { HostRecord } from '../record.ts'
 import type { RecordSet } from '../set.ts'
@@ -20,6 +20,11 @@ export class JoinGrants {
 
   add(chain: Chain, name: string | null, now: WallTime): void {
     this.#grants.set(chain.subject, { chain, name, until: now + reservationMs })
+  }
+
+  /** Ends the grant of an ephemeral host that has left. Its record expires long before the reservation. */
+  releaseIfLeft({ author, chain, body }: HostRecord): void {
+    if (releasesSlot(chain, body)) this.#grants.delete(author)
   }
 
   /** Returns the chain that was granted to a host; null: none. */
