@@ -51,6 +51,8 @@ export interface MeshOptions {
   readonly refusalReason?: (peer: HostId, presented: Uint8Array) => Uint8Array | null
   /** Called with the reason when a peer refuses this host's membership. */
   readonly onRefused?: (reason: Uint8Array, peer: HostId) => void
+  /** Returns whether a peer has left the mesh. Its addresses are not dialled. */
+  readonly hasLeft?: (peer: HostId) => boolean
   /** Returns known peers. All are dialled at the start and without a connection, and one at a time with too few. */
   readonly knownPeers: () => readonly { readonly id: HostId; readonly addresses: readonly string[] }[]
   readonly mdns: boolean

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { setMaxListeners } from 'node:events'
 import { asError, ViolinError } from '#core/base/errors.ts'
 import { hangUpMs, maxFormerPeers, maxStreams, defaultBounds } from './bounds.ts'
-import { dialableAddresses, withoutPeer, withPeer } from './addresses.ts'
+import { dialableAddresses, peerOfAddress, withoutPeer, withPeer } from './addresses.ts'
 import { Dht } from './dht.ts'
 import { dialInParallel } from './connections/dial.ts'
 import { streamDuplex } from './streams/duplex.ts'
@@ -214,25 +214,22 @@ class Libp2pMesh implements Mesh {
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId> {
-    const both = AbortSignal.any([signal, this.#closing.signal])
-    const connection = await dialInParallel(this.#node, addresses, both, this.#slowdown()).catch(
-      (error: unknown) => {
-        signal.throwIfAborted()
-        for (const address of addresses) {
-          const mismatch = this.#privateNetwork.takeMismatch(address)
-          if (mismatch !== null) throw mismatchError(address, mismatch)
-        }
-        const message = `no answer at ${addresses.join(', ') || 'no address'}`
-        throw new ViolinError(
-          'nobody-reachable',
-          message,
-          'check that the daemon runs there and that no firewall blocks the port',
-          {
-            cause: error
-          }
-        )
+    const connection = await this.#open(addresses, signal).catch((error: unknown) => {
+      signal.throwIfAborted()
+      for (const address of addresses) {
+        const mismatch = this.#privateNetwork.takeMismatch(address)
+        if (mismatch !== null) throw mismatchError(address, mismatch)
       }
-    )
+      const message = `no answer at ${addresses.join(', ') || 'no address'}`
+      throw new ViolinError(
+        'nobody-reachable',
+        message,
+        'check that the daemon runs there and that no firewall blocks the port',
+        {
+          cause: error
+        }
+      )
+    })
     await this.membership.verify(connection)
     return hostIdOfPeer(connection.remotePeer)
   }
@@ -257,9 +254,18 @@ class Libp2pMesh implements Mesh {
   async connectionFor(peer: HostId, signal: AbortSignal): Promise<Connection> {
     const existing = newestConnection(this.#node.getConnections(peerIdOf(peer)))
     if (existing !== undefined) return existing
+    return this.#open(await this.addressesOf(peer), signal)
+  }
+
+  /** Opens a direct connection. Skips hosts that have left, whose addresses may belong to strangers by now. */
+  #open(addresses: readonly string[], signal: AbortSignal): Promise<Connection> {
+    const wanted = addresses.filter((address) => {
+      const peer = peerOfAddress(address) as HostId | null
+      return peer === null || this.#options.hasLeft?.(peer) !== true
+    })
     return dialInParallel(
       this.#node,
-      await this.addressesOf(peer),
+      wanted,
       AbortSignal.any([signal, this.#closing.signal]),
       this.#slowdown()
     )

@@ -1,5 +1,7 @@
 /** What happens to the VIOLINs of a host that leaves, on hosts that were away. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
@@ -9,8 +11,10 @@ import { SentFiles } from '#daemon/files/sent-files.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
 import { Departure } from '#daemon/moves/departure.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
+import { withLastGood } from '#daemon/peers/known-peers.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import { hosts } from '#daemon/status/host-rows.ts'
+import { openStore } from '#store/level.ts'
 import { collect, unpinned, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
 function departureOf(host: TestHost): Departure {
@@ -214,4 +218,28 @@ test('the use of an ephemeral invite stays free after the record of the departur
   assert.ok(!server.records.view.members.has(first.mesh.self))
   await join('second')
   await assert.rejects(join('third'), /used up/)
+})
+
+test('a host that has left is not dialled, and its addresses are forgotten', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [, leaving, stays] = (await meshOf(['princeton', 'purdue', 'chicago'], stack)) as [
+    TestHost,
+    TestHost,
+    TestHost
+  ]
+  const { self } = leaving.mesh
+  const port = Number(leaving.mesh.addresses()[0]?.split('/')[4])
+  await leaveMesh(leaving)
+  await until([stays], () => stays.peers.stateOf(self) === 'left' && !stays.mesh.isMember(self))
+  let dials = 0
+  await using successor = createServer((socket) => {
+    dials++
+    socket.destroy()
+  })
+  await once(successor.listen(port, '127.0.0.1'), 'listening')
+  await assert.rejects(stays.peers.connect(self))
+  assert.equal(dials, 0)
+  await stays.close()
+  const store = stack.adopt(await openStore(`${stays.dir}/store`), (one) => one.close())
+  assert.deepEqual(withLastGood(store, self, []), [])
 })

@@ -38,7 +38,7 @@ export function knownPeers(
   const addressesByPeer = new Map<HostId, Set<string>>()
   const { members } = records.view
   const add = (id: HostId, addresses: readonly string[]): void => {
-    if (members.get(id)?.body.left ?? records.membership.hasDeparted(id)) return
+    if (records.membership.hasLeft(id)) return
     const all = addressesByPeer.get(id) ?? new Set<string>()
     for (const address of addresses) all.add(address.includes('/p2p/') ? address : `${address}/p2p/${id}`)
     addressesByPeer.set(id, all)
@@ -74,9 +74,11 @@ export async function storeAddresses(
   if (parsed.success && parsed.data.length > 0) await peersIn(store).set(peer, parsed.data, { sync: false })
 }
 
-/** Forgets the addresses of hosts that have left. */
-export function dropAddresses(store: Store, peers: readonly HostId[]): Promise<void> {
-  return store.write(peers.map((key) => peersIn(store).change(key, undefined)))
+/** Forgets the addresses of hosts that have left. They would be dialled again when the last records are gone. */
+export async function dropAddressesOfLeft(store: Store, records: Records): Promise<void> {
+  const table = peersIn(store)
+  const left = [...table.all()].filter(([id]) => records.membership.hasLeft(id))
+  if (left.length > 0) await store.write(left.map(([id]) => table.change(id, undefined)))
 }
 
 function lastGoodAddress(store: Store, peer: HostId): readonly string[] {

@@ -15,7 +15,7 @@ import { isRevoking } from '#core/records/revocation/revocations.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { type Host, localMembership } from './host.ts'
 import type { Records } from '../records/records.ts'
-import { dropAddresses, storeAddresses, withLastGood } from './known-peers.ts'
+import { dropAddressesOfLeft, storeAddresses, withLastGood } from './known-peers.ts'
 import { Coordinates } from './coordinates.ts'
 import { LivenessMonitor } from './liveness.ts'
 
@@ -79,12 +79,11 @@ export class Peers {
         this.#disconnectNonMembers()
       }
       for (const { body } of hosts) this.#connectInSmallMesh(body.host)
-      const departed = hosts
-        .map(({ body }) => body.host)
-        .filter((id) => options.records.membership.hasDeparted(id))
-      // After a failure, the addresses only cause needless dials.
-      if (departed.length > 0) dropAddresses(options.store, departed).catch(() => undefined)
+      // The expiry of an ephemeral host is reported without a record.
+      if (changed.length === 0 || hosts.some(({ body }) => options.records.membership.hasLeft(body.host)))
+        this.#dropAddressesOfLeft()
     })
+    this.#dropAddressesOfLeft()
   }
 
   close(): void {
@@ -274,6 +273,11 @@ export class Peers {
     this.#formerNames.set(host, name)
     const [oldest] = this.#formerNames.keys()
     if (this.#formerNames.size > maxFormerNames && oldest !== undefined) this.#formerNames.delete(oldest)
+  }
+
+  #dropAddressesOfLeft(): void {
+    // After a failure, the addresses only cause needless dials.
+    dropAddressesOfLeft(this.#options.store, this.#options.records).catch(() => undefined)
   }
 
   async #saveAddresses(peer: HostId, dialled: readonly string[]): Promise<void> {

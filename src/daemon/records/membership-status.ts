@@ -76,11 +76,20 @@ export class MembershipStatus {
     return this.#options.isConnected(host)
   }
 
+  /** Returns whether a host has left, by a command or by its absence. An expired record counts while it is kept. */
+  hasLeft(host: HostId): boolean {
+    return this.#lastRecordOf(host)?.body.left === true || this.hasDeparted(host)
+  }
+
+  #lastRecordOf(host: HostId): HostRecord | null {
+    const key = publicKeyOf(host)
+    return key === null ? null : (this.#set.get('host', key, '') ?? this.#options.former.hostOf(key))
+  }
+
   /** Returns whether a host is ephemeral, and has been absent for so long that it has left. */
   hasDeparted(host: HostId): boolean {
-    const { former, now, isConnected, isCaughtUp } = this.#options
-    const key = publicKeyOf(host)
-    const record = key === null ? null : (this.#set.get('host', key, '') ?? former.hostOf(key))
+    const { now, isConnected, isCaughtUp } = this.#options
+    const record = this.#lastRecordOf(host)
     if (record === null || record.endsAt > now()) return false
     return isEphemeral(record.chain) && !isConnected(host) && isCaughtUp()
   }

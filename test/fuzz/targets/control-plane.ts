@@ -658,7 +658,7 @@ const ownerRequests: Target = {
 const noRecords = {
   set: mesh,
   view: { members: new Map(), violins: new Map(), revoked: new Map() },
-  membership: { hasDeparted: () => false, revokedAmong: () => new Set() }
+  membership: { hasLeft: () => false, revokedAmong: () => new Set() }
 } as unknown as Records
 
 const self = { identity: { id: ids[0] as HostId }, addresses: [] } as unknown as Host
