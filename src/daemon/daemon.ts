@@ -56,6 +56,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
       listen,
       announce: announce.length > 0 ? announce : identity.announce,
       mdns: open.settings.mdns,
+      dialsPrivate: () => open.settings.dialPrivate,
       relays,
       forwarded: () => mappings.addresses
     }),

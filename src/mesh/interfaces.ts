@@ -5,6 +5,8 @@ import {
   type DefaultRoute,
   findBackupUplinks,
   findDefaultRoute,
+  hasSpecificRoute,
+  isOnLink,
   type LocalAddress,
   rankAddresses
 } from '#core/admission/local-addresses.ts'
@@ -27,6 +29,12 @@ export function defaultRoute(addresses: readonly LocalAddress[] = localAddresses
 /** Returns the names of the interfaces that can replace that of the default route. */
 export function backupUplinks(): string[] {
   return findBackupUplinks(readStart('/proc/net/route'), isDoorInterface)
+}
+
+/** Returns whether only the default route leads to an IP address. */
+export function needsDefaultRoute(ip: string): boolean {
+  if (isOnLink(ip, localAddresses())) return false
+  return !hasSpecificRoute(ip, readStart('/proc/net/route'), readStart('/proc/net/ipv6_route'))
 }
 
 /** Leaves out the interfaces that VIOLIN created: through these, a host would be reached by its own tunnels. */

@@ -32,7 +32,7 @@ await member.violin('network', 'join', usedInvite)
 
 test('a used invite warns if nobody answers, and connects with --via', async () => {
   await moveServer(5001)
-  assert.match(await notices('network', 'join', usedInvite), /warning: no member answers at .*4780/)
+  assert.match(await notices('join', usedInvite), /warning: no member answers at .*4780/)
   const via = `${server.address}:5001`
   assert.doesNotMatch(await notices('network', 'join', usedInvite, '--via', via), /no member answers/)
   assert.ok(await isConnectedTo(5001))
@@ -51,3 +51,25 @@ test('a daemon that starts later dials the addresses of a new invite', async () 
   await member.violin('daemon', '--detach')
   await until('a connection to the server', () => isConnectedTo(5003), Boolean)
 })
+
+for (const [ip, own] of [
+  ['192.168.77.1', '192.168.76.1/24'],
+  ['fd77::1', 'fd76::1/64']
+] as const)
+  test(`with dialPrivate false, ${ip} is dialled only by a specific route`, async () => {
+    const shell = async (script: string): Promise<string> =>
+      succeeded(await member.run(['sh', '-ec', script])).stdout
+    const family = ip.includes(':') ? '-6' : '-4'
+    // The uplink ends in this host's namespace. A dial leaves an entry in its neighbour table.
+    await shell(`ip link add uplink type veth peer name sink; ip link set uplink up; ip link set sink up
+      ip address add ${own} dev uplink; ip ${family} route replace default dev uplink`)
+    const isDialled = async (): Promise<boolean> => {
+      await member.violin('join', usedInvite, '--via', ip)
+      return (await shell(`ip ${family} neighbour show dev uplink nud all`)).includes(ip)
+    }
+    await member.violin('settings', 'set', 'dialPrivate', 'false')
+    assert.equal(await isDialled(), false)
+    await shell(`ip route add ${ip} dev uplink`)
+    assert.equal(await isDialled(), true)
+    await shell('ip link delete uplink')
+  })

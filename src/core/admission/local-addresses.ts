@@ -27,8 +27,7 @@ const shortLivedFlags = 0x01 | 0x08 | 0x20
 export function findDefaultRoute(table: string, addresses: readonly LocalAddress[]): DefaultRoute | null {
   for (const { device, router } of defaultRoutesIn(table)) {
     if (/^0*$/.test(router)) continue
-    // The kernel prints the four bytes as a little-endian number.
-    const gateway = formatIpv4(Number.parseInt((router.match(/../g) ?? []).toReversed().join(''), 16))
+    const gateway = formatIpv4(parseLittleEndian(router))
     const ofDevice = addresses.filter((address) => address.device === device && !address.ip.includes(':'))
     // Some providers give a server a /32 and a router outside of it.
     const local = ofDevice.find(({ cidr }) => contains(cidr, gateway)) ?? ofDevice[0]
@@ -50,6 +49,19 @@ export function findBackupUplinks(table: string, isOwnTunnel: (device: string) =
 /** Returns whether an IP address is in the network of an interface. */
 export function isOnLink(ip: string, addresses: readonly LocalAddress[]): boolean {
   return addresses.some(({ cidr }) => contains(cidr, ip))
+}
+
+/** Returns whether a route other than the default one leads to an IP address, by /proc/net/route and ipv6_route. */
+export function hasSpecificRoute(ip: string, ipv4Table: string, ipv6Table: string): boolean {
+  const ipv4 = Array.from(
+    ipv4Table.matchAll(/^\S+\t([\dA-F]{8})\t(?:\S+\t){5}([\dA-F]{8})/gm),
+    ([, to = '', mask = '']) => `${formatIpv4(parseLittleEndian(to))}/${Math.clz32(~parseLittleEndian(mask))}`
+  )
+  const ipv6 = Array.from(
+    ipv6Table.matchAll(/^([\da-f]{32}) ([\da-f]{2}) /gm),
+    ([, to = '', length = '']) => `${to.match(/.{4}/g)?.join(':')}/${Number.parseInt(length, 16)}`
+  )
+  return [...ipv4, ...ipv6].some((cidr) => !cidr.endsWith('/0') && contains(cidr, ip))
 }
 
 /**
@@ -75,6 +87,11 @@ export function rankAddresses(
     .filter((address) => !isReplaced(address))
     .map(({ ip }) => ip)
     .toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** Parses an IPv4 address as /proc/net/route prints it. */
+function parseLittleEndian(digits: string): number {
+  return Number.parseInt((digits.match(/../g) ?? []).toReversed().join(''), 16)
 }
 
 function defaultRoutesIn(table: string): { readonly device: string; readonly router: string }[] {

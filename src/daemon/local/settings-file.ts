@@ -40,6 +40,7 @@ export interface SettingsFile {
   readonly withoutJail?: boolean
   readonly relay?: boolean
   readonly mapPorts?: boolean
+  readonly dialPrivate?: boolean
   readonly mdns?: boolean
   readonly exit?: boolean
   readonly exitExcept?: readonly string[]
@@ -142,6 +143,10 @@ const fields = {
   mapPorts: z.boolean().exactOptional().meta({
     description:
       'Whether this host asks the router of its network to forward its ports, by PCP, NAT-PMP or UPnP; default: false. Other members then reach it directly'
+  }),
+  dialPrivate: z.boolean().exactOptional().meta({
+    description:
+      'Whether the daemon dials private addresses of members through the default route; default: true. Hosting providers may report that as a scan'
   }),
   mdns: z.boolean().exactOptional().meta({
     description:

@@ -91,6 +91,7 @@ export class Settings {
       insecureRegistries,
       relay,
       mapPorts,
+      dialPrivate: this.dialPrivate,
       mdns: this.mdns,
       exit: this.#file.exit ?? false,
       exitExcept: this.#file.exitExcept ?? [],
@@ -115,6 +116,11 @@ export class Settings {
   /** Returns whether this host asks its router to forward ports. */
   get mapPorts(): boolean {
     return this.#file.mapPorts ?? false
+  }
+
+  /** Returns whether the daemon dials private addresses through the default route. */
+  get dialPrivate(): boolean {
+    return this.#file.dialPrivate ?? true
   }
 
   /** Returns whether this host announces itself and looks for members by mDNS. */

@@ -1,7 +1,9 @@
 /** Gives the mesh this host's keys, sockets and rules of admission. */
+import { isPrivateIp } from '#core/admission/endpoint.ts'
 import { networkFingerprint } from '#core/admission/token.ts'
 import { hex } from '#core/base/derive.ts'
 import type { Mesh, NetworkMismatch } from '#mesh/contract.ts'
+import { needsDefaultRoute } from '#mesh/interfaces.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import { isAcknowledged, limitUnsentOf } from '#syscalls/sockets/tcp.ts'
 import { crypto } from '../local/crypto.ts'
@@ -19,6 +21,7 @@ export function createHostMesh(
     readonly listen: readonly string[]
     readonly mdns: boolean
     readonly announce?: readonly string[]
+    readonly dialsPrivate?: () => boolean
     readonly relays?: () => boolean
     readonly forwarded?: () => readonly string[]
   }
@@ -27,7 +30,10 @@ export function createHostMesh(
   const { identity } = host
   return createMesh({
     proxyTo,
-    directTo,
+    directTo: (address, port) =>
+      options.dialsPrivate?.() === false && isPrivateIp(address) && needsDefaultRoute(address)
+        ? () => Promise.reject(new Error(`the setting dialPrivate forbids ${address}`))
+        : directTo(address, port),
     prepareListener,
     isAcknowledged,
     limitUnsent: limitUnsentOf,
