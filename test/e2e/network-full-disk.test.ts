@@ -53,6 +53,7 @@ async function assertStartsWith(warning: RegExp): Promise<void> {
 test('a daemon that restarts without a free block keeps its network, and warns', async () => {
   await h2.stopDaemon()
   fillBlocks()
+  assert.match(await h2.violin('join', token), /has already joined/)
   await assertStartsWith(/\d+ MiB free for/)
 })
 

@@ -91,7 +91,12 @@ export async function joinMesh(dir: string, text: string, options: JoinOptions):
   if (token instanceof ViolinError) throw token
   const former = await formerJoin(dir, token)
   if (former !== null) {
-    await saveDialHints(dir, { via: parseEndpoints(options.via), ofInvite: token.addresses })
+    await saveDialHints(dir, { via: parseEndpoints(options.via), ofInvite: token.addresses }).catch(
+      (error: unknown) => {
+        // A script that repeats its join at each boot must still start the daemon on a full disk.
+        if (errorData(error).code !== 'disk-full' || former.otherInvite === true) throw error
+      }
+    )
     return withFreePort(dir, former, options)
   }
   try {
