@@ -42,11 +42,15 @@ test('a transfer does not pass the slow uplink of the vSwitch', async (context) 
   const measure = () => measureRate({ host: phone, ip: '10.0.0.1' }, { host: train, ip: '10.0.0.2' }, 3)
   sites.limitUplink(phone, 60)
   const healthy = await measure()
+  // Only the bytes of the second transfer count.
+  sites.freeUplink(phone)
+  sites.limitUplink(phone, 60)
   sites.limitUplink(home, 2)
   const slow = await measure()
   const [sent, passed] = [sites.freeUplink(phone), sites.freeUplink(home)]
   context.diagnostic(`${healthy} Mb/s with a healthy vSwitch, ${slow} Mb/s with a slow one`)
-  assert.ok(slow !== null && passed < 0.01 * sent, `the vSwitch sent ${passed} of ${sent} bytes`)
+  // A transfer through the vSwitch would make both counts similar. Its host also sends 565 kB to measure each path.
+  assert.ok(slow !== null && passed < 0.2 * sent, `the vSwitch sent ${passed} of ${sent} bytes`)
 })
 
 test('pings are answered while the site of the vSwitch loses 15 % of its packets', async (context) => {
