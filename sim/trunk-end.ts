@@ -102,7 +102,7 @@ export class TrunkEnd {
 
   noteSource({ ip, port }: Address): void {
     const { current } = this.paths
-    if (current?.ip === ip && current.port === port) return
+    if (current?.ip === ip && current.port === port && !isIndirect(current)) return
     this.paths.noteSource(ip, port, this.host.slice.now)
     this.#schedule()
   }

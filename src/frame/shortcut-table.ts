@@ -2,7 +2,7 @@
 import { formatMac, parseMac } from './ethernet.ts'
 
 /** Each destination is reported once in this time, and at most so many are. */
-const detourRepeatMs = 500
+const detourRepeatMs = 100
 const maxDetours = 256
 
 export interface ShortcutRoute {

@@ -335,11 +335,34 @@ test('leaves a relay that has become slow', () => {
   assert.equal(network.paths.current?.ip, far.ip)
 })
 
-test('leaves a relay that loses a probe, and does not return at its next answers', () => {
+test('leaves a relay that loses two probes, and does not return at its next answers', () => {
   const network = withTwoRelays()
-  network.silent.add(near.port)
-  network.run(1_200)
-  network.silent.clear()
-  network.run(60_000)
+  const loseProbe = () => {
+    network.silent.add(near.port)
+    network.run(network.paths.current!.nextMs)
+    network.silent.clear()
+    network.run(network.now + 2_000)
+  }
+  network.rtt.set(far.ip, 300)
+  network.run(120_000)
+  loseProbe()
+  assert.equal(network.paths.current?.ip, near.ip)
+  loseProbe()
+  network.run(network.now + 60_000)
   assert.equal(network.paths.current?.ip, far.ip)
+})
+
+test('probes a relay more often only while datagrams flow', () => {
+  const network = withTwoRelays()
+  const probesIn = (ms: number, everyMs: number) => {
+    const before = network.probes
+    for (let left = ms; left > 0; left -= everyMs) {
+      network.paths.noteSource(near.ip, near.port, network.now)
+      network.run(network.now + everyMs)
+    }
+    return network.probes - before
+  }
+  assert.equal(probesIn(4_000, 500), 4)
+  const busy = probesIn(4_000, 1)
+  assert.ok(busy > 30 && busy <= 40, `${busy} probes`)
 })

@@ -56,8 +56,17 @@ const maxTimeoutMs = 2_000
 const missedForFallback = 2
 /** Cost added per step in {@link rankOf}, so that any path of a preferred rank is cheaper. */
 const rankCostMs = 1e6
-/** Cost of an indirect path that loses every probe. So a distant relay replaces a near one that is lossy. */
+/** Cost of a lossy indirect path, so that a distant relay replaces it. Its share of lost probes adds up to as much again. */
 const lossCostMs = 1_000
+/**
+ * A path counts as lossy above the first smoothed loss, which two missed probes of seven reach. It stays so until it has
+ * answered about twenty in a row.
+ */
+const lossyAbove = 0.18
+const soundBelow = 0.01
+/** An indirect path is also probed after this many datagrams, with this least pause. So loss shows soon while frames flow. */
+const datagramsPerProbe = 4
+const busyProbeMs = 100
 /** Another path replaces the one in use only if its cost is lower by this factor and this time. */
 const betterFactor = 0.8
 const betterMs = 0.5
@@ -80,6 +89,7 @@ export interface PathCandidate {
   /** Whether the peer has answered here and has not missed {@link maxMissed} probes in a row since then. */
   isReachable: boolean
   missed: number
+  isLossy: boolean
   /** Probes since the last answer. */
   probesSent: number
   /** Time of the first unanswered probe; NaN: none is pending. */
@@ -99,6 +109,8 @@ export class UnderlayPaths {
   #isResting = false
   /** The relay that had the latest turn. */
   #lastRelay = -1
+  /** Datagrams that came on the path in use since its last answer. */
+  #arrivals = 0
 
   /** `relayAfter` returns the next trunk that could relay now, in a cycle over all of them; null: there is none. */
   constructor(
@@ -176,7 +188,10 @@ export class UnderlayPaths {
   /** Records the source of an authentic datagram. */
   noteSource(ip: Ip, port: number, nowMs: number): void {
     const current = this.current
-    if (current !== null && current.ip === ip && current.port === port) return
+    if (current !== null && current.ip === ip && current.port === port) {
+      if (isIndirect(current)) this.#countArrival(current, nowMs)
+      return
+    }
     this.#deadlineMs = null
     const known = this.#find(ip, port) ?? this.#add(ip, port, true, nowMs)
     if (known !== null && !known.isReachable) this.#probeSoon(known, nowMs)
@@ -231,6 +246,8 @@ export class UnderlayPaths {
       : candidate.jitterMs * 0.75 + Math.abs(sample - (candidate.rttMs as number)) * 0.25
     candidate.rttMs = restarts ? sample : (candidate.rttMs as number) * 0.875 + sample * 0.125
     candidate.loss *= 0.875
+    if (candidate.loss < soundBelow) candidate.isLossy = false
+    if (candidate === this.current) this.#arrivals = 0
     candidate.isReachable = true
     candidate.missed = 0
     candidate.probesSent = 0
@@ -260,10 +277,17 @@ export class UnderlayPaths {
     return null
   }
 
+  #countArrival(current: PathCandidate, nowMs: number): void {
+    if (++this.#arrivals !== datagramsPerProbe || this.#isResting || !Number.isNaN(current.sentMs)) return
+    current.nextMs = Math.min(current.nextMs, nowMs + busyProbeMs)
+    this.#deadlineMs = null
+  }
+
   #miss(candidate: PathCandidate, nowMs: number): void {
     candidate.sentMs = Number.NaN
     candidate.missed++
     if (candidate.isReachable) candidate.loss = candidate.loss * 0.875 + 0.125
+    if (candidate.loss > lossyAbove) candidate.isLossy = true
     if (candidate.missed >= maxMissed) candidate.isReachable = false
     // Probe the path in use again at once, because frames may be lost until another path is chosen.
     if (candidate === this.current) candidate.nextMs = nowMs
@@ -390,6 +414,7 @@ function newCandidate(
     loss: 0,
     isReachable: false,
     missed: 0,
+    isLossy: false,
     probesSent: 0,
     sentMs: Number.NaN,
     nextMs: nowMs
@@ -417,7 +442,7 @@ function rankOf({ kind, uplink }: PathCandidate): number {
 
 function cost(candidate: PathCandidate | null): number {
   if (candidate === null || candidate.rttMs === null) return Infinity
-  const lossMs = isIndirect(candidate) ? candidate.loss * lossCostMs : 0
+  const lossMs = isIndirect(candidate) && candidate.isLossy ? (1 + candidate.loss) * lossCostMs : 0
   return candidate.rttMs + lossMs + rankOf(candidate) * rankCostMs
 }
 
