@@ -214,8 +214,8 @@ export class Network {
     return () => void this.#impairments.splice(this.#impairments.indexOf(impairment), 1)
   }
 
-  isImpaired(index: number): boolean {
-    return this.#impairments.some(({ host }) => host === index)
+  impairmentOf(index: number): Impairment | undefined {
+    return this.#impairments.find(({ host }) => host === index)
   }
 
   /** Whether peers can open a connection to the host. */

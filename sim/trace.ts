@@ -36,6 +36,7 @@ export function messageLabel(message: ElectionMessage): string {
     case 'handoff':
     case 'close-ports':
     case 'rest':
+    case 'trial':
       return message.kind
   }
 }

@@ -236,7 +236,8 @@ export class VirtualTrunk implements Trunk, Wire {
   #bothResponsive(): boolean {
     const { network } = this.#world
     return this.hosts.every(
-      ({ index, threads }) => threads.worker.stalledMs <= maxUnansweredMs && !network.isImpaired(index)
+      ({ index, threads }) =>
+        threads.worker.stalledMs <= maxUnansweredMs && network.impairmentOf(index) === undefined
     )
   }
 

@@ -17,6 +17,7 @@ import { noLoop } from './no-loop.ts'
 import { noStranger } from './no-stranger.ts'
 import { oneCopy } from './one-copy.ts'
 import { oneSwitch } from './one-switch.ts'
+import { performing } from './performing.ts'
 import { sameAsCached } from './same-as-cached.ts'
 import { settled } from './settled.ts'
 import { shutOut } from './shut-out.ts'
@@ -36,6 +37,7 @@ export const invariants: readonly Invariant[] = [
   noFalseDeath,
   flowing,
   unharmed,
+  performing,
   oneCopy,
   converged,
   settled,

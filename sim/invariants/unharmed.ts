@@ -1,3 +1,4 @@
+import { trunkPeers } from '#core/run/reconcile.ts'
 import { formatMac } from '#frame/ethernet.ts'
 import type { Host, World } from '../contract.ts'
 import type { Frame } from '../events.ts'
@@ -13,7 +14,7 @@ const flowStartMs = 3_000
 const lateMs = 20
 const maxHarmedShare = 0.02
 /** Fewer frames of a pair give no meaningful share. */
-const minFrames = 500
+const minFrames = 250
 
 /** Two hosts with a healthy path lose under 2 % of their unicast frames while a third is lossy, slow or hung. */
 export const unharmed: Invariant = {
@@ -56,7 +57,7 @@ export const unharmed: Invariant = {
 }
 
 /** Returns whether a scenario has flows, and only unwell hosts can lose or delay their frames. */
-function isOtherwiseHealthy({ flows, network, stalls, steps }: Scenario): boolean {
+export function isOtherwiseHealthy({ flows, network, stalls, steps }: Scenario): boolean {
   const isCalm = network.loss === 0 && network.measuredMs === undefined && stalls === null
   const hasOtherFaults = steps.some(({ fault }) => !['impair', 'stall', 'nat'].includes(fault.kind))
   return flows !== undefined && isCalm && !hasOtherFaults
@@ -67,12 +68,18 @@ function isProtected(world: World, lan: number, from: Host, to: Host): boolean {
   const { network, scenario } = world
   const { hosts = [], candidates = [] } = scenario.lans[lan] ?? {}
   const isHung = (index: number): boolean => world.host(index).threads.worker.stalled
-  const isWell = (index: number): boolean => !isHung(index) && !network.isImpaired(index)
-  if (hosts.every(isWell) || candidates.every(isHung) || !isWell(from.index) || !isWell(to.index))
-    return false
+  const well = hosts.filter((index) => isWell(world, index))
+  if (well.length === hosts.length || candidates.every(isHung)) return false
+  if (!well.includes(from.index) || !well.includes(to.index)) return false
+  // The simulator has no relays in daemons, so a relay needs a trunk to both hosts.
+  const relays = well.filter((index) => trunkPeers(from.index, candidates, hosts).includes(index))
   const canRelay = (index: number): boolean =>
-    isWell(index) && network.connects(from.index, index) && network.connects(index, to.index)
-  return network.connects(from.index, to.index) || hosts.some(canRelay)
+    network.connects(from.index, index) && network.connects(index, to.index)
+  return network.connects(from.index, to.index) || relays.some(canRelay)
+}
+
+export function isWell(world: World, index: number): boolean {
+  return !world.host(index).threads.worker.stalled && world.network.impairmentOf(index) === undefined
 }
 
 function macOf({ index }: Host): string {

@@ -242,7 +242,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly violin: string
     readonly lan: string
     readonly to?: string
-  }): Promise<{ readonly active: string; readonly term: number }>
+  }): Promise<{ readonly active: string; readonly term: number; readonly warning?: string }>
   /** Moves an entity: it starts with its files on the new host, and stops on the old one. */
   move(request: {
     readonly violin: string

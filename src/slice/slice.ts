@@ -384,7 +384,10 @@ export class Slice {
         `this host is not the active vSwitch of ${lan}`,
         'run the command on the host that is: violin show NAME'
       )
-    if (to !== null && this.#keyOf(to) === this.#self) return { active: to, term: before.term }
+    if (to !== null && this.#keyOf(to) === this.#self) {
+      this.#forwarder.pinSwitch(key, this.#self)
+      return { active: to, term: before.term }
+    }
     const after = await this.#forwarder.handoff(key, to === null ? null : this.#keyOf(to))
     const active = after?.active == null ? undefined : this.#hosts.get(after.active)
     if (after === null || active === undefined)

@@ -1,9 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { printJson, printLine } from '#terminal/print.ts'
+import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, hostFlag } from '../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, hostFlag, warningLines } from '../base/flags.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
@@ -39,6 +39,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
       return showProgress(moving, json === true, `moving ${target} to ${to}`)
     }
     const moved = await this.service.migrate({ violin, lan: what, ...(to === undefined ? {} : { to }) })
+    if (moved.warning !== undefined) for (const text of warningLines(moved.warning)) reportLine(text)
     if (json === true) return printJson(moved)
     printLine(`${moved.active} is now the vSwitch of ${target} (term ${moved.term})`)
   }

@@ -66,6 +66,8 @@ export class ActiveTerm {
    * and keeps it.
    */
   returnDelayMs: number = Infinity
+  /** The owner has placed the switch here, so it stays however badly its edges hear it. */
+  isPinned = false
   /** When this host began to move its followers to the successor. */
   retiringAt: Instant = Infinity as Instant
   /** When the vSwitch lost its last follower; Infinity: it has followers. */

@@ -20,11 +20,18 @@ import {
 } from './settings.ts'
 import { compareTerms } from './term.ts'
 import type { Term } from './types.ts'
+import { Survey } from './reception.ts'
+import { isBadShare, Trial, TrialRequests } from './trial.ts'
 
 export class ActiveRole {
   readonly #context: ElectionContext
   readonly #follower: FollowerRole
   readonly beats: Beats
+  #trialRequests: TrialRequests | null = null
+  /** The trial of this host as a successor. */
+  #trial: Trial | null = null
+  /** Of the first candidate, while it follows this host after a failover. */
+  #returnSurvey: Survey | null = null
 
   constructor(context: ElectionContext, follower: FollowerRole) {
     this.#context = context
@@ -70,10 +77,20 @@ export class ActiveRole {
     this.beats.sendToAll()
   }
 
+  /** Handles the active's request to take over if the edges hear this host well. */
+  startTrial(from: HostKey): void {
+    if (this.#context.followed?.peer === from) this.#trial ??= new Trial(this.#context, from)
+  }
+
   /** Starts a handover that the owner or operator requested. */
   handoff(to: HostKey | null): void {
     const { activeTerm, now, candidates, self } = this.#context
     if (activeTerm?.state !== 'active' || activeTerm.handover !== null) return
+    if (to === self) {
+      activeTerm.isPinned = true
+      activeTerm.returnDelayMs = Infinity
+      return
+    }
     const follows = (host: HostKey | null): host is HostKey =>
       host !== null && host !== self && activeTerm.peers.get(host)?.isFollowing === true
     const target = to ?? (follows(activeTerm.standby) ? activeTerm.standby : candidates.find(follows))
@@ -128,6 +145,7 @@ export class ActiveRole {
       if (compareTerms(term, activeTerm.term) > 0) activeTerm.handover.term = term
     }
     if (activeTerm.state !== 'active') return
+    if (state === 'offer') this.#receiveOffer(activeTerm, term)
     if (state === 'ended' || state === 'retiring') activeTerm.rivals.delete(term.host)
     if (state !== 'active') return
     const rival = this.#recordRival(activeTerm, term)
@@ -160,11 +178,13 @@ export class ActiveRole {
   /** Runs all actions that are due. `ticked`: all received messages have been processed. */
   checkTimeouts(ticked: boolean): void {
     const context = this.#context
+    this.#advanceTrial()
     const { activeTerm, now } = context
     if (activeTerm === null) return
     if (activeTerm.state === 'active') {
       if (this.beats.isDue || activeTerm.standby === null) activeTerm.chooseStandby(context.candidates, now)
       if (!context.isEligible(context.self)) this.handoff(null)
+      if (ticked && this.beats.isDue && !activeTerm.isPinned) this.#trialRequests?.check()
       this.#returnToFirstCandidate(activeTerm)
       this.#resolveRivals(activeTerm)
       this.#advanceHandover(activeTerm)
@@ -172,6 +192,24 @@ export class ActiveRole {
     if (activeTerm.state === 'retiring') this.#checkRetirement(activeTerm)
     if (context.activeTerm !== activeTerm) return
     this.beats.checkTimeouts(activeTerm, ticked)
+  }
+
+  #advanceTrial(): void {
+    const trial = this.#trial
+    if (trial === null) return
+    const result = trial.advance()
+    if (result === 'running') return
+    this.#trial = null
+    const { followed } = this.#context
+    if (result === 'passed' && followed !== null) this.offerSuccession(trial.active, followed.term.counter)
+  }
+
+  /** Hands over to a candidate that has passed its trial. */
+  #receiveOffer(activeTerm: ActiveTerm, term: Term): void {
+    if (activeTerm.handover !== null || activeTerm.isPinned || compareTerms(term, activeTerm.term) < 0) return
+    if (this.#trialRequests?.takeOffer(term.host) !== true) return
+    const since = this.#context.now
+    this.#startHandover(activeTerm, { successor: term.host, term, since, forced: false, optional: true })
   }
 
   #checkFollowedTerm(activeTerm: ActiveTerm, status: Status, from: Peer): void {
@@ -258,16 +296,21 @@ export class ActiveRole {
   }
 
   /**
-   * Returns the switch to the first candidate after a failover, once that host has followed for long enough.
+   * Returns the switch to the first candidate after a failover, once that host has followed for long enough. A host that
+   * was lossy or slow in that time would soon lose the switch again.
    */
   #returnToFirstCandidate(activeTerm: ActiveTerm): void {
     const { candidates, now } = this.#context
     const [first] = candidates
     const peer = first === undefined ? undefined : activeTerm.peers.get(first)
     if (peer === undefined || activeTerm.handover !== null || activeTerm.rivals.size > 0) return
-    if (!this.#isFollower(peer) || now < peer.followingSince + activeTerm.returnDelayMs) return
+    if (!this.#isFollower(peer)) return
+    if (this.#returnSurvey === null || this.#returnSurvey.since < peer.followingSince)
+      this.#returnSurvey = new Survey([this.#context.peers.get(peer.host) as Peer], now)
+    if (now < peer.followingSince + activeTerm.returnDelayMs) return
     // If the handover fails, the full delay passes before the next attempt.
     peer.followingSince = now
+    if (this.#returnSurvey.holdsForMost(isBadShare, now)) return
     this.#startHandover(activeTerm, {
       successor: peer.host,
       term: null,
@@ -341,6 +384,7 @@ export class ActiveRole {
     const fastBeatsUntil = (context.now + initialFastBeatsMs) as Instant
     const activeTerm = new ActiveTerm(context.nextTerm(), state, context.tags, context.now, fastBeatsUntil)
     context.activeTerm = activeTerm
+    this.#trialRequests = new TrialRequests(context, activeTerm)
     this.beats.startTerm()
     return activeTerm
   }

@@ -103,8 +103,9 @@ export class Beats {
       const isSlowBeatDue = Math.floor(formerBeatAt / slowBeatMs) !== Math.floor(now / slowBeatMs)
       const followers = activeTerm.countFollowers(now - echoMaxAgeMs)
       for (const peer of context.peers.values()) {
-        if (peer.up && (isSlowBeatDue || this.#needsFastBeats(activeTerm, peer.key)))
-          this.#sendBeat(activeTerm, peer.key, followers)
+        if (!peer.up || !(isSlowBeatDue || this.#needsFastBeats(activeTerm, peer.key))) continue
+        this.#sendBeat(activeTerm, peer.key, followers)
+        context.expectAnswer(peer)
       }
       if (activeTerm.handover !== null && activeTerm.handover.term === null && !activeTerm.handover.forced) {
         context.send(activeTerm.handover.successor, { kind: 'handoff', counter: activeTerm.term.counter })

@@ -136,6 +136,11 @@ export class ElectionContext {
     this.effects.push({ kind: 'send', to, message })
   }
 
+  /** Counts whether a peer answers the message that this host has just sent to it. */
+  expectAnswer(peer: Peer): void {
+    peer.reception.expect(this.#stamp, peer.rttMs, this.now)
+  }
+
   /** Sends a probe unless one was sent within `everyMs`; returns when the next one may be sent. */
   probe(peer: Peer, everyMs: number): number {
     if (this.now >= peer.probedAt + everyMs) {

@@ -3,8 +3,8 @@
  * state machine: inputs and time go in, effects come out, and equal inputs give equal effects.
  *
  * candidates.ts chooses the hosts that may take over, follower.ts follows an active and detects its loss, candidacy.ts
- * decides when to take over, active.ts switches, sends beats and hands over. They share context.ts. rest.ts stops their
- * clock.
+ * decides when to take over, active.ts switches, sends beats and hands over. trial.ts finds a successor for an unwell
+ * active. They share context.ts. rest.ts stops their clock.
  */
 import type { HostKey, Instant } from '../base/ids.ts'
 import { unreachable } from '../base/ids.ts'
@@ -276,6 +276,9 @@ export class Election {
         return
       case 'handoff':
         this.#active.offerSuccession(from, message.counter)
+        return
+      case 'trial':
+        this.#active.startTrial(from)
         return
       case 'close-ports':
         this.#receiveClosePorts(from, message)

@@ -98,14 +98,27 @@ export interface Handoff extends Header {
   readonly counter: number
 }
 
+/** Sent by an active that its edges hear badly: asks the receiver to take over if they hear it well (trial.ts). */
+interface TrialRequest extends Header {
+  readonly kind: 'trial'
+}
+
 /** From the active: the vLAN is idle. From a follower: it agrees, and expects no further beat. */
 interface RestMessage extends Header {
   readonly kind: 'rest'
 }
 
-export type ElectionMessage = Probe | Status | Beat | PortAnnouncement | Handoff | ClosePorts | RestMessage
+export type ElectionMessage =
+  | Probe
+  | Status
+  | Beat
+  | PortAnnouncement
+  | Handoff
+  | ClosePorts
+  | RestMessage
+  | TrialRequest
 
-const kinds = ['probe', 'status', 'beat', 'ports', 'handoff', 'close-ports', 'rest'] as const
+const kinds = ['probe', 'status', 'beat', 'ports', 'handoff', 'close-ports', 'rest', 'trial'] as const
 /** Size of the longest message, which carries ports. */
 const maxBytes = 40 + 10 * maxPortsPerMessage + 16
 
@@ -121,6 +134,7 @@ export function encodeMessage(message: ElectionMessage): Uint8Array {
   switch (message.kind) {
     case 'probe':
     case 'rest':
+    case 'trial':
       break
     case 'status':
       out.u8(message.lostActive ? 1 : 0)
@@ -181,6 +195,7 @@ function readBody(kind: (typeof kinds)[number], header: Header, input: Reader): 
   switch (kind) {
     case 'probe':
     case 'rest':
+    case 'trial':
       return { kind, ...header }
     case 'status':
       return {

@@ -3,6 +3,7 @@
  */
 import type { HostKey, Instant } from '../base/ids.ts'
 import type { ElectionMessage } from './message.ts'
+import { Reception } from './reception.ts'
 
 const never = -Infinity as Instant
 
@@ -41,6 +42,7 @@ export class Peer {
   /** When its kernel refused a datagram, or its trunk session ended; null: not since the last contact. */
   refusedAt: Instant | null = null
   probedAt: Instant = never
+  readonly reception: Reception = new Reception()
   #instanceId = 0
   #messageAt: Instant = never
 
@@ -82,6 +84,7 @@ export class Peer {
   }
 
   #recordEcho(echo: number, now: Instant): void {
+    this.reception.recordEcho(echo, now)
     const ticks = (nextStamp(now, 0) - echo) | 0
     const at = now - Math.max(0, ticks) / ticksPerMs
     if (Math.abs(ticks) < maxAgeMs * ticksPerMs && at > this.echoedAt) this.echoedAt = at as Instant

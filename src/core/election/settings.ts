@@ -67,6 +67,22 @@ export const handoverTimeoutMs = 1_000
  */
 export const returnDelayMs = 60_000
 export const returnJitterMs = 10_000
+/** An answer is late after twice the usual round trip plus this time, and then counts as missed (reception.ts). */
+export const lateAnswerMs = 100
+/** A host hears another badly above this share of missed answers. A loss of 5 % in each direction stays below it. */
+export const badMissedShare = 0.15
+/** A host hears another well up to this share. The wide gap keeps chance from moving a vSwitch. */
+export const goodMissedShare = 0.015
+/** The active asks for a trial (trial.ts) after this many bad surveys in a row. So one short outage moves nothing. */
+export const badSurveysForTrial = 2
+export const surveyMs = 2_000
+/** How long the active repeats its request with each beat. */
+export const trialRequestMs = 1_000
+/** A trial has 150 probes for each edge. */
+export const trialMs = 3_000
+export const trialProbeMs = 20
+/** Least time between the starts of two trials. An idle vLAN begins to rest in between. */
+export const trialIntervalMs = 10_000
 /** How long a former active still accepts its tags: data may arrive after the control packet that retired them. */
 export const tagLingerMs = 150
 /** Maximum time for which an edge accepts frames of its former active after a handover. */

@@ -78,7 +78,10 @@ export type ElectionInput<M> =
       readonly rttMs: number | null
       readonly fresh: boolean
     }
-  /** Request of the owner or operator to move the switch; ignored unless this host is the active. */
+  /**
+   * Request of the owner or operator to move the switch; ignored unless this host is the active. A handoff to the active
+   * itself pins the switch there.
+   */
   | { readonly kind: 'handoff'; readonly to: HostKey | null }
   /** The last input: this host leaves the vLAN. Retires its tags and notifies its followers. */
   | { readonly kind: 'leave' }

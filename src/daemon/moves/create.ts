@@ -51,7 +51,7 @@ export function createMoving(needs: Needs): Moving {
     api: {
       move: ({ violin, entity, to, timeoutMs }) =>
         trash.reporting(violin, moves.moveEntity(violin, entity, to, timeoutMs)),
-      migrate: ({ violin, lan, to }) => moves.moveVswitch(violin, lan, to),
+      migrate: ({ violin, lan, to }) => moves.placeVswitch(violin, lan, to),
       drain: ({ off, timeoutMs }) =>
         off ? departure.undrain() : trash.reportingHere(departure.drain(timeoutMs)),
       checkpoint: (request) => trash.reporting(request.violin, checkpoints.save(request)),

@@ -1,7 +1,7 @@
 /** Moves an entity, or the vSwitch of a vLAN, to another host. */
 import { entityOf, withMove } from '#core/layout/edits.ts'
 import { trustedCandidates } from '#core/access/policy.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import {
   assertCanHandOver,
@@ -19,7 +19,7 @@ import type { Progress } from '#api/results.ts'
 import { waitKind } from '#core/status/reasons.ts'
 import type { Images } from '../images/images.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
-import type { Handoffs } from '../runtime/handoff.ts'
+import type { HandoffResult, Handoffs } from '../runtime/handoff.ts'
 import type { Loads } from '../peers/loads.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -211,12 +211,29 @@ export class Moves {
     )
   }
 
-  /** Moves the vSwitch of a vLAN with a planned handoff. Throws ViolinError. */
-  async moveVswitch(
+  /** Moves the vSwitch of a vLAN for its owner, and keeps it there while that host lives. Throws ViolinError. */
+  async placeVswitch(
     name: string,
     lan: string,
     to: string | undefined
-  ): Promise<{ active: string; term: number }> {
+  ): Promise<{ active: string; term: number; warning?: string }> {
+    const { peers, violins, handoffs } = this.#parts
+    const { active, term } = await this.moveVswitch(name, lan, to)
+    const moved = { active: peers.nameOf(active), term }
+    try {
+      await handoffs.pin(active, violins.findOwned(name).id, lan)
+      return moved
+    } catch (error: unknown) {
+      const cause = errorData(error).message
+      return {
+        ...moved,
+        warning: `the vSwitch may leave ${moved.active} again: ${cause}; repeat the command`
+      }
+    }
+  }
+
+  /** Moves the vSwitch of a vLAN with a planned handoff. Throws ViolinError. */
+  async moveVswitch(name: string, lan: string, to: string | undefined): Promise<HandoffResult> {
     const { peers, violins, records, handoffs } = this.#parts
     const violin = violins.findOwned(name)
     const { lans } = violin.spec as Spec
@@ -249,9 +266,8 @@ export class Moves {
         `${lan} has no vSwitch at present`,
         'try again when it has one (`violin show`)'
       )
-    if (active === target && term !== null) return { active: peers.nameOf(active), term }
-    const done = await handoffs.handoffAt(active, violin.id, lan, target)
-    return { active: peers.nameOf(done.active), term: done.term }
+    if (active === target && term !== null) return { active, term }
+    return handoffs.handoffAt(active, violin.id, lan, target)
   }
 }
 

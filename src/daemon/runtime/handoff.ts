@@ -2,8 +2,9 @@
  * Performs planned handoffs of vSwitches. Asks the local slice if its vSwitch is active; otherwise sends a request that
  * the owner signed to the host with the active vSwitch.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
@@ -12,6 +13,8 @@ import { jsonProtocol } from '../local/wire.ts'
 
 /** Time limit for a handoff on another host. */
 const handoffTimeoutMs = 15_000
+const pinTries = 20
+const pinPauseMs = 250
 
 const handoffRequest = z.strictObject({ lan: z.string().max(256), to: z.string().max(128).nullable() })
 const handoffResult = z.strictObject({ active: z.string(), term: z.number() })
@@ -64,5 +67,19 @@ export class Handoffs {
     const signed = signRequest('handoff', active, violin, { lan, to }, mesh, signer)
     const result = await protocol.ask(this.#parts.mesh, active, signed, AbortSignal.timeout(handoffTimeoutMs))
     return { active: result.active as HostId, term: result.term }
+  }
+
+  /** Keeps a vSwitch on the host that has just got it. Throws ViolinError. */
+  async pin(active: HostId, violin: ViolinId, lan: string): Promise<void> {
+    // The former active reports a handoff before its last beat has reached the successor.
+    for (let triesLeft = pinTries - 1; ; triesLeft--) {
+      try {
+        await this.handoffAt(active, violin, lan, active)
+        return
+      } catch (error: unknown) {
+        if (triesLeft === 0 || errorData(error).code !== 'refused') throw error
+      }
+      await sleep(pinPauseMs)
+    }
   }
 }

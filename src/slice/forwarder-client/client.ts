@@ -321,6 +321,11 @@ export class ForwarderClient {
     })
   }
 
+  /** Keeps the active vSwitch on this host, however badly its edges hear it. */
+  pinSwitch(lan: LanKey, self: HostKey): void {
+    this.#post(lan, { kind: 'handoff', lan, to: self })
+  }
+
   /** Returns the counters of all threads, or null if a worker does not answer in time. */
   async status(): Promise<ForwarderStatus | null> {
     const threads = Array.from({ length: this.#threads.count }, (_, thread) => this.#statusOf(thread))

@@ -65,6 +65,7 @@ const message: fc.Arbitrary<ElectionMessage> = fc.oneof(
       ports: fc.array(fc.record({ mac, claim: u32 }).map(plain), { maxLength: maxPortsPerMessage })
     })
     .map((ports) => ({ ...ports, part: ports.part % ports.parts })),
+  fc.record({ kind: fc.constant('trial' as const), ...header }),
   fc.record({ kind: fc.constant('handoff' as const), ...header, counter }),
   fc.record({
     kind: fc.constant('close-ports' as const),

@@ -55,6 +55,7 @@ const message: fc.Arbitrary<ElectionMessage> = fc.oneof(
     parts: fc.constant(1),
     ports: fc.constant([{ mac: '02:00:00:00:00:07' as Mac, claim: 1 }])
   }),
+  fc.record({ kind: fc.constant('trial' as const), ...header }),
   fc.record({ kind: fc.constant('handoff' as const), ...header, counter })
 )
 const input: fc.Arbitrary<ElectionInput<ElectionMessage>> = fc.oneof(
