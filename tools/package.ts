@@ -35,6 +35,7 @@ const nodeIntegrity: Readonly<Record<string, string>> = {
 const files: Readonly<Record<string, string>> = {
   'config/violin.service': 'usr/lib/systemd/system/violin.service',
   'config/violin-exit.service': 'usr/lib/systemd/system/violin-exit.service',
+  'config/violin-address@.service': 'usr/lib/systemd/system/violin-address@.service',
   'config/05-violin.network': 'usr/lib/systemd/network/05-violin.network',
   'config/10-violin.conf': 'usr/lib/sysctl.d/10-violin.conf',
   'config/violin-networkmanager.conf': 'usr/lib/NetworkManager/conf.d/violin.conf',
