@@ -45,6 +45,7 @@ export function connectParts(
   const doors: Doors = openDoors(open, () => entrances.devices.portals)
   const slices = openSlices(open, doors, (event) => {
     if (event.kind === 'died') reconciler.handleSliceEnd(event.violin, event.reason)
+    else if (event.kind === 'adopted') reconciler.adoptLate(event.violin, event.status)
     else if (event.kind === 'silence') reconciler.violins.setSilence(event.violin, event.evidence)
     else if (event.event.kind === 'trunk-wanted') trunks.want(event.violin, event.event.peer)
     else if (event.event.kind === 'datagram')

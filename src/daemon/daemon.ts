@@ -91,7 +91,10 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
 async function adoptSlices({ doors, plane }: DaemonParts): Promise<void> {
   const { reconciler } = plane.runtime
   await doors.adopt()
-  for (const { violin, hello } of await plane.basics.slices.adopt()) reconciler.adopt(violin, hello)
+  for (const slice of await plane.basics.slices.adopt()) {
+    if (slice.isAwaited) reconciler.assumePublishedState(slice.violin)
+    else reconciler.adopt(slice.violin, slice.hello)
+  }
   await reconciler.start()
 }
 

@@ -107,5 +107,6 @@ function forwardedPorts({ host, slices }: HostParts<'host' | 'slices'>): Port[] 
           { protocol: 'tcp', port },
           { protocol: 'udp', port }
         ]
-  return [...own, ...slices.all().map(({ hello }): Port => ({ protocol: 'udp', port: hello.port }))]
+  const adopted = slices.all().filter(({ isAwaited }) => !isAwaited)
+  return [...own, ...adopted.map(({ hello }): Port => ({ protocol: 'udp', port: hello.port }))]
 }

@@ -135,6 +135,7 @@ export class FakeSlices {
         for (const watcher of this.watchers) watcher()
         return Promise.resolve()
       },
+      unlessLate: (requests: () => Promise<unknown>): Promise<unknown> => requests(),
       call: (method: string): Promise<unknown> => {
         if (method === 'counters') return Promise.resolve(countersOf(this.specs.get(violin) as SliceSpec))
         const status = { ...statusOf(this.specs.get(violin) as SliceSpec, this.booting), trunks: this.trunks }

@@ -6,10 +6,11 @@ import { after, describe, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { hungAfterMs } from '#core/run/slice-silence.ts'
 import type { LabHost } from '#lab/host.ts'
+import { recordTime } from '../time-limits.ts'
 import { sliceOf } from './cache-namespace.ts'
 import { apply, exec, inside, meshOf, show, until } from './world.ts'
 
-const lab = await meshOf('owner', 'stopped', 'frozen', 'restarted')
+const lab = await meshOf('owner', 'stopped', 'frozen', 'restarted', 'replaced')
 after(() => lab[Symbol.asyncDispose]())
 const owner = lab.host('owner')
 for (const { name } of lab.hosts.slice(1)) {
@@ -71,6 +72,9 @@ describe('a slice that does not answer', { concurrency: true }, () => {
     const host = lab.host('frozen')
     {
       using _frozen = freeze(sliceOf(host))
+      const startedAt = performance.now()
+      await show(host, 'frozen')
+      recordTime('show beside a slice that has just frozen', performance.now() - startedAt, 2_000)
       await assertNamed(host, 'its control group is frozen')
       await setTimeout(hungAfterMs + 5_000)
     }
@@ -78,16 +82,29 @@ describe('a slice that does not answer', { concurrency: true }, () => {
     await inside(owner, 'frozen/a', 'ls', '/root/work')
   })
 
-  test('also gets its minute from a daemon that starts meanwhile', async () => {
+  test('delays no daemon that starts meanwhile, and is adopted when it answers', async () => {
     const host = lab.host('restarted')
     await host.stopDaemon()
     const pid = sliceOf(host)
-    process.kill(pid, 'SIGSTOP')
-    const started = host.violin('daemon', '--detach')
-    await setTimeout(0.75 * hungAfterMs)
-    process.kill(pid, 'SIGCONT')
-    await started
+    {
+      using _frozen = freeze(pid)
+      await host.violin('daemon', '--detach')
+      await setTimeout(0.75 * hungAfterMs)
+      await assertNamed(host, 'its control group is frozen')
+    }
     await becomes(host, 'running')
+    assert.equal(sliceOf(host), pid)
     await inside(owner, 'restarted/a', 'ls', '/root/work')
+  })
+
+  test('is replaced by a daemon that it has never answered', async () => {
+    const host = lab.host('replaced')
+    await host.stopDaemon()
+    const pid = sliceOf(host)
+    process.kill(pid, 'SIGSTOP')
+    await host.violin('daemon', '--detach')
+    assert.equal((await show(host, 'replaced')).entities[0]?.state, 'unreachable')
+    await becomes(host, 'running', 2 * hungAfterMs)
+    assert.notEqual(sliceOf(host), pid)
   })
 })

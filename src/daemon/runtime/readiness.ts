@@ -11,11 +11,13 @@ import type { MovedFiles } from '../files/moved-files.ts'
 import type { Images } from '../images/images.ts'
 import type { WantedImage } from '../images/wanted-images.ts'
 import type { Host } from '../peers/host.ts'
+import type { Slices } from '../slices/slices.ts'
 import type { Claims } from './claims.ts'
 import type { RunningViolins } from './running-violins.ts'
 
 interface ReadinessParts {
   readonly host: Host
+  readonly slices: Pick<Slices, 'get'>
   readonly claims: Claims
   readonly violins: RunningViolins
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
@@ -43,8 +45,11 @@ export class Readiness {
     const missing = this.#parts.images.setWanted(this.#wantedImages(assigned))
     return assigned.map(({ violin, part }) => ({
       violin: violin.id,
+      // The files of an awaited slice must stay as they are, because any of its machines may run.
       part:
-        part === null ? null : this.#readyToStart(violin, this.#withFiles(violin, part, missing), missing),
+        part === null || this.#parts.slices.get(violin.id)?.isAwaited === true
+          ? part
+          : this.#readyToStart(violin, this.#withFiles(violin, part, missing), missing),
       deleted: violin.spec === null
     }))
   }

@@ -35,7 +35,7 @@ import { RunStatePublisher } from './run-state-publisher.ts'
 import type { SliceMessage } from '../slices/connection.ts'
 import { localJailRemedy } from '#process/confinement/jail-gap.ts'
 import type { Slice } from '../slices/slice.ts'
-import { RunningViolins } from './running-violins.ts'
+import { notStarted, RunningViolins } from './running-violins.ts'
 import { StartFailures } from './start-failures.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
@@ -262,6 +262,28 @@ export class Reconciler {
     this.violins.changed(violin)
   }
 
+  /** Assumes that an awaited slice runs what this host last published. So its claims stay, and no host starts a copy. */
+  assumePublishedState(violin: ViolinId): void {
+    const { host, records, claims } = this.#parts
+    const rows = records.view.runs.get(violin)?.get(host.identity.id)?.body.entities ?? []
+    const entities = rows.flatMap(({ state, ...row }) =>
+      state === 'pending' || state === 'booting' || state === 'running'
+        ? { ...row, state, ...notStarted }
+        : []
+    )
+    for (const entity of entities) this.violins.getOrAdd(violin).entities.set(entity.name, entity)
+    claims.adopt(violin, entities)
+  }
+
+  /** Replaces the assumed state of an awaited slice by its answer. */
+  adoptLate(violin: ViolinId, status: SliceStatus): void {
+    // The starting daemon has yet to adopt all slices.
+    if (!this.#started) return
+    this.violins.get(violin)?.entities.clear()
+    this.adopt(violin, status)
+    this.reconcile()
+  }
+
   /**
    * Starts reconciling once all running slices were adopted. First publishes the current state, because the record from
    * before the restart may be outdated.
@@ -400,6 +422,8 @@ export class Reconciler {
 
   #startStep(step: ReconcileStep): void {
     const { violin } = step
+    // A configuration from an assumed state could stop machines that run.
+    if (step.kind === 'run' && this.#parts.slices.get(violin)?.isAwaited === true) return
     const failure = this.startFailures.of(violin)
     const version = step.kind === 'run' ? step.part.version : null
     // A command waits for each new version, and its user may have removed the cause.

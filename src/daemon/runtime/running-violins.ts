@@ -9,7 +9,12 @@ import type { EventLog, EventSubject } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
 import type { Claims } from './claims.ts'
 
-const notStarted = { superseded: null, again: false, bootMs: null, nics: [] }
+export const notStarted: Pick<EntityStatus, 'superseded' | 'again' | 'bootMs' | 'nics'> = {
+  superseded: null,
+  again: false,
+  bootMs: null,
+  nics: []
+}
 
 /** State of one VIOLIN on this host. */
 export interface Running {
@@ -174,8 +179,7 @@ export class RunningViolins {
 
   /** Sets why the slice of a VIOLIN does not answer; null: it answers again. */
   setSilence(violin: ViolinId, evidence: string | null): void {
-    const running = this.#running.get(violin)
-    if (running === undefined) return
+    const running = this.getOrAdd(violin)
     if (evidence !== null && running.silence == null)
       this.#eventLog.add('slice-silent', this.subject(violin), `its slice does not answer: ${evidence}`)
     running.silence = evidence

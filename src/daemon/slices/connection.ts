@@ -56,21 +56,22 @@ export class SliceConnection {
     return new SliceConnection(await connectSocket(path), pid, events)
   }
 
-  /** Sends a request. Throws ViolinError: the slice's refusal, `timeout`, or `refused` if the connection ended. */
+  /**
+   * Sends a request; a patient one has no time limit. Throws ViolinError: the slice's refusal, `timeout`, or `refused` if
+   * the connection ended.
+   */
   async call<M extends Exclude<keyof SliceMethods, 'session'>>(
     method: M,
-    params: SliceMethods[M][0]
+    params: SliceMethods[M][0],
+    { isPatient = false }: { readonly isPatient?: boolean } = {}
   ): Promise<SliceMethods[M][1]> {
     const id = this.#nextId++
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
-    using _timer = stallTimer(
-      answerTimeoutMs,
-      () => [this.#pid],
-      (ms) =>
-        reject(
-          new ViolinError('timeout', `the slice did not answer ${method} in ${ms} ms`, 'check its slice.log')
-        )
-    )
+    const timeOut = (ms: number): void =>
+      reject(
+        new ViolinError('timeout', `the slice did not answer ${method} in ${ms} ms`, 'check its slice.log')
+      )
+    using _timer = isPatient ? null : stallTimer(answerTimeoutMs, () => [this.#pid], timeOut)
     this.#calls.set(id, { method, resolve, reject })
     if (this.#socket.destroyed) reject(sliceEnded())
     else this.#socket.write(encodeLine({ id, method, params }))

@@ -1,6 +1,7 @@
 /** Controls one slice from the daemon: the process of its jail, the connection and the folder. */
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { setTimeout } from 'node:timers/promises'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
@@ -26,19 +27,24 @@ import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
 import { hideView, showView } from './views.ts'
-import { Watchdog } from './watchdog.ts'
+import { silenceError, Watchdog } from './watchdog.ts'
 
 /** Time limit for a regular stop, which takes as long as its slowest machine. */
 const stopTimeoutMs = 30_000
 /** Number and interval of attempts to reconnect while the process is alive. */
 const maxReconnects = 5
 const reconnectAfterMs = 500
+/** Time for which a starting daemon waits for a slice. It adopts a slower one later. */
+const adoptWithinMs = 3_000
+const awaitedEvidence = 'it has been silent since the daemon started'
 /** The requests of reports, which do not wait for a slice that does not answer. */
 const reportMethods: ReadonlySet<keyof SliceMethods> = new Set(['status', 'counters', 'ping', 'tryShortcuts'])
 
 export interface SliceListener {
   /** `evidence` null: the slice answers again. */
   silence(evidence: string | null): void
+  /** An awaited slice has answered. */
+  adopted(status: SliceStatus): void
   event(event: SliceMessage): void
   died(reason: string): void
 }
@@ -53,9 +59,10 @@ export class Slice {
   readonly #taps: TapMaker
   readonly #watchdog: Watchdog
   #wasHung = false
+  #isAwaited = false
   #connection: SliceConnection | null = null
   #listener: SliceListener | null = null
-  /** Events that arrived before the first listener. */
+  /** Events that arrived before the first listener, or while the slice was awaited. */
   #buffered: SliceEvent[] = []
   #hello: SliceStatus | null = null
   /** The peers whose trunks are up. */
@@ -112,6 +119,11 @@ export class Slice {
     return this.#isEnding
   }
 
+  /** Whether an earlier daemon started the slice, and it has not answered this one. Its machines may run. */
+  get isAwaited(): boolean {
+    return this.#isAwaited
+  }
+
   /** The slice's answer to this daemon's hello. */
   get hello(): SliceStatus {
     if (this.#hello === null) throw new Error('this slice has not sent its first message')
@@ -142,7 +154,10 @@ export class Slice {
     }
   }
 
-  /** Connects to a slice that an earlier daemon started. If the slice is dead, removes its folder and returns null. */
+  /**
+   * Connects to a slice that an earlier daemon started; a silent one {@link isAwaited}. If the slice is dead, removes its
+   * folder and returns null.
+   */
   static async adopt(options: SliceOptions): Promise<Slice | null> {
     const jail = await readJail(pathsOf(options).home)
     if (jail === null || !isAlive(jail)) {
@@ -151,12 +166,14 @@ export class Slice {
     }
     const slice = new Slice(options, jail)
     try {
-      await slice.#connectPatiently()
+      const connected = slice.#connect({ isPatient: true })
+      await Promise.race([connected, setTimeout(adoptWithinMs, null, { ref: false })])
+      if (slice.#hello === null) void slice.#adoptLater(connected)
       return slice
     } catch (error: unknown) {
       slice.close()
       // A slice that refuses obeys a newer daemon and must keep running.
-      if (!slice.#wasHung && error instanceof ViolinError && error.code === 'refused') throw error
+      if (error instanceof ViolinError && error.code === 'refused') throw error
       options.log.warn('slice does not answer', { violin: options.violin, error: errorData(error).message })
       await Slice.removeLeftovers(options)
       return null
@@ -175,6 +192,7 @@ export class Slice {
   /** Passes all events to the listener, first those that arrived earlier. */
   listen(listener: SliceListener): void {
     this.#listener = listener
+    if (this.#isAwaited) return listener.silence(awaitedEvidence)
     for (const event of this.#buffered.splice(0)) listener.event(event)
   }
 
@@ -183,8 +201,14 @@ export class Slice {
     method: M,
     params: SliceMethods[M][0]
   ): Promise<SliceMethods[M][1]> {
+    if (this.#isAwaited) return Promise.reject(silenceError(awaitedEvidence))
     const request = (): Promise<SliceMethods[M][1]> => this.#request(method, params)
     return reportMethods.has(method) ? this.#watchdog.unlessSilent(request) : request()
+  }
+
+  /** Runs requests for `violin status`, which waits for no slice. Throws as {@link Watchdog.unlessLate} does. */
+  unlessLate<T>(requests: () => Promise<T>): Promise<T> {
+    return this.#watchdog.unlessLate(requests)
   }
 
   #request<M extends Exclude<keyof SliceMethods, 'session' | 'hello'>>(
@@ -222,6 +246,7 @@ export class Slice {
   /** Opens a session; the stream carries session frames (core/base/session.ts). Throws ViolinError. */
   async session(request: SliceSessionRequest | CopyRequest): Promise<Duplex> {
     this.#watchdog.assertAnswers()
+    if (this.#isAwaited) throw silenceError(awaitedEvidence)
     return openSession(pathsOf(this.#options).control, request)
   }
 
@@ -245,21 +270,21 @@ export class Slice {
   }
 
   /** Waits until the slice answers or the watchdog has ended it. Its machines may have files in memory. */
-  async #connectPatiently(): Promise<void> {
-    for (;;) {
-      try {
-        return await this.#connect()
-      } catch (error: unknown) {
-        if (errorData(error).code !== 'timeout') throw error
-        this.#options.log.warn('waiting for a slice', {
-          violin: this.violin,
-          reason: this.#watchdog.evidence
-        })
-      }
+  async #adoptLater(connected: Promise<void>): Promise<void> {
+    this.#isAwaited = true
+    try {
+      await connected
+    } catch {
+      return this.#reportEnd()
     }
+    this.#isAwaited = false
+    if (this.#isEnding || this.#listener === null) return
+    this.#listener.silence(null)
+    this.#listener.adopted(this.hello)
+    this.listen(this.#listener)
   }
 
-  async #connect(): Promise<void> {
+  async #connect(patience: { readonly isPatient?: boolean } = {}): Promise<void> {
     const { control } = pathsOf(this.#options)
     const connection = await SliceConnection.open(control, this.pid, {
       event: (event) => this.#receive(event),
@@ -272,7 +297,11 @@ export class Slice {
     this.#connection = connection
     const { generation, violin } = this.#options
     try {
-      this.#hello = await connection.call('hello', { contract: contractVersion, generation, violin })
+      this.#hello = await connection.call(
+        'hello',
+        { contract: contractVersion, generation, violin },
+        patience
+      )
     } catch (error: unknown) {
       this.#connection = null
       connection.close()
@@ -285,7 +314,7 @@ export class Slice {
     if (event.kind === 'status')
       this.#peers = new Set(event.status.trunks.flatMap(({ peer, up }) => (up ? peer : [])))
     else if (event.kind === 'trunk') this.#peers[event.up ? 'add' : 'delete'](event.peer)
-    if (this.#listener !== null) this.#listener.event(event)
+    if (this.#listener !== null && !this.#isAwaited) this.#listener.event(event)
     // The answer to the first hello is kept for {@link hello}.
     else if (event.kind !== 'status') this.#buffered.push(event)
   }
@@ -297,9 +326,9 @@ export class Slice {
         const door = this.#options.door(event)
         if (door === null) this.#taps.make(event)
         else this.#taps.send(entity, nic, await door)
-        return await this.call('tapReady', { entity, nic })
+        return await this.#request('tapReady', { entity, nic })
       } catch (error: unknown) {
-        return this.call('tapRefused', { entity, nic, error: errorData(error) })
+        return this.#request('tapRefused', { entity, nic, error: errorData(error) })
       }
     }
     answer().catch((error: unknown) => {
@@ -318,6 +347,10 @@ export class Slice {
       if ((await waitForExit([this.#process], reconnectAfterMs)) || this.#isEnding) break
       if (await this.#reconnect()) return
     }
+    this.#reportEnd()
+  }
+
+  #reportEnd(): void {
     if (this.#isEnding) return
     this.close()
     this.#listener?.died(this.#causeOfEnd())

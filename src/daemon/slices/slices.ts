@@ -18,6 +18,7 @@ import { nullOn, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
+import type { SliceStatus } from '#slice/status.ts'
 import type { SliceMessage } from './connection.ts'
 import type { ControlGroups } from './control-groups.ts'
 import { defaultProgram, type SliceProgram } from './jail.ts'
@@ -58,6 +59,8 @@ export type SlicesEvent =
   | { readonly kind: 'slice'; readonly violin: ViolinId; readonly event: SliceMessage }
   /** The slice does not answer; `evidence` null: it answers again. */
   | { readonly kind: 'silence'; readonly violin: ViolinId; readonly evidence: string | null }
+  /** A slice that was silent when the daemon started has answered. */
+  | { readonly kind: 'adopted'; readonly violin: ViolinId; readonly status: SliceStatus }
   /** The slice ended unexpectedly; it has to be restarted with back-off. */
   | { readonly kind: 'died'; readonly violin: ViolinId; readonly reason: string }
 
@@ -72,7 +75,8 @@ export class Slices {
   }
 
   /**
-   * Adopts the running slices of an earlier daemon, and removes the files of dead slices. Returns the adopted slices.
+   * Adopts the running slices of an earlier daemon, and removes the files of dead slices. Returns the slices that
+   * run, including awaited ones.
    */
   async adopt(): Promise<readonly Slice[]> {
     const names = (await readdir(this.#options.folder).catch(nullOn('ENOENT'))) ?? []
@@ -80,7 +84,7 @@ export class Slices {
     const slices = adopted.filter((slice) => slice !== null)
     await this.#options.groups?.removeOthers(new Set(slices.map(({ violin }) => violin)))
     this.applyLimits()
-    return slices
+    return slices.filter(({ isEnding }) => !isEnding)
   }
 
   /** Applies changed limits to the running slices. */
@@ -179,6 +183,7 @@ export class Slices {
     slice.listen({
       event: (event) => this.#options.onEvent({ kind: 'slice', violin: slice.violin, event }),
       silence: (evidence) => this.#options.onEvent({ kind: 'silence', violin: slice.violin, evidence }),
+      adopted: (status) => this.#options.onEvent({ kind: 'adopted', violin: slice.violin, status }),
       died: (reason) => {
         if (this.#slices.get(slice.violin) !== slice) return
         this.#slices.delete(slice.violin)

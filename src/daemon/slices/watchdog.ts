@@ -23,7 +23,8 @@ export class Watchdog {
   #silence = noSilence
   #evidence: string | null = null
   #isClosed = false
-  readonly #waiting = new Set<(error: ViolinError) => void>()
+  /** Each ends its request if the silence has become too long for it. */
+  readonly #waiting = new Set<() => void>()
 
   constructor(options: WatchdogOptions) {
     this.#options = options
@@ -49,22 +50,36 @@ export class Watchdog {
   }
 
   /** Sends a request. Throws ViolinError `timeout` as soon as the slice counts as not answering. */
-  async unlessSilent<T>(request: () => Promise<T>): Promise<T> {
-    this.assertAnswers()
-    this.#probe()
-    const { promise, reject } = Promise.withResolvers<never>()
-    this.#waiting.add(reject)
-    try {
-      return await Promise.race([request(), promise])
-    } finally {
-      this.#waiting.delete(reject)
-    }
+  unlessSilent<T>(request: () => Promise<T>): Promise<T> {
+    return this.#unless(() => this.#evidence, request)
+  }
+
+  /** Sends a request. Throws ViolinError `timeout` as soon as a probe is unanswered at a sample, even of a busy slice. */
+  unlessLate<T>(request: () => Promise<T>): Promise<T> {
+    return this.#unless(() => (this.#silence.silentMs > 0 ? 'a probe is overdue' : null), request)
   }
 
   close(): void {
     this.#isClosed = true
     clearInterval(this.#probes)
     clearInterval(this.#samples)
+  }
+
+  async #unless<T>(reasonToEnd: () => string | null, request: () => Promise<T>): Promise<T> {
+    const known = reasonToEnd()
+    if (known !== null) throw silenceError(known)
+    this.#probe()
+    const { promise, reject } = Promise.withResolvers<never>()
+    const check = (): void => {
+      const reason = reasonToEnd()
+      if (reason !== null) reject(silenceError(reason))
+    }
+    this.#waiting.add(check)
+    try {
+      return await Promise.race([request(), promise])
+    } finally {
+      this.#waiting.delete(check)
+    }
   }
 
   #probe(): void {
@@ -76,6 +91,8 @@ export class Watchdog {
   #sample(): void {
     this.#silence = withSample(this.#silence, sampleThreads(this.#options.pid))
     this.#setEvidence(evidenceOf(this.#silence) ?? this.#evidence)
+    // If the daemon was the busy process, it first reads an answer that has arrived meanwhile.
+    for (const check of this.#waiting) setImmediate(check)
     if (!isHung(this.#silence)) return
     this.close()
     this.#options.onHung()
@@ -84,12 +101,11 @@ export class Watchdog {
   #setEvidence(evidence: string | null): void {
     if (evidence === this.#evidence) return
     this.#evidence = evidence
-    if (evidence !== null) for (const reject of this.#waiting) reject(silenceError(evidence))
     this.#options.onChange()
   }
 }
 
-function silenceError(evidence: string): ViolinError {
+export function silenceError(evidence: string): ViolinError {
   return new ViolinError(
     'timeout',
     `the slice does not answer: ${evidence}`,

@@ -82,7 +82,7 @@ export async function repliesToFrames(
 ): Promise<boolean | null> {
   const replies = targetsOf(parts, peer).flatMap(({ slice, routes, obstacle }) =>
     routes.slice(0, obstacle === null ? maxPingedLans : 0).map(async (route) => {
-      const { kind } = await slice.call('ping', { ...route, timeoutMs, peer })
+      const { kind } = await slice.unlessLate(() => slice.call('ping', { ...route, timeoutMs, peer }))
       if (kind !== 'reply') throw new Error(kind)
     })
   )

@@ -250,7 +250,9 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
     const status = statuses.get(host) ?? null
     const report = status === null ? undefined : findByName(status.entities, entity.name)
     const isCurrent = status !== null && status.holds >= violin.version && status.runs === violin.version
-    return report === undefined || !isCurrent ? [] : [{ host, report }]
+    // A daemon that starts beside a silent slice has applied no version.
+    const isAssumed = status?.runs === 0 && status.silence != null
+    return report === undefined || !(isCurrent || isAssumed) ? [] : [{ host, report }]
   })
   if (entity.waitsFor !== undefined) {
     const reason = waitingReason(violin, entity, statuses)

@@ -44,6 +44,9 @@ export interface SliceReportsOptions<Row> {
   readonly read: (slice: Slice) => Promise<readonly Row[]>
 }
 
+/** `prompt`: this host's slice is left out as soon as it is late, even if it is only busy. */
+export type Patience = 'prompt' | 'patient'
+
 export class SliceReports<Row> {
   readonly #options: SliceReportsOptions<Row>
 
@@ -52,27 +55,33 @@ export class SliceReports<Row> {
     const { mesh, protocol, records } = options
     protocol.serve(mesh, async ({ violin }, from) => {
       const isHolder = records.view.violins.get(violin as ViolinId)?.holders.has(from) ?? false
-      return isHolder ? this.#local(violin as ViolinId) : []
+      return isHolder ? this.#local(violin as ViolinId, 'patient') : []
     })
   }
 
   /** Returns the rows of each host; none for hosts that do not answer. */
-  async of(hosts: readonly HostId[], violin: ViolinId): Promise<Map<HostId, readonly Row[]>> {
+  async of(
+    hosts: readonly HostId[],
+    violin: ViolinId,
+    patience: Patience = 'patient'
+  ): Promise<Map<HostId, readonly Row[]>> {
     const rows = await Promise.all(
-      hosts.map(async (host) => [host, await this.#ask(host, violin).catch(() => [])] as const)
+      hosts.map(async (host) => [host, await this.#ask(host, violin, patience).catch(() => [])] as const)
     )
     return new Map(rows)
   }
 
-  #ask(host: HostId, violin: ViolinId): Promise<readonly Row[]> {
+  #ask(host: HostId, violin: ViolinId, patience: Patience): Promise<readonly Row[]> {
     const { self, mesh, protocol } = this.#options
-    if (host === self) return this.#local(violin)
+    if (host === self) return this.#local(violin, patience)
     const signal = answerTimeout(answerTimeoutMs)
     return protocol.ask(mesh, host, { violin }, signal)
   }
 
-  async #local(violin: ViolinId): Promise<readonly Row[]> {
+  async #local(violin: ViolinId, patience: Patience): Promise<readonly Row[]> {
     const slice = this.#options.slices.get(violin)
-    return slice === null ? [] : this.#options.read(slice)
+    if (slice === null) return []
+    const read = (): Promise<readonly Row[]> => this.#options.read(slice)
+    return patience === 'prompt' ? slice.unlessLate(read) : read()
   }
 }

@@ -39,7 +39,7 @@ import {
 import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/status.ts'
 import { mergeCounters } from './counters.ts'
 import type { FrameContacts } from './frame-contacts.ts'
-import type { SliceReports } from './slice-reports.ts'
+import type { Patience, SliceReports } from './slice-reports.ts'
 import { meshWarnings } from './mesh-warnings.ts'
 import { showPaths, withDetours } from './paths.ts'
 import type { Statuses } from './statuses.ts'
@@ -290,9 +290,9 @@ export class Violins {
       violin.spec?.entities.some(({ nics }) => nics.some(({ link }) => link !== undefined)) === true
     const [statuses, drops, trunks, stats] = await Promise.all([
       this.statusesOf(violin),
-      this.#parts.drops.of(hosts, violin.id),
-      this.#parts.trunks.of(hosts, violin.id),
-      hasLinks ? this.stats(name) : null
+      this.#parts.drops.of(hosts, violin.id, 'prompt'),
+      this.#parts.trunks.of(hosts, violin.id, 'prompt'),
+      hasLinks ? this.stats(name, 'prompt') : null
     ])
     const shown = await this.showWith(violin, statuses)
     if (this.#isGuest(violin)) return shown
@@ -334,15 +334,19 @@ export class Violins {
     if (shown.state !== 'running' || missingPaths(paths, shown.stale).length === 0) return { ...shown, paths }
     // Hosts that have just started may still be agreeing on trunk keys.
     await setTimeout(pathGraceMs)
-    paths = pathsOf(await this.trunksOf(violin))
+    paths = pathsOf(await this.#parts.trunks.of(hostsOf(violin), violin.id, 'prompt'))
     const trouble = describeMissingPaths(missingPaths(paths, shown.stale))
     return trouble === '' ? { ...shown, paths } : { ...shown, state: 'degraded', paths, trouble }
   }
 
   /** Returns the counters of the hosts that answer. For a guest there are none. */
-  async stats(name: string): Promise<Stats> {
+  async stats(name: string, patience?: Patience): Promise<Stats> {
     const violin = this.find(name)
-    const reports = await this.#parts.counters.of(this.#isGuest(violin) ? [] : hostsOf(violin), violin.id)
+    const reports = await this.#parts.counters.of(
+      this.#isGuest(violin) ? [] : hostsOf(violin),
+      violin.id,
+      patience
+    )
     return mergeCounters(reports, (host) => this.#parts.peers.nameOf(host), new Date().toISOString())
   }
 

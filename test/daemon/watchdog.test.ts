@@ -1,0 +1,21 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { sampleEveryMs } from '#core/run/slice-silence.ts'
+import { Watchdog } from '#daemon/slices/watchdog.ts'
+
+test('a report gives up on a busy slice at the first sample, while other requests wait', async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] })
+  const ignore = (): void => undefined
+  // This process has no forwarder, so it counts as busy.
+  const watchdog = new Watchdog({ pid: process.pid, probe: ignore, onChange: ignore, onHung: ignore })
+  t.after(() => watchdog.close())
+  const answer = Promise.withResolvers<string>()
+  const request = (): Promise<string> => answer.promise
+  const [report, other] = [watchdog.unlessLate(request), watchdog.unlessSilent(request)]
+  t.mock.timers.tick(sampleEveryMs)
+  await assert.rejects(report, { code: 'timeout' })
+  await assert.rejects(watchdog.unlessLate(request), { code: 'timeout' })
+  watchdog.heard()
+  answer.resolve('status')
+  assert.deepEqual([await other, await watchdog.unlessLate(request)], ['status', 'status'])
+})
