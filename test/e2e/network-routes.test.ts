@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { carriedMark } from '#core/doors/exit-rules.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { end, seenAs, sh } from './exit-world.ts'
@@ -60,13 +61,16 @@ before(async () => {
   await apply(lap, `${await lap.violin('network', 'export', 'net')}access: ${access}`)
 })
 
-test('a hosts file that cannot be written stops no route, and is reported', async () => {
-  await lap.violin('settings', 'set', 'hostsFile', join(lap.folder, 'missing', 'hosts'))
+test('a read-only hosts file stops no route, and is reported', async () => {
+  const file = join(lap.folder, 'hosts')
+  await sh(lap, `touch ${file}; mount --bind -o ro ${file} ${file}`)
+  await using _mount = { [Symbol.asyncDispose]: async () => void (await sh(lap, `umount ${file}`)) }
+  await lap.violin('settings', 'set', 'hostsFile', file)
   try {
-    const joined = await enter(lap, '--route', '192.168.6.0/24', '--site-to-site')
+    const joined = await enter(lap, '--accept-routes', '--route', '192.168.6.0/24', '--site-to-site')
     assert.match(await routeTo(atTill), viaR1)
     for (const text of [joined, await status(lap)])
-      assert.match(text, /cannot write names to the hosts file.*settings set hostsFile null/)
+      assert.match(text, /cannot write names to the hosts file.*read-only.*settings set hostsFile null/)
   } finally {
     await lap.violin('settings', 'set', 'hostsFile', 'null')
   }
@@ -133,6 +137,24 @@ test('a filter that cannot be loaded closes the site, stops no route, and is rep
     assert.equal(await arrives(desk, till, atTill), false)
     await sh(lap, 'ip route flush table 4800')
     await appears(lap, atTill, '192.168.5.1')
+  } finally {
+    await end(owner)
+  }
+  await appears(desk, atTill, atDesk)
+})
+
+test('an outdated filter that cannot be removed closes the interface until it can', async () => {
+  const table = 'inet violin_violin0_fwd'
+  const owner = lap.spawn(['nft', '-i'])
+  try {
+    const chain = `chain forward { type filter hook forward priority -30; meta mark set ${carriedMark}; }`
+    owner.stdin?.write(`delete table ${table}; add table ${table} { flags owner; ${chain}; }\n`)
+    await matches(() => sh(lap, `nft list table ${table}`), /flags owner/)
+    assert.equal(await arrives(desk, till, atTill), true)
+    // The filter of `lap` names the routes that it accepts.
+    await enter(r1, '--route', lan, '--route', '10.30.0.0/16')
+    await matches(() => status(lap), /nft rejected the rules/)
+    assert.equal(await arrives(desk, till, atTill), false)
   } finally {
     await end(owner)
   }

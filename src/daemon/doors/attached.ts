@@ -5,6 +5,8 @@
 import * as z from 'zod'
 import { usesDhcp } from '#core/layout/doors.ts'
 import { offeredRoutes } from '#core/layout/networks.ts'
+import { exitTableOf } from '#core/doors/exit-rules.ts'
+import { forwardTableOf } from '#core/doors/forward-rules.ts'
 import { attachedPrefix } from '#core/doors/interface-names.ts'
 import { removeRulesCommands } from '#core/doors/route-table.ts'
 import { attachedRules, publicAddressRules } from '#core/doors/jetway-rules.ts'
@@ -22,7 +24,7 @@ import { DhcpClient } from './dhcp-client.ts'
 import { Lease } from './lease.ts'
 import { isUpWith, watchAddresses } from './own-addresses.ts'
 import { OwnedTable } from './owned-table.ts'
-import { ip, ipJson, setSysctl } from './tools.ts'
+import { deleteTableCommands, ip, ipJson, setSysctl } from './tools.ts'
 
 type AttachedPlan = Pick<
   DoorPlan,
@@ -143,6 +145,8 @@ async function createInterface(
   })
   let tap: number | null = null
   try {
+    // The filters of a former interface with this name would open the new one (marking-table.ts).
+    await table.load([forwardTableOf(device), exitTableOf(device)].flatMap(deleteTableCommands))
     tap = openTap(device, { offload })
     configureInterface(device, { mac, mtu, txQueueLength })
     await enableInterface(device, ips, routes)

@@ -83,7 +83,11 @@ function listChain(table: string, chain: string): Promise<string> {
 
 /** Removes a table of the family `inet` if it exists. Throws ViolinError. */
 export function deleteTable(table: string): Promise<void> {
-  return nft([`add table inet ${table}`, `delete table inet ${table}`])
+  return nft(deleteTableCommands(table))
+}
+
+export function deleteTableCommands(table: string): string[] {
+  return [`add table inet ${table}`, `delete table inet ${table}`]
 }
 
 /** Traces packets in this host's firewall until the signal aborts; calls `onOutput` with all text so far. */

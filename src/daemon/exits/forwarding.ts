@@ -6,7 +6,7 @@ import type { Forward, Sources } from '../dns/answers.ts'
 import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'
 import { type DnsServer, startDnsServer } from '../dns/server.ts'
 import { ownRoutes } from '../doors/attached.ts'
-import { deleteTable, hasRules, nft } from '../doors/tools.ts'
+import { MarkingTable } from '../doors/marking-table.ts'
 import type { Settings } from '../local/settings.ts'
 
 /** A shorter prefix stands for the default route, as `0.0.0.0/1` of a VPN does. */
@@ -24,13 +24,13 @@ export class Forwarding {
   readonly #device: string
   readonly #settings: Settings
   readonly #forwarder: Forwarder
-  /** The rules as last loaded. */
-  #rules = ''
+  readonly #table: MarkingTable
   #plan: ForwardingPlan | null = null
   #server: DnsServer | null = null
 
   constructor(device: string, settings: Settings) {
     this.#device = device
+    this.#table = new MarkingTable(exitTableOf(device), device)
     this.#settings = settings
     this.#forwarder = new Forwarder(() => hostUpstreams(settings.dnsServers))
   }
@@ -39,9 +39,7 @@ export class Forwarding {
   async apply(plan: ForwardingPlan): Promise<void> {
     const device = this.#device
     const closed = [...(await siteNetworks()), ...(this.#settings.file.exitExcept ?? [])]
-    const rules = exitRules({ ...plan, device, closed, forwardsIpv6: isForwarding('ipv6') }).join('\n')
-    if (rules !== this.#rules || !(await hasRules(exitTableOf(device), 'forward'))) await nft([rules])
-    this.#rules = rules
+    await this.#table.load(exitRules({ ...plan, device, closed, forwardsIpv6: isForwarding('ipv6') }))
     if (plan.index !== this.#plan?.index) this.release()
     this.#plan = plan
     this.#server ??= await startDnsServer({
@@ -69,7 +67,7 @@ export class Forwarding {
   /** Closes the exit, also for the connections that it carries. Throws ViolinError. */
   close(): Promise<void> {
     this.release()
-    return deleteTable(exitTableOf(this.#device))
+    return this.#table.load([])
   }
 }
 

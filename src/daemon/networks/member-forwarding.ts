@@ -6,8 +6,8 @@ import { besideOwnRoutes, chooseRoutes, planProbes, type RouteCandidate } from '
 import { readRoutes, setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ownRoutes } from '../doors/attached.ts'
 import { containerBridges } from '../doors/container-bridges.ts'
+import { MarkingTable } from '../doors/marking-table.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
-import { deleteTable, hasRules, nft } from '../doors/tools.ts'
 import type { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { RouterProbes } from './router-probes.ts'
 
@@ -30,8 +30,7 @@ export class MemberForwarding {
   readonly #onChange: () => void
   /** Has an entry for each interface until its table is removed. */
   readonly #probes = new Map<string, RouterProbes>()
-  /** The rules of each interface as last loaded; empty: it has no table. */
-  readonly #loaded = new Map<string, string>()
+  readonly #tables = new Map<string, MarkingTable>()
   #bridges: readonly string[] = []
   /** Runs while there are routes or containers: systemd-networkd removes foreign routing rules, and Compose adds bridges. */
   #monitor: { close(): void } | null = null
@@ -58,8 +57,8 @@ export class MemberForwarding {
   /** Notices traffic to probed routers, the first bridge of containers, and a table that `nft flush ruleset` has removed. */
   async check(): Promise<void> {
     await Promise.all(Array.from(this.#probes.values(), (probes) => probes.checkUsage()))
-    if (this.#loaded.size === 0) return
-    const intact = await Promise.all(Array.from(this.#loaded.keys(), (device) => this.#isIntact(device)))
+    if (this.#tables.size === 0) return
+    const intact = await Promise.all(Array.from(this.#tables.values(), (table) => table.isIntact()))
     if (!this.#isClosed && (intact.includes(false) || !isDeepEqual(containerBridges(), this.#bridges)))
       this.#onChange()
   }
@@ -74,8 +73,8 @@ export class MemberForwarding {
       this.sides.delete(device)
       this.#steps.setFailure(`routes ${device}`, null)
       await this.#steps.attempt(`filter ${device}`, async () => {
-        await this.#load(device, '')
-        this.#loaded.delete(device)
+        await this.#load(device, [])
+        this.#tables.delete(device)
         this.#probes.delete(device)
       })
     }
@@ -86,7 +85,7 @@ export class MemberForwarding {
         routed = await this.#setRoutes(plan)
       })
       const side = { ...plan, ...routed, bridges }
-      await this.#steps.attempt(`filter ${device}`, () => this.#load(device, forwardRules(side).join('\n')))
+      await this.#steps.attempt(`filter ${device}`, () => this.#load(device, forwardRules(side)))
       this.sides.set(device, side)
     }
   }
@@ -106,22 +105,10 @@ export class MemberForwarding {
     return { accepted: chosen.map(({ to }) => to), excepted, probed: probed.subnets }
   }
 
-  async #load(device: string, rules: string): Promise<void> {
-    if (rules === this.#loaded.get(device) && (await this.#isIntact(device))) return
-    const table = forwardTableOf(device)
-    this.#loaded.delete(device)
-    try {
-      await (rules === '' ? deleteTable(table) : nft([rules]))
-    } catch (error: unknown) {
-      // The former rules may pass what is no longer permitted. Without their marks, the door drops it.
-      await deleteTable(table)
-      throw error
-    }
-    this.#loaded.set(device, rules)
-  }
-
-  async #isIntact(device: string): Promise<boolean> {
-    return this.#loaded.get(device) === '' || (await hasRules(forwardTableOf(device), 'forward'))
+  #load(device: string, rules: readonly string[]): Promise<void> {
+    const table = this.#tables.get(device) ?? new MarkingTable(forwardTableOf(device), device)
+    this.#tables.set(device, table)
+    return table.load(rules)
   }
 
   #watch(isNeeded: boolean): void {
