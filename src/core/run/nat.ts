@@ -44,7 +44,7 @@ export function describeReachability(
         name: 'members',
         ok: false,
         detail: 'no member is directly connected, so none can tell how it sees this host',
-        remedy: `open TCP port ${tcpPort} on one member (docs/guides/sites.md)`
+        remedy: `if a member has a new address, run \`violin join TOKEN --via ADDRESS\` with any invite of this mesh; otherwise open TCP port ${tcpPort} on one member (docs/guides/sites.md)`
       }
     ]
   const where =

@@ -10,7 +10,7 @@ import type { Status } from '../status/create.ts'
 import type { Editing } from '../violins/create.ts'
 import { Exits } from './exits.ts'
 import { JoinedNetworks } from './joined-networks.ts'
-import { finishJoin } from './joins/finish-join.ts'
+import { finishJoin, isLostMember } from './joins/finish-join.ts'
 import { NetworkAdmission } from './joins/network-admission.ts'
 import { PendingJoins } from './joins/pending-joins.ts'
 import { memberPassages } from './member-passages.ts'
@@ -94,6 +94,8 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
     joinNetwork: (request) => pendingJoins.join(request),
     async finishJoin() {
       const unanswered = await needs.dialHints()
+      // A member that has had the records of its mesh needs the warning, not a wait for a connection.
+      if (unanswered.length > 0 && isLostMember(needs)) return { name: needs.host.identity.name, unanswered }
       return { ...(await finishJoin({ ...needs, ownName })), ...(unanswered.length > 0 && { unanswered }) }
     },
     leaveNetwork: ({ name }) => unlessCloned(pendingJoins.leave(name)),

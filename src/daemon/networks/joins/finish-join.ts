@@ -38,6 +38,11 @@ export async function finishJoin(parts: FinishJoinParts): Promise<{ readonly nam
   return { name: host.identity.name }
 }
 
+/** Returns whether this host has the records of other members, but no connection. */
+export function isLostMember({ records, mesh }: Pick<FinishJoinParts, 'records' | 'mesh'>): boolean {
+  return records.view.members.size > 1 && mesh.members().length === 0
+}
+
 async function hasExchanged({ records, mesh }: FinishJoinParts): Promise<boolean> {
   const [peer] = mesh.members()
   if (peer === undefined || !records.view.members.has(mesh.self)) return false
