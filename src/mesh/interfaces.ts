@@ -1,6 +1,7 @@
 /** Reads the addresses and the default route of this machine. */
 import { closeSync, openSync, readSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
+import { isPrivateIp } from '#core/admission/endpoint.ts'
 import {
   type DefaultRoute,
   findBackupUplinks,
@@ -31,9 +32,9 @@ export function backupUplinks(): string[] {
   return findBackupUplinks(readStart('/proc/net/route'), isDoorInterface)
 }
 
-/** Returns whether only the default route leads to an IP address. */
-export function needsDefaultRoute(ip: string): boolean {
-  if (isOnLink(ip, localAddresses())) return false
+/** Returns whether only the default route leads to a private IP address. False for a public one. */
+export function isPrivateBeyondUplink(ip: string): boolean {
+  if (!isPrivateIp(ip) || isOnLink(ip, localAddresses())) return false
   return !hasSpecificRoute(ip, readStart('/proc/net/route'), readStart('/proc/net/ipv6_route'))
 }
 

@@ -88,6 +88,7 @@ class Host implements Disposable {
     this.#agreement = new TrunkAgreement({
       connect: () => undefined,
       connectNow: () => Promise.resolve(),
+      mayProbe: () => true,
       isAwaited: () => false,
       slowdown: () => 1,
       self: this.id,

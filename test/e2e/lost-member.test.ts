@@ -1,13 +1,15 @@
 /** A member finds its mesh again after the only host that it can dial has got another address. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
 import type { LabHost } from '#lab/host.ts'
+import { sh } from './exit-world.ts'
 import { emptyHosts } from './joining.ts'
 import { succeeded, until } from './world.ts'
 
-const lab = await emptyHosts(2)
+const lab = await emptyHosts(3)
 after(() => lab[Symbol.asyncDispose]())
-const [server, member] = lab.hosts as [LabHost, LabHost]
+const [server, member, stranger] = lab.hosts as [LabHost, LabHost, LabHost]
 
 const invite = async (): Promise<string> => ((await server.json('invite')) as { token: string }).token
 const notices = async (...command: readonly string[]): Promise<string> =>
@@ -33,6 +35,7 @@ await member.violin('network', 'join', usedInvite)
 test('a used invite warns if nobody answers, and connects with --via', async () => {
   await moveServer(5001)
   assert.match(await notices('join', usedInvite), /warning: no member answers at .*4780/)
+  assert.match((await member.runViolin(['doctor', '--network'])).stdout, /--via\s+ADDRESS/)
   const via = `${server.address}:5001`
   assert.doesNotMatch(await notices('network', 'join', usedInvite, '--via', via), /no member answers/)
   assert.ok(await isConnectedTo(5001))
@@ -50,6 +53,47 @@ test('a daemon that starts later dials the addresses of a new invite', async () 
   assert.match(await notices('join', await invite()), /already a member.*violin rejoin/s)
   await member.violin('daemon', '--detach')
   await until('a connection to the server', () => isConnectedTo(5003), Boolean)
+})
+
+test('an expired invite gives its addresses', async () => {
+  await moveServer(5004)
+  const { token } = (await server.json('invite', '--expires', '1s')) as { token: string }
+  await setTimeout(2_000)
+  assert.match((await stranger.runViolin(['join', token])).stderr, /expired/)
+  await member.violin('join', token)
+  assert.ok(await isConnectedTo(5004))
+})
+
+test('an invite that another host has used up gives its addresses', async () => {
+  await moveServer(5005)
+  const { token } = (await server.json('invite', '--uses', '1')) as { token: string }
+  await stranger.violin('join', token, '--name', 'stranger')
+  await member.violin('join', token)
+  assert.ok(await isConnectedTo(5005))
+})
+
+test('with dialPrivate false, a trunk probes no private address through the default route', async () => {
+  await sh(
+    server,
+    'ip link add own up type veth peer name far; ip link set far up; ip address add 192.168.78.1/24 dev own'
+  )
+  await sh(
+    stranger,
+    'ip link add uplink up type veth peer name sink; ip link set sink up; ip route replace default dev uplink'
+  )
+  await stranger.violin('daemon', '--detach')
+  for (const isAllowed of [false, true]) {
+    await stranger.violin('settings', 'set', 'dialPrivate', `${isAllowed}`)
+    await sh(
+      stranger,
+      `nft 'table ip seen { chain out { type filter hook output priority 0; ip daddr 192.168.78.1 meta l4proto udp counter; }; }'`
+    )
+    await stranger.violin('network', 'join', 'home')
+    await stranger.violin('ping', 'server')
+    const counter = await sh(stranger, 'nft list table ip seen; nft delete table ip seen')
+    assert.equal(/packets [1-9]/.test(counter), isAllowed)
+    await stranger.violin('network', 'leave', 'home')
+  }
 })
 
 for (const [ip, own] of [

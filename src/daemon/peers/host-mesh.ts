@@ -1,9 +1,8 @@
 /** Gives the mesh this host's keys, sockets and rules of admission. */
-import { isPrivateIp } from '#core/admission/endpoint.ts'
 import { networkFingerprint } from '#core/admission/token.ts'
 import { hex } from '#core/base/derive.ts'
 import type { Mesh, NetworkMismatch } from '#mesh/contract.ts'
-import { needsDefaultRoute } from '#mesh/interfaces.ts'
+import { isPrivateBeyondUplink } from '#mesh/interfaces.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import { isAcknowledged, limitUnsentOf } from '#syscalls/sockets/tcp.ts'
 import { crypto } from '../local/crypto.ts'
@@ -31,7 +30,7 @@ export function createHostMesh(
   return createMesh({
     proxyTo,
     directTo: (address, port) =>
-      options.dialsPrivate?.() === false && isPrivateIp(address) && needsDefaultRoute(address)
+      options.dialsPrivate?.() === false && isPrivateBeyondUplink(address)
         ? () => Promise.reject(new Error(`the setting dialPrivate forbids ${address}`))
         : directTo(address, port),
     prepareListener,

@@ -1,6 +1,7 @@
 /** Creates the parts that agree on the keys of trunks and find their paths. */
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { isPrivateBeyondUplink } from '#mesh/interfaces.ts'
 import type { Identity } from '../local/identity.ts'
 import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 import { listenPort } from '../local/ports.ts'
@@ -45,6 +46,7 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
       mesh,
       relay,
       relays,
+      mayProbe: (ip) => settings.dialPrivate || !isPrivateBeyondUplink(ip),
       connect: (host) => peers.connectForTrunk(host),
       connectNow: (host) => peers.connect(host),
       slowdown: () => peers.slowdown,

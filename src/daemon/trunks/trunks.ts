@@ -46,6 +46,8 @@ interface TrunkAgreementOptions extends HostParts<'records' | 'slices' | 'mesh' 
   readonly relay: DatagramRelay
   /** Returns whether the operator lets this host relay for others. */
   readonly relays: () => boolean
+  /** Returns whether the operator lets trunks try an address that a peer announces. */
+  readonly mayProbe: (ip: string) => boolean
   /** Returns whether a host is dead, and not worth a search through other hosts. */
   readonly isAwaited: (host: HostId) => boolean
   /** Returns the factor for delays. */
@@ -260,9 +262,11 @@ export class TrunkAgreement {
     return ownHalf
   }
 
-  /** Adds the announced addresses of a peer's record to its key share. */
+  /** Adds the announced addresses of a peer's record to its key share, and removes the forbidden ones. */
   #withOutside(peer: HostId, half: KeyShare): KeyShare {
-    return withOutsideCandidates(half, this.#options.records.view.members.get(peer)?.body.addresses ?? [])
+    const { records, mayProbe } = this.#options
+    const { candidates } = withOutsideCandidates(half, records.view.members.get(peer)?.body.addresses ?? [])
+    return { ...half, candidates: candidates.filter(({ ip }) => mayProbe(ip)) }
   }
 
   /**
