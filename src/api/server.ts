@@ -45,7 +45,9 @@ export interface ApiServer {
  */
 export async function serveApi(path: string, service: Service): Promise<ApiServer> {
   await removeStaleSocket(path)
-  const app = fastify({ bodyLimit: maxBodyBytes, forceCloseConnections: 'idle' })
+  // zod checks the requests. Without these compilers, fastify would load its own.
+  const schemaController = { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } }
+  const app = fastify({ bodyLimit: maxBodyBytes, forceCloseConnections: 'idle', schemaController })
   app.setNotFoundHandler((_request, reply) => reply.code(404).send({ error: usage('no such method') }))
   app.setErrorHandler((error, _request, reply) => refuseRequest(error as FastifyError, reply))
   const streams = new Set<Readable>()
@@ -78,6 +80,10 @@ export async function serveApi(path: string, service: Service): Promise<ApiServe
       clearTimeout(streamTimeout)
     }
   }
+}
+
+function noCompiler(): never {
+  throw new TypeError('routes have no JSON schemas')
 }
 
 /** Removes the socket of a daemon that crashed. */

@@ -6,6 +6,7 @@ import { flushCompileCache } from 'node:module'
 import { inspect } from 'node:util'
 import { loadLibc } from './libc.ts'
 import { releaseMemory } from './release-memory.ts'
+import { adaptToSmallHost } from './small-host.ts'
 
 const F_GETFL = 3
 const F_SETFL = 4
@@ -24,6 +25,7 @@ export function runProgram(main: () => Promise<number>): void {
   }
   process.on('uncaughtException', crash)
   setInterval(releaseMemory, releaseIntervalMs).unref()
+  adaptToSmallHost()
   main().then(exit, crash)
 }
 

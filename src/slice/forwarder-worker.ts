@@ -1,5 +1,6 @@
 /** Entry point of the forwarding worker: the loop with the production election and all kinds of ports. */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
+import { compactOnSmallHost } from '#process/small-host.ts'
 import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import { setThreadName, setTimeSlice } from '#syscalls/time-slice.ts'
@@ -20,6 +21,7 @@ if (port === null) throw new Error('the forwarding worker runs in a worker threa
 setTimeSlice(timeSliceMicroseconds)
 setThreadName(forwarderName)
 deferCompilerThreads()
+compactOnSmallHost()
 new ForwarderLoop(workerData as ForwarderStart, {
   nextCommand: () => (receiveMessageOnPort(port)?.message ?? null) as Command | null,
   // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window

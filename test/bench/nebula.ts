@@ -12,6 +12,8 @@ import { run } from '../slice/forwarder/underlay.ts'
 import type { TestHost } from '../slice/forwarder/world.ts'
 import { type Cores, onCore } from './iperf.ts'
 
+type NebulaHost = Pick<TestHost, 'host' | 'number' | 'underlayIp'>
+
 const certify = peerProgram('nebula', 'nebula-cert')
 
 export class Nebula implements AsyncDisposable {
@@ -19,15 +21,20 @@ export class Nebula implements AsyncDisposable {
   readonly #processes: ChildProcess[] = []
 
   /** Address of a host inside nebula's network. */
-  ip(host: TestHost): string {
+  ip(host: NebulaHost): string {
     return `10.98.0.${host.number}`
   }
 
+  /** Returns the process ids in the order of the hosts. */
+  processes(): number[] {
+    return this.#processes.map(({ pid }) => pid as number)
+  }
+
   /** Starts it on both hosts; resolves when both have their interface. */
-  async start(hosts: readonly TestHost[], cores?: Cores): Promise<void> {
+  async start(hosts: readonly NebulaHost[], cores?: Cores): Promise<void> {
     const path = (name: string): string => join(this.#folder, name)
     run(certify, 'ca', '-name', 'bench', '-out-crt', path('ca.crt'), '-out-key', path('ca.key'))
-    const lighthouse = hosts[0] as TestHost
+    const lighthouse = hosts[0] as NebulaHost
     for (const [index, host] of hosts.entries()) {
       const name = `h${host.number}`
       const own = ['-name', name, '-ip', `${this.ip(host)}/24`, '-out-crt', path(`${name}.crt`), '-out-key']
@@ -52,7 +59,7 @@ export class Nebula implements AsyncDisposable {
     rmSync(this.#folder, { recursive: true })
   }
 
-  #settings(host: TestHost, lighthouse: TestHost): unknown {
+  #settings(host: NebulaHost, lighthouse: NebulaHost): unknown {
     const name = `h${host.number}`
     const path = (file: string): string => join(this.#folder, file)
     const any = [{ port: 'any', proto: 'any', host: 'any' }]

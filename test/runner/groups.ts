@@ -90,6 +90,7 @@ export const groups: Readonly<Record<string, Group>> = {
       network-routes network-subnets network-without-owner offer private-network quiet container-names`
       ),
       'e2e/firewalls.test.ts',
+      'e2e/small-host.test.ts',
       'daemon/wireguard.test.ts'
     ]
   },

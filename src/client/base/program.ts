@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { Tasks } from '#api/tasks.ts'
 import { errorFrom, type ErrorData, ViolinError } from '#core/base/errors.ts'
+import { smallHostFlags } from '#process/small-host.ts'
 import { spawn } from '#process/spawn.ts'
 
 /** The folders of their sources. */
@@ -81,7 +82,7 @@ export async function runDaemonTask<T extends keyof Tasks>(
  * small a heap.
  */
 function nodeFlags(program: Program): readonly string[] {
-  return program === 'lab' ? [] : ['--max-semi-space-size=4', '--single-threaded-gc']
+  return program === 'lab' ? [] : ['--max-semi-space-size=4', '--single-threaded-gc', ...smallHostFlags()]
 }
 
 function parseResult(line: string): { readonly ok?: unknown; readonly error?: ErrorData } {

@@ -7,6 +7,7 @@ import { unreachable } from '#core/base/ids.ts'
 import { DatagramSplitter } from '#frame/trunk/datagram-stream.ts'
 import { datagramOverheadBytes, maxDatagramBytes } from '#frame/trunk/datagram.ts'
 import { type RelayEnd, RelayTable } from '#frame/trunk/relay-table.ts'
+import { compactOnSmallHost } from '#process/small-host.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
 import { allocate } from '#syscalls/libc.ts'
@@ -280,6 +281,7 @@ if (parentPort !== null) {
   const port = parentPort
   const report = (one: RelayReport): void =>
     port.postMessage(one, one.kind === 'send' ? [one.bytes.buffer] : [])
+  compactOnSmallHost()
   new RelayWorker(workerData as RelayWorkerStart, report).run(
     () => (receiveMessageOnPort(port)?.message as RelayCommand | undefined) ?? null
   )

@@ -21,6 +21,7 @@ import {
   programArguments,
   programFolder
 } from '#process/node-runtime.ts'
+import { smallHostFlags } from '#process/small-host.ts'
 import { qemuViewArguments } from './qemu-view.ts'
 import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { usrViewArguments } from './views.ts'
@@ -28,7 +29,11 @@ import { usrViewArguments } from './views.ts'
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
 const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
-export const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
+export const nodeFlags: readonly string[] = [
+  '--max-semi-space-size=1',
+  '--max-old-space-size=256',
+  ...smallHostFlags()
+]
 
 /** Paths inside the jail, and the descriptor of the UDP socket. */
 export const inside = {
