@@ -319,9 +319,9 @@ test('uses a backup uplink only while the default route fails', () => {
 })
 
 /** Returns a network whose trunk uses the nearer of two relays. */
-function withTwoRelays(): Network {
+function withTwoRelays(farMs = 40): Network {
   const network = new Network()
-  network.rtt.set(near.ip, 3).set(far.ip, 40)
+  network.rtt.set(near.ip, 3).set(far.ip, farMs)
   for (const { ip, port } of [near, far]) network.paths.addPath(pathKind.relayed, ip, port, 0)
   network.run(500)
   assert.equal(network.paths.current?.ip, near.ip)
@@ -336,15 +336,13 @@ test('leaves a relay that has become slow', () => {
 })
 
 test('leaves a relay that loses two probes, and does not return at its next answers', () => {
-  const network = withTwoRelays()
+  const network = withTwoRelays(300)
   const loseProbe = () => {
     network.silent.add(near.port)
     network.run(network.paths.current!.nextMs)
     network.silent.clear()
     network.run(network.now + 2_000)
   }
-  network.rtt.set(far.ip, 300)
-  network.run(120_000)
   loseProbe()
   assert.equal(network.paths.current?.ip, near.ip)
   loseProbe()
@@ -365,4 +363,69 @@ test('probes a relay more often only while datagrams flow', () => {
   assert.equal(probesIn(4_000, 500), 4)
   const busy = probesIn(4_000, 1)
   assert.ok(busy > 30 && busy <= 40, `${busy} probes`)
+})
+
+test('the history of a path shows loss and queues, but neither distance nor an outage', () => {
+  const network = new Network()
+  const summary = () => network.paths.current?.history.summary
+  const interrupt = (ms: number) => {
+    network.silent.add(far.port)
+    network.run(network.now + ms)
+    network.silent.clear()
+    network.run(network.now + 5_000)
+  }
+  network.rtt.set(far.ip, 600)
+  network.paths.setAnnounced([far], 0)
+  network.run(60_000)
+  interrupt(20_000)
+  assert.deepEqual(summary(), { sent: 30, lost: 0, queueMs: 0 })
+  interrupt(3_000)
+  assert.notEqual(summary()?.lost, 0)
+  network.rtt.set(far.ip, 900)
+  network.run(network.now + 12_000)
+  assert.equal(summary()?.queueMs, 300)
+})
+
+test('leaves a relay that answers probes but drops traffic, and stays if the next one drops as much', () => {
+  const network = withTwoRelays()
+  const relays = [0, 0, 0.2, 0.21, 0.22, 0.19, 0.3, 0.25].map((share) => {
+    network.paths.notePeerLoss(share, network.now)
+    network.run(network.now + 4_000)
+    return network.paths.current?.port
+  })
+  assert.deepEqual(
+    relays,
+    [near, near, far, far, far, far, far, far].map(({ port }) => port)
+  )
+})
+
+test('a full uplink, which delays all relays, changes no relay', () => {
+  const network = withTwoRelays()
+  network.rtt.set(near.ip, 203).set(far.ip, 240)
+  while (network.now < 60_000) {
+    network.run(network.now + 100)
+    assert.equal(network.paths.current?.ip, near.ip)
+  }
+})
+
+test('leaves a slow relay for one that was lossy and has recovered', () => {
+  const network = withTwoRelays()
+  network.silent.add(near.port)
+  network.run(3_000)
+  network.silent.clear()
+  network.run(15_000)
+  assert.equal(network.paths.current?.ip, far.ip)
+  network.rtt.set(far.ip, 350)
+  network.run(25_000)
+  assert.equal(network.paths.current?.ip, near.ip)
+})
+
+test('a peer that uses another relay does not cause a probe with each datagram', () => {
+  const network = withTwoRelays()
+  network.probes = 0
+  while (network.now < 10_000) {
+    network.paths.noteSource(far.ip, far.port, network.now)
+    network.run(network.now + 10)
+  }
+  assert.ok(network.probes < 100, `${network.probes} probes`)
 })

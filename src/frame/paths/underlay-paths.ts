@@ -9,6 +9,7 @@
  * replaces an indirect one. The same holds for backups: the copies of a candidate that leave through further uplinks.
  */
 import { type Nonces, PendingProbes } from './pending-probes.ts'
+import { ProbeHistory } from './probe-history.ts'
 
 /** An IPv4 address as a number, or an IPv6 address as a text. */
 type Ip = number | string
@@ -67,11 +68,23 @@ const soundBelow = 0.01
 /** An indirect path is also probed after this many datagrams, with this least pause. So loss shows soon while frames flow. */
 const datagramsPerProbe = 4
 const busyProbeMs = 100
+/** Higher shares of lost traffic count as this one, so that bursts of loss do not decide between two bad relays. */
+const maxTrafficLoss = 0.1
+/** Time for which a path that is no longer used keeps its share of lost traffic. */
+const trafficLossLifeMs = 600_000
 /** Another path replaces the one in use only if its cost is lower by this factor and this time. */
 const betterFactor = 0.8
 const betterMs = 0.5
 /** The same time for an indirect path, whose round trip varies with the load of other hosts. */
 const betterRelayMs = 20
+/**
+ * Time for which another relay must stay better, and the pause between its probes meanwhile. The rare probes of a spare
+ * relay show neither its own faults nor those of the trunk's ends.
+ */
+const trialMs = 2_000
+const trialPauseMs = 40
+/** Delay above its shortest round trip from which the relay in use is slow. */
+const queuedMs = 50
 
 export interface PathCandidate {
   readonly ip: Ip
@@ -86,6 +99,9 @@ export interface PathCandidate {
   jitterMs: number
   /** Smoothed share of the probes that were missed while the path was reachable. */
   loss: number
+  /** Share of the traffic that the peer missed while this path was in use; null: unknown. */
+  trafficLoss: { readonly share: number; readonly atMs: number } | null
+  readonly history: ProbeHistory
   /** Whether the peer has answered here and has not missed {@link maxMissed} probes in a row since then. */
   isReachable: boolean
   missed: number
@@ -95,6 +111,12 @@ export interface PathCandidate {
   /** Time of the first unanswered probe; NaN: none is pending. */
   sentMs: number
   nextMs: number
+}
+
+/** A relay that looks better than the one in use, and since when. */
+interface Trial {
+  readonly rival: PathCandidate
+  readonly sinceMs: number
 }
 
 export class UnderlayPaths {
@@ -111,6 +133,9 @@ export class UnderlayPaths {
   #lastRelay = -1
   /** Datagrams that came on the path in use since its last answer. */
   #arrivals = 0
+  #trial: Trial | null = null
+  /** The latest estimate of {@link notePeerLoss}, and the path that was in use then. */
+  #peerLoss: { share: number; path: PathCandidate | null } = { share: Number.NaN, path: null }
 
   /** `relayAfter` returns the next trunk that could relay now, in a cycle over all of them; null: there is none. */
   constructor(
@@ -196,7 +221,22 @@ export class UnderlayPaths {
     const known = this.#find(ip, port) ?? this.#add(ip, port, true, nowMs)
     if (known !== null && !known.isReachable) this.#probeSoon(known, nowMs)
     // The peer uses another path: check whether the current one still works.
-    if (current !== null) this.#probeSoon(current, nowMs)
+    // Two ends can prefer different relays for good, and each probe would then cause one of the other end.
+    const isOtherRelay =
+      known !== null && known.isReachable && isIndirect(known) && known.kind === current?.kind
+    if (isOtherRelay) this.#countArrival(current, nowMs)
+    else if (current !== null) this.#probeSoon(current, nowMs)
+  }
+
+  /** Records the peer's estimate of lost traffic (loss-rate.ts). A slow relay with a short queue drops traffic, but few probes. */
+  notePeerLoss(share: number, nowMs: number): void {
+    const [former, path] = [this.#peerLoss, this.current]
+    if (path === null || share === former.share) return
+    this.#peerLoss = { share, path }
+    // The estimate falls slowly, so only a rise is evidence against this path and not against the former one.
+    const hasRisen = former.path === null || (former.path === path && share > former.share)
+    const limit = hasRisen ? maxTrafficLoss : (path.trafficLoss?.share ?? 0)
+    path.trafficLoss = { share: Math.min(share, limit), atMs: nowMs }
   }
 
   /** Time of the next {@link sendProbes}, ms. */
@@ -239,6 +279,9 @@ export class UnderlayPaths {
     const { target: candidate, sentMs } = probe
     const sample = nowMs - sentMs
     this.#deadlineMs = null
+    // Neither an outage nor a late answer counts as loss.
+    const lost = candidate.isReachable && sample < timeoutOf(candidate) ? candidate.missed : 0
+    candidate.history.add(sample, lost, nowMs)
     // If this round trip is much shorter than the average, the earlier samples were delayed: start a new average.
     const restarts = candidate.rttMs === null || !candidate.isReachable || 2 * sample < candidate.rttMs
     candidate.jitterMs = restarts
@@ -248,6 +291,7 @@ export class UnderlayPaths {
     candidate.loss *= 0.875
     if (candidate.loss < soundBelow) candidate.isLossy = false
     if (candidate === this.current) this.#arrivals = 0
+    if (nowMs > (candidate.trafficLoss?.atMs ?? Infinity) + trafficLossLifeMs) candidate.trafficLoss = null
     candidate.isReachable = true
     candidate.missed = 0
     candidate.probesSent = 0
@@ -263,7 +307,10 @@ export class UnderlayPaths {
       if (!isEnclosed(silent) || nowMs < silent.nextMs || silent.probesSent <= searchFastProbes) continue
       const port = this.#nextRelay()
       if (port === null) return
-      this.#candidates[index] = { ...silent, port, learned: false, rttMs: null, loss: 0, sentMs: Number.NaN }
+      this.#candidates[index] = {
+        ...newCandidate({ ...silent, port, learned: false }, 0, silent.nextMs),
+        probesSent: silent.probesSent
+      }
     }
   }
 
@@ -303,15 +350,36 @@ export class UnderlayPaths {
       if (candidate.isReachable && candidate.missed === 0 && cost(candidate) < cost(best)) best = candidate
     }
     const current = this.current
+    const trial = this.#trial
+    this.#trial = null
     if (current === null || !current.isReachable) {
       this.current = best
     } else if (best !== null && best !== current) {
-      const better = isClearlyCheaper(best, current)
-      if (better || current.missed >= (rankOf(best) > 0 ? missedForFallback : 1)) this.current = best
+      if (current.missed >= (rankOf(best) > 0 ? missedForFallback : 1)) this.current = best
+      else if (trial !== null && needsTrial(trial.rival, current) && rankOf(best) === rankOf(current))
+        this.#continueTrial(trial, nowMs)
+      else if (needsTrial(best, current)) this.#continueTrial({ rival: best, sinceMs: nowMs }, nowMs)
+      else if (isClearlyCheaper(best, current)) this.current = best
     }
     // A spare path is probed rarely, so its last answer may be old, and its next probe far away.
     if (this.current !== null && this.current !== current) this.current.nextMs = nowMs
     this.#probeFallbacks(nowMs)
+  }
+
+  /** Changes to the rival at the end of its trial. A resting trunk tries no relay, so that it stays quiet. */
+  #continueTrial(trial: Trial, nowMs: number): void {
+    if (this.#isResting) return
+    if (nowMs >= trial.sinceMs + trialMs) this.current = trial.rival
+    else this.#trial = trial
+  }
+
+  /** Returns whether a spare relay gets rapid probes: in its trial, or to clear its former loss while the one in use is slow. */
+  #isExamined(spare: PathCandidate): boolean {
+    const { current } = this
+    // Each probe waits for the former answer. Otherwise a later answer would hide a loss.
+    if (current === null || spare === current || spare.probesSent > 0 || this.#isResting) return false
+    const isSlow = (current.rttMs ?? 0) > current.history.baseMs + queuedMs
+    return spare === this.#trial?.rival || (isSlow && spare.isLossy && isIndirect(spare))
   }
 
   /** Probes indirect paths and backups, unless a direct path of a preferred rank is confirmed. */
@@ -326,6 +394,8 @@ export class UnderlayPaths {
       else if (candidate.nextMs === Infinity) candidate.nextMs = nowMs
       else if (isLost && candidate !== current)
         candidate.nextMs = Math.min(candidate.nextMs, nowMs + searchFastMs)
+      else if (this.#isExamined(candidate))
+        candidate.nextMs = Math.min(candidate.nextMs, nowMs + trialPauseMs)
     }
   }
 
@@ -337,6 +407,7 @@ export class UnderlayPaths {
   #interval(candidate: PathCandidate): number {
     // Vary the interval by 5 % in both directions, so that trunks do not all probe at the same time.
     const jitter = 0.95 + this.#random() * 0.1
+    if (this.#isExamined(candidate)) return trialPauseMs * jitter
     const laterMs = isIndirect(candidate) ? relaySearchMs : searchMs
     // A new address gets all its first probes, which can open a NAT.
     const isKnown = candidate.isReachable || candidate.probesSent > searchFastProbes
@@ -412,6 +483,8 @@ function newCandidate(
     rttMs: null,
     jitterMs: 0,
     loss: 0,
+    trafficLoss: null,
+    history: new ProbeHistory(),
     isReachable: false,
     missed: 0,
     isLossy: false,
@@ -442,7 +515,8 @@ function rankOf({ kind, uplink }: PathCandidate): number {
 
 function cost(candidate: PathCandidate | null): number {
   if (candidate === null || candidate.rttMs === null) return Infinity
-  const lossMs = isIndirect(candidate) && candidate.isLossy ? (1 + candidate.loss) * lossCostMs : 0
+  const loss = (candidate.isLossy ? 1 + candidate.loss : 0) + (candidate.trafficLoss?.share ?? 0)
+  const lossMs = isIndirect(candidate) ? loss * lossCostMs : 0
   return candidate.rttMs + lossMs + rankOf(candidate) * rankCostMs
 }
 
@@ -451,6 +525,12 @@ function isClearlyCheaper(path: PathCandidate, current: PathCandidate): boolean 
   const rankMs = rankOf(current) * rankCostMs
   const marginMs = isIndirect(current) ? betterRelayMs : betterMs
   return cost(path) - rankMs < (cost(current) - rankMs) * betterFactor - marginMs
+}
+
+/** Returns whether a relay looks better than the one in use. A lossy one is left without a trial. */
+function needsTrial(path: PathCandidate, current: PathCandidate): boolean {
+  const isComparable = isIndirect(path) && rankOf(path) === rankOf(current) && !current.isLossy
+  return isComparable && path.isReachable && path.missed === 0 && isClearlyCheaper(path, current)
 }
 
 /** Returns whether a third host or the daemons forward the datagrams of a path. */

@@ -56,6 +56,7 @@ export function handleControl(
         break
       case controlType.loss:
         session.peerLoss = decodeLoss(body)
+        if (session.peerLoss !== null) trunk.paths.notePeerLoss(session.peerLoss, trunk.env.unstalledMs)
         break
       case controlType.neighbours:
         trunk.setNeighbours(decodeKeys(body, maxNeighbours))
