@@ -7458,6 +7458,9 @@ components:
                 anyOf:
                   - type: number
                   - type: "null"
+              probes:
+                description: "The latest probes of both hosts; absent: unknown."
+                $ref: "#/components/schemas/ProbeSummary"
               rate:
                 description: "Measured rate in bits per second, of the slower direction; null or absent: unknown."
                 anyOf:
@@ -8096,6 +8099,21 @@ components:
           enum:
             - deleted
             - kept
+    ProbeSummary:
+      description: The latest probes of a path.
+      type: object
+      required:
+        - sent
+        - lost
+        - queueMs
+      properties:
+        sent:
+          type: number
+        lost:
+          type: number
+        queueMs:
+          description: Lasting delay above the shortest round trip of the path.
+          type: number
     Progress:
       description: Progress of a long operation; the last row has kind `done`.
       anyOf:
@@ -8704,6 +8722,9 @@ components:
           anyOf:
             - type: number
             - type: "null"
+        probes:
+          description: "The latest probes of both hosts; absent: unknown."
+          $ref: "#/components/schemas/ProbeSummary"
         rate:
           description: "Measured rate in bits per second, of the slower direction; null or absent: unknown."
           anyOf:

@@ -1,6 +1,7 @@
 /**
  * Results of the methods of the local API. Commands print them with `--json`, so their fields must stay.
  */
+import type { ProbeSummary } from '#core/status/unwell-hosts.ts'
 import type { Timing } from '#core/status/timing.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
@@ -468,6 +469,8 @@ export interface ShowPath {
   readonly jitterMs?: number | null
   /** Share of lost datagrams in the worse direction; null or absent: too few were sent. */
   readonly loss?: number | null
+  /** The latest probes of both hosts; absent: unknown. */
+  readonly probes?: ProbeSummary
   /** Measured rate in bits per second, of the slower direction; null or absent: unknown. */
   readonly rate?: number | null
 }

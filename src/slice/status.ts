@@ -122,6 +122,8 @@ const trunkStatus = z.object({
   jitterMs: count.nullable().exactOptional(),
   /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
   loss: count.nullable().exactOptional(),
+  /** See core/status/unwell-hosts.ts. */
+  probes: z.object({ sent: count, lost: count, queueMs: count }).exactOptional(),
   /** Rate of the path to the peer in bits per second; null: not measured. */
   rate: count.nullable().exactOptional(),
   /** The peer's current address, `ip:port`; null without a path. */

@@ -5,6 +5,7 @@ import { errorData, errorFrom } from '#core/base/errors.ts'
 import { oldestPeer } from '#core/spec/capabilities.ts'
 import { olderHostRemedy } from '#core/spec/releases.ts'
 import { describeExposure } from '#core/status/exposure.ts'
+import { unwellHosts } from '#core/status/unwell-hosts.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
@@ -62,6 +63,7 @@ export async function readStatus(context: Context): Promise<Status> {
   ])
   // A VIOLIN can be deleted meanwhile.
   const shows = await Promise.all(violins.map(({ id }) => service.show({ name: id }).catch(() => null)))
+  const paths = shows.flatMap((show) => show?.paths ?? [])
   const restart = daemonRemedies(dir).restart
   const attention = [
     ...problemsOf([...folder.checks, ...(await daemonChecks(context, hosts))]),
@@ -69,6 +71,9 @@ export async function readStatus(context: Context): Promise<Status> {
       ? []
       : [{ name: 'daemon', detail: `it runs release ${about.version}, not ${version}`, remedy: restart }]),
     ...hostProblems(hosts),
+    ...unwellHosts(paths, about.name)
+      .slice(0, maxNamed)
+      .map((finding) => ({ name: 'mesh', ...finding })),
     ...violins.flatMap((row, index) => {
       const show = shows[index] ?? null
       // The check of the membership or of the private network has named the cause.

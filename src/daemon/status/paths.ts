@@ -1,5 +1,6 @@
 /** Formats the status of trunks for people: the path of frames between the hosts of a VIOLIN. */
 import type { HostId } from '#core/base/ids.ts'
+import { combineProbes } from '#core/status/unwell-hosts.ts'
 import type { FrameWay, ShowLan, ShowPath } from '#api/results.ts'
 import type { TrunkStatus } from '#slice/status.ts'
 import type { Detours } from './detours.ts'
@@ -64,8 +65,10 @@ export function showPaths(
       const first = rows.get(pair)
       const losses = [first?.loss, row.loss].filter((loss) => loss != null)
       const rates = [first?.rate, row.rate].filter((rate) => rate != null)
+      const probes = [first?.probes, status.probes].filter((one) => one !== undefined)
       rows.set(pair, {
         ...(first ?? row),
+        ...(probes.length === 0 ? {} : { probes: probes.reduce(combineProbes) }),
         shortcuts: [...new Set([...(first?.shortcuts ?? []), ...(status.shortcuts ?? [])])],
         loss: losses.length === 0 ? null : Math.max(...losses),
         rate: rates.length === 0 ? null : Math.min(...rates)

@@ -3,6 +3,7 @@
  * writes the worker's eventfd, because postMessage does not wake a thread that is blocked in epoll. The worker posts
  * {@link Report}s. Forwarding and elections never wait for the main thread.
  */
+import type { ProbeSummary } from '#core/status/unwell-hosts.ts'
 import type { LanAccess, PolicyPort } from '#core/access/policy.ts'
 import type { Frame, Mark } from '#core/trace/packet.ts'
 import type { Place } from '#core/trace/sighting.ts'
@@ -212,6 +213,8 @@ export interface TrunkReport {
   readonly jitterMs: number | null
   /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
   readonly loss: number | null
+  /** Absent: there is no path. */
+  readonly probes?: ProbeSummary
   /** Rate of the path to the peer in bits per second; null: not measured. */
   readonly rate: number | null
   /** Kind of the path in use; null: there is none. */

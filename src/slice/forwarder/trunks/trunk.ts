@@ -315,6 +315,7 @@ export class Trunk implements FrameSink, TrunkContext {
       rttMs: path?.rttMs ?? null,
       jitterMs: path?.jitterMs ?? null,
       loss: this.measurements.lossShare,
+      ...(path === null ? {} : { probes: path.history.summary }),
       rate: path === null ? null : this.measurements.rate,
       kind: path?.kind ?? null,
       datagramBytes: path === null ? null : this.measurements.mtu.bytes,

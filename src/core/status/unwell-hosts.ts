@@ -1,0 +1,108 @@
+/** Finds the hosts that explain lossy or slow paths. Distance is no fault: only the delay of queues counts. */
+
+/** The latest probes of a path. */
+export interface ProbeSummary {
+  readonly sent: number
+  readonly lost: number
+  /** Lasting delay above the shortest round trip of the path. */
+  readonly queueMs: number
+}
+
+/** The path between two hosts, by their names. */
+interface Path {
+  readonly hosts: readonly [string, string]
+  /** Its relay. */
+  readonly via: string | null
+  readonly probes?: ProbeSummary
+}
+type ProbedPath = Required<Path>
+
+interface Suspect {
+  readonly host: string
+  readonly bad: readonly ProbedPath[]
+  /** The number of all paths that it ends or relays. */
+  readonly paths: number
+}
+
+interface Finding {
+  readonly detail: string
+  readonly remedy: string
+}
+
+const minLost = 4
+const minQueueMs = 150
+
+/** Returns the summary of a path from those of both ends. */
+export function combineProbes(one: ProbeSummary, other: ProbeSummary): ProbeSummary {
+  const queueMs = Math.max(one.queueMs, other.queueMs)
+  return { sent: one.sent + other.sent, lost: one.lost + other.lost, queueMs }
+}
+
+/** Names each unwell host with the evidence. If no host explains a bad path of `self`, names that path. */
+export function unwellHosts(paths: readonly Path[], self: string): Finding[] {
+  const probed = paths.filter((path): path is ProbedPath => path.probes !== undefined)
+  // Several VIOLINs can share a pair of hosts, which is still one witness.
+  const pairs = Map.groupBy(probed, ({ hosts }) => hosts.toSorted().join(' '))
+  let unexplained = [...pairs.values()].flatMap((same) => same.find(isBad) ?? same.slice(0, 1))
+  const findings: Finding[] = []
+  for (;;) {
+    const suspect = mainSuspect(unexplained)
+    if (suspect === null) break
+    findings.push(describeHost(suspect, self))
+    unexplained = unexplained.filter((path) => !hostsOf(path).includes(suspect.host))
+  }
+  const own = unexplained.find((path) => isBad(path) && path.hosts.includes(self))
+  return own === undefined ? findings : [...findings, describePath(own, self)]
+}
+
+/** Returns the host with the highest share of bad paths, if these are several, and most of its paths. */
+function mainSuspect(paths: readonly ProbedPath[]): Suspect | null {
+  const ends = paths.flatMap((path) => hostsOf(path).map((host) => ({ host, path })))
+  const [first, second] = Array.from(
+    Map.groupBy(ends, ({ host }) => host),
+    ([host, own]): Suspect => ({ host, bad: own.map(({ path }) => path).filter(isBad), paths: own.length })
+  )
+    .filter((one) => one.bad.length >= 2 && badShare(one) > 0.5)
+    .toSorted((a, b) => badShare(b) - badShare(a) || b.paths - a.paths)
+  // Without a good path, nothing distinguishes hosts with equal evidence.
+  return first === undefined || (first.paths === second?.paths && paths.every(isBad)) ? null : first
+}
+
+function describeHost({ host, bad, paths }: Suspect, self: string): Finding {
+  const subject = host === self ? 'the uplink of this host' : host
+  return {
+    detail: `${subject} is ${evidenceOf(bad)} on ${bad.length} of its ${paths} paths`,
+    remedy: `check the network and the load of ${host === self ? 'this host' : host}`
+  }
+}
+
+function describePath(path: ProbedPath, self: string): Finding {
+  const peer = path.hosts.find((host) => host !== self)
+  const relay = path.via === null ? '' : ` through ${path.via}`
+  return {
+    detail: `the path to ${peer}${relay} is ${evidenceOf([path])}`,
+    remedy: 'check the network and the load of each host on this path'
+  }
+}
+
+/** A full queue also drops probes, so it is the better explanation. */
+function evidenceOf(bad: readonly ProbedPath[]): string {
+  const summaries = bad.map(({ probes }) => probes)
+  const queuesMs = summaries.map(({ queueMs }) => queueMs).filter((ms) => ms >= minQueueMs)
+  if (2 * queuesMs.length >= bad.length)
+    return `slow: queues add up to ${Math.round(Math.max(...queuesMs))} ms`
+  const { lost, sent } = summaries.reduce(combineProbes)
+  return `lossy: ${lost} of ${sent} probes were lost`
+}
+
+function isBad({ probes }: ProbedPath): boolean {
+  return probes.lost >= minLost || probes.queueMs >= minQueueMs
+}
+
+function badShare({ bad, paths }: Suspect): number {
+  return bad.length / paths
+}
+
+function hostsOf({ hosts, via }: Path): readonly string[] {
+  return via === null ? hosts : [...hosts, via]
+}
