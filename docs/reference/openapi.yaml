@@ -1949,6 +1949,8 @@ paths:
                         type: string
                       term:
                         type: number
+                      warning:
+                        type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /move:
