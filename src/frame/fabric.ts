@@ -144,8 +144,10 @@ export class Fabric {
   /** As {@link fromTrunk}, for a frame that has the tag of a shortcut. It goes to one local port, or is dropped. */
   fromShortcut(memory: Uint8Array, at: number, trunk: number, nowMs: number): number {
     this.toSites = false
-    if (this.shortcuts.find(macHigh(memory, at + 6), macLow(memory, at + 6))?.trunk !== trunk)
-      return this.#drop(dropReason['forged-source'])
+    const route = this.shortcuts.find(macHigh(memory, at + 6), macLow(memory, at + 6))
+    if (route?.trunk !== trunk) return this.#drop(dropReason['forged-source'])
+    // Only the receiver of a one-way flow knows when its own grant is overdue.
+    route.isUsed = true
     const high = macHigh(memory, at)
     const low = macLow(memory, at)
     const port = this.#macs.isStatic(high, low) ? this.#macs.find(high, low, nowMs) : -1

@@ -10,7 +10,7 @@ export interface ShortcutRoute {
   readonly receiveTag: number
   /** Null: frames pass the vSwitch. */
   readonly sendTag: number | null
-  /** Whether a port has sent a frame to a MAC of the peer. */
+  /** Whether a port has sent a frame to a MAC of the peer, or has received one on the shortcut. */
   isUsed: boolean
 }
 

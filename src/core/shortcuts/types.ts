@@ -33,7 +33,7 @@ export interface ShortcutEnvironment {
   send(to: HostKey, message: ShortcutMessage): void
   /** Null: the shortcut has ended. */
   setShortcut(peer: HostKey, shortcut: Shortcut | null): void
-  /** Returns whether a port has sent a frame to the peer since the last call, on either way. */
+  /** Returns whether a port has exchanged a frame with the peer since the last call. */
   takeUse(peer: HostKey): boolean
   /** Returns the round trip of the trunk to a host; null: it has no path. */
   roundTripMs(host: HostKey): number | null

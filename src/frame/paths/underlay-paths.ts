@@ -400,7 +400,8 @@ export class UnderlayPaths {
   }
 
   #probeSoon(candidate: PathCandidate, nowMs: number): void {
-    const recent = nowMs - candidate.sentMs < probeTimeoutMs
+    // The answer to a second probe would hide the loss of the first.
+    const recent = nowMs - candidate.sentMs < (candidate.isReachable ? timeoutOf(candidate) : probeTimeoutMs)
     if (!recent && candidate.nextMs > nowMs) candidate.nextMs = nowMs
   }
 
