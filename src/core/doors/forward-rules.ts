@@ -29,8 +29,8 @@ export interface ForwardSide {
   readonly site: readonly string[]
 }
 
-/** Counts the packets to the subnets of {@link ForwardSide.probed}. */
-export const usageChain = 'usage'
+/** Count the packets to and from the subnets of {@link ForwardSide.probed}. */
+export const usageChains = { sent: 'usage', received: 'received' } as const
 
 const pass = `meta mark set ${carriedMark} accept`
 
@@ -69,9 +69,15 @@ export function forwardRules(side: ForwardSide): string[] {
     ...chain(table, 'forward', 'filter hook forward priority -30', markingRules(side)),
     ...chain(
       table,
-      usageChain,
+      usageChains.sent,
       'filter hook postrouting priority 0',
       all(to, matching('daddr', side.probed), 'counter')
+    ),
+    ...chain(
+      table,
+      usageChains.received,
+      'filter hook prerouting priority 0',
+      all(from, matching('saddr', side.probed), 'counter')
     ),
     ...chain(table, 'postrouting', 'nat hook postrouting priority 90', [
       ...outwards,

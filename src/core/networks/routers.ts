@@ -53,6 +53,18 @@ export function acceptableRoutes(
   return chooseRoutes(routeOffers(spec, self).map((offer) => ({ ...offer, isDead: isDead(offer.host) })))
 }
 
+/** A route in use, and the other routers of its subnet. */
+export interface Contest extends SpecRoute {
+  readonly spares: readonly string[]
+}
+
+export function contestsOf(chosen: readonly SpecRoute[], candidates: readonly SpecRoute[]): Contest[] {
+  return chosen.map((route) => ({
+    ...route,
+    spares: candidates.filter(({ to, via }) => to === route.to && via !== route.via).map(({ via }) => via)
+  }))
+}
+
 /** Returns the subnets that have several routers, and a route for the probes of each such router. */
 export function planProbes(candidates: readonly RouteCandidate[]): {
   subnets: string[]

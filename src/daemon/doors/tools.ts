@@ -72,9 +72,9 @@ export async function hasRules(table: string, chain: string): Promise<boolean> {
   return (await listChain(table, chain)).includes('"rule"')
 }
 
-/** Returns the packets of the first counter in such a chain; 0: it has none. */
-export async function countedPackets(table: string, chain: string): Promise<number> {
-  return Number(/"packets": *(\d+)/.exec(await listChain(table, chain))?.[1] ?? 0)
+/** Returns the bytes of the first counter in such a chain; 0: it has none. */
+export async function countedBytes(table: string, chain: string): Promise<number> {
+  return Number(/"bytes": *(\d+)/.exec(await listChain(table, chain))?.[1] ?? 0)
 }
 
 function listChain(table: string, chain: string): Promise<string> {

@@ -46,12 +46,16 @@ export async function probe({ violin, address }: Attachment, { host }: Exit): Pr
 }
 
 /** Returns the error code with which the connection of a test ends; null: it timed out. Never rejects. */
-export async function sendProbe(source: string, destination: string): Promise<string | null> {
+export async function sendProbe(
+  source: string,
+  destination: string,
+  timeoutMs: number = probeTimeoutMs
+): Promise<string | null> {
   const { promise, resolve } = Promise.withResolvers<string | null>()
   const socket = connect({ host: destination, port: exitProbe.port, localAddress: source })
   socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code ?? null))
   // After a stall of this process, the answer must be read before the time-out counts.
-  using _timer = setTimeout(() => setImmediate(resolve, null), probeTimeoutMs)
+  using _timer = setTimeout(() => setImmediate(resolve, null), timeoutMs)
   return await promise.finally(() => socket.destroy())
 }
 

@@ -2,7 +2,13 @@
 import { forwardRules, type ForwardSide, forwardTableOf } from '#core/doors/forward-rules.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import { besideOwnRoutes, chooseRoutes, planProbes, type RouteCandidate } from '#core/networks/routers.ts'
+import {
+  besideOwnRoutes,
+  chooseRoutes,
+  contestsOf,
+  planProbes,
+  type RouteCandidate
+} from '#core/networks/routers.ts'
 import { readRoutes, setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ownRoutes } from '../doors/attached.ts'
 import { containerBridges } from '../doors/container-bridges.ts'
@@ -98,10 +104,10 @@ export class MemberForwarding {
     const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
     const { present, local, elsewhere } = await readRoutes(device)
     const { usable, excepted } = besideOwnRoutes(acceptable, local, elsewhere)
-    const chosen = chooseRoutes(usable, present, (router) => probes.forwards(router))
+    const chosen = chooseRoutes(usable, probes.takeMoves(present), (router) => probes.forwards(router))
     const probed = planProbes(usable)
     await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...probed.routes])
-    if (!this.#isClosed) probes.setRoutes(address, probed.routes)
+    if (!this.#isClosed) probes.setRoutes(address, probed.routes, contestsOf(chosen, usable))
     return { accepted: chosen.map(({ to }) => to), excepted, probed: probed.subnets }
   }
 

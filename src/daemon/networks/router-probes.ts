@@ -1,34 +1,54 @@
 /** Probes the routers of subnets that have several, but only while this host sends packets there. So an idle network stays quiet. */
-import { forwardTableOf, usageChain } from '#core/doors/forward-rules.ts'
+import { forwardTableOf, usageChains } from '#core/doors/forward-rules.ts'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
+import type { Contest } from '#core/networks/routers.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
-import { countedPackets } from '../doors/tools.ts'
+import { countedBytes } from '../doors/tools.ts'
 import { ProbeMonitor, sendProbe } from '../exits/probes.ts'
+import { RouterTrials } from './router-trials.ts'
 
 type Target = [source: string, route: SpecRoute]
 
 /** A router without a default route answers with an ICMP error, which its kernel also sends only while it forwards. */
 const answers: ReadonlySet<string | null> = new Set(['ECONNREFUSED', 'ENETUNREACH'])
+/** A timed probe ends before the kernel repeats its SYN, which would hide the loss. */
+const timedProbeMs = 900
 
 export class RouterProbes {
   readonly #device: string
   readonly #monitor: ProbeMonitor<Target>
+  readonly #trials: RouterTrials
+  /** The routers whose last answer was a reset. Kernels limit the rate of ICMP errors, which a trial would count as loss. */
+  readonly #comparable = new Set<string>()
+  /** The router that has won a trial, by subnet. */
+  readonly #moves = new Map<string, string>()
+  #contests: readonly Contest[] = []
   #targets: readonly Target[] = []
-  #packets = 0
+  #sentBytes = 0
   #isInUse = false
 
-  /** Calls `onChange` when a result of {@link forwards} has changed. */
+  /** Calls `onChange` when a result of {@link forwards} or {@link takeMoves} has changed. */
   constructor(device: string, onChange: () => void) {
     this.#device = device
     this.#monitor = new ProbeMonitor<Target>(
-      async (source, { to }) => answers.has(await sendProbe(source, withoutPrefixLength(to))),
+      (...target) => this.#probe(...target),
       (source, { to, via }) => `${source} ${to} ${via}`,
       onChange
     )
+    this.#trials = new RouterTrials({
+      contests: () => this.#comparableContests(),
+      time: (router) => this.#time(router),
+      bytes: async () => (await this.#bytes('sent')) + (await this.#bytes('received')),
+      move: ({ to, via }) => {
+        this.#moves.set(to, via)
+        onChange()
+      }
+    })
   }
 
   /** Replaces the routes along which probes are sent. They must be installed. */
-  setRoutes(source: string, routes: readonly SpecRoute[]): void {
+  setRoutes(source: string, routes: readonly SpecRoute[], contests: readonly Contest[]): void {
+    this.#contests = contests
     this.#targets = routes.map((route) => [source, route])
     this.#watch()
   }
@@ -42,19 +62,59 @@ export class RouterProbes {
   /** Starts or pauses the probes, by whether packets were sent since the last call. Never rejects. */
   async checkUsage(): Promise<void> {
     if (this.#targets.length === 0) return
-    const packets = await countedPackets(forwardTableOf(this.#device), usageChain)
-    this.#isInUse = packets > 0 && packets !== this.#packets
-    this.#packets = packets
+    const bytes = await this.#bytes('sent')
+    this.#isInUse = bytes > 0 && bytes !== this.#sentBytes
+    this.#sentBytes = bytes
     this.#watch()
   }
 
   /** Returns the result of a router's last probe; null: it is not being probed. */
   forwards(router: string): boolean | null {
-    const target = this.#targets.find(([, { via }]) => via === router)
+    const target = this.#targetOf(router)
     return target === undefined ? null : this.#monitor.works(...target)
   }
 
+  /** Returns the routes with the routers that have won a trial since the last call. */
+  takeMoves(routes: readonly SpecRoute[]): SpecRoute[] {
+    const moved = routes.map(({ to, via }) => ({ to, via: this.#moves.get(to) ?? via }))
+    this.#moves.clear()
+    return moved
+  }
+
+  async #probe(source: string, { to, via }: SpecRoute): Promise<boolean> {
+    const answer = await sendProbe(source, withoutPrefixLength(to))
+    if (answer === 'ECONNREFUSED') this.#comparable.add(via)
+    else this.#comparable.delete(via)
+    return answers.has(answer)
+  }
+
+  async #time(router: string): Promise<number> {
+    const target = this.#targetOf(router)
+    if (target === undefined) return Infinity
+    const [source, { to }] = target
+    const sentMs = performance.now()
+    const answer = await sendProbe(source, withoutPrefixLength(to), timedProbeMs)
+    return answers.has(answer) ? performance.now() - sentMs : Infinity
+  }
+
+  #comparableContests(): Contest[] {
+    const isComparable = (via: string): boolean => this.forwards(via) === true && this.#comparable.has(via)
+    return this.#contests
+      .map((contest) => ({ ...contest, spares: contest.spares.filter(isComparable) }))
+      .filter(({ via, spares }) => isComparable(via) && spares.length > 0)
+  }
+
+  #targetOf(router: string): Target | undefined {
+    return this.#targets.find(([, { via }]) => via === router)
+  }
+
+  #bytes(direction: keyof typeof usageChains): Promise<number> {
+    return countedBytes(forwardTableOf(this.#device), usageChains[direction])
+  }
+
   #watch(): void {
-    this.#monitor.watch(this.#isInUse ? this.#targets : [])
+    const targets = this.#isInUse ? this.#targets : []
+    this.#monitor.watch(targets)
+    this.#trials.setActive(targets.length > 0)
   }
 }

@@ -1,0 +1,92 @@
+/**
+ * Judges a trial, in which a member sends the same series of probes to all routers of a subnet. A fault of the member's
+ * own uplink affects all series alike, and so moves no route.
+ */
+
+export const roundProbes = 50
+/** A fault must show in this many rounds in a row, unlike a short stall. */
+const judgedRounds = 3
+export const trialEveryMs = 20
+/** Delay above a router's shortest round trip from which its packets wait in a queue. */
+const queuedMs = 50
+/** A router that carries this rate performs its duty. The transfer itself fills the queue, and a change would end it. */
+const workingBitsPerSecond = 5e6
+/** Time in which a route does not return to a router to escape the fault for which it left that router. */
+const holdDownMs = 600_000
+
+export type RouterFault = 'slow' | 'lossy'
+
+export interface RouterHistory {
+  /** Its shortest round trip; Infinity: unknown. */
+  readonly baseMs: number
+  /** When a route last left it, for each fault. */
+  readonly leftAtMs: Partial<Record<RouterFault, number>>
+}
+
+export interface Series extends RouterHistory {
+  readonly via: string
+  /** The round trips of each round so far; Infinity: the probe was lost. */
+  readonly rounds: readonly (readonly number[])[]
+}
+
+/** Returns the time after which a probe without an answer is a reason for a trial. */
+export function lateAfterMs({ baseMs }: RouterHistory): number {
+  return (baseMs === Infinity ? 0 : baseMs) + queuedMs
+}
+
+/** Returns whether the latest round shows neither loss nor a queue of this router alone, which ends the trial. */
+export function hasRecovered(used: Series, spares: readonly Series[]): boolean {
+  const round = used.rounds.at(-1)
+  return round !== undefined && lostOf(round) === 0 && !spares.some((spare) => queuesMore(used, spare, -1))
+}
+
+/** Returns whether a router carries so much traffic that no trial moves its routes. */
+export function carriesTransfer(bytes: number, ms: number): boolean {
+  return (bytes * 8_000) / ms >= workingBitsPerSecond
+}
+
+/** Returns the router that replaces the one in use; null: the route stays. */
+export function judgeTrial(
+  used: Series,
+  spares: readonly Series[],
+  nowMs: number
+): { via: string; fault: RouterFault } | null {
+  if (used.rounds.length < judgedRounds) return null
+  for (const spare of spares) {
+    const fault = faultBeside(used, spare)
+    if (fault !== null && nowMs >= (spare.leftAtMs[fault] ?? -Infinity) + holdDownMs)
+      return { via: spare.via, fault }
+  }
+  return null
+}
+
+/** Returns a fault that the spare router does not share. */
+function faultBeside(used: Series, spare: Series): RouterFault | null {
+  if (queuesMore(spare, used, -1) || losesMore(spare, used)) return null
+  const rounds = used.rounds.slice(-judgedRounds)
+  if (rounds.every((_, index) => queuesMore(used, spare, index - judgedRounds))) return 'slow'
+  return losesMore(used, spare) && rounds.every((round) => lostOf(round) > 0) ? 'lossy' : null
+}
+
+/** Compares one round of two routers, because a busy member measures a delay to both. */
+function queuesMore(one: Series, other: Series, round: number): boolean {
+  const queueMs = ({ rounds, baseMs }: Series): number => median(rounds.at(round) ?? []) - baseMs
+  return queueMs(one) > 2 * queueMs(other) + queuedMs
+}
+
+/** The margin is wide, so that equal rates of loss rarely exceed it by chance. */
+function losesMore(one: Series, other: Series): boolean {
+  return lostOf(judgedOf(one)) >= 8 + 3 * lostOf(judgedOf(other))
+}
+
+function judgedOf({ rounds }: Series): number[] {
+  return rounds.slice(-judgedRounds).flat()
+}
+
+function lostOf(roundTripsMs: readonly number[]): number {
+  return roundTripsMs.filter((ms) => ms === Infinity).length
+}
+
+function median(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Infinity
+}

@@ -1,0 +1,119 @@
+/** Times probes to the routers in use, and compares a router with its spares after a late probe (core/networks/router-trial.ts). */
+import { setTimeout as wait } from 'node:timers/promises'
+import {
+  carriesTransfer,
+  hasRecovered,
+  lateAfterMs,
+  judgeTrial,
+  type RouterHistory,
+  type Series,
+  trialEveryMs,
+  roundProbes
+} from '#core/networks/router-trial.ts'
+import type { Contest } from '#core/networks/routers.ts'
+import type { SpecRoute } from '#core/spec/spec.ts'
+
+const watchEveryMs = 100
+/** Limit of a trial, and the pause after it. A lossy uplink of this host would otherwise cause an endless one. */
+const maxRounds = 20
+const pauseMs = 20_000
+
+interface Parts {
+  /** Returns the routes whose routers can be compared now. */
+  readonly contests: () => readonly Contest[]
+  /** Returns the round trip of one probe; Infinity: it was lost. Never rejects. */
+  readonly time: (router: string) => Promise<number>
+  /** Returns the bytes to and from the subnets so far. Never rejects. */
+  readonly bytes: () => Promise<number>
+  readonly move: (route: SpecRoute) => void
+}
+
+export class RouterTrials {
+  readonly #parts: Parts
+  readonly #histories = new Map<string, RouterHistory>()
+  #timer: NodeJS.Timeout | null = null
+  /** Infinity: a trial runs. */
+  #nextTrialMs = 0
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  setActive(isActive: boolean): void {
+    if (isActive === (this.#timer !== null)) return
+    if (this.#timer !== null) clearInterval(this.#timer)
+    this.#timer = isActive ? setInterval(() => this.#watch(), watchEveryMs) : null
+  }
+
+  #watch(): void {
+    if (performance.now() < this.#nextTrialMs) return
+    for (const [via, contests] of Map.groupBy(this.#parts.contests(), (contest) => contest.via))
+      void this.#check(via, contests)
+  }
+
+  async #check(via: string, contests: readonly Contest[]): Promise<void> {
+    // The trial starts without waiting for the time-out of a lost probe.
+    const roundTripMs = await Promise.race([
+      this.#time(via),
+      wait(lateAfterMs(this.#historyOf(via)), Infinity)
+    ])
+    if (roundTripMs < Infinity || performance.now() < this.#nextTrialMs) return
+    this.#nextTrialMs = Infinity
+    const isDecided = await this.#runTrial(via, [...new Set(contests.flatMap(({ spares }) => spares))])
+    this.#nextTrialMs = performance.now() + (isDecided ? 0 : pauseMs)
+  }
+
+  /** Returns whether the trial ended before its limit. */
+  async #runTrial(via: string, spares: readonly string[]): Promise<boolean> {
+    const rounds = new Map([via, ...spares].map((router) => [router, [] as Promise<number>[][]]))
+    // The latest round still waits for answers.
+    const seriesOf = async (router: string): Promise<Series> => {
+      const finished = (rounds.get(router) ?? []).slice(0, -1).map((round) => Promise.all(round))
+      return { via: router, rounds: await Promise.all(finished), ...this.#historyOf(router) }
+    }
+    const [beganMs, bytesBefore] = [performance.now(), this.#parts.bytes()]
+    for (let count = 0; count < maxRounds && this.#timer !== null; count++) {
+      await Promise.all(Array.from(rounds, async ([router, own]) => own.push(await this.#sendRound(router))))
+      const [used, ...others] = await Promise.all([seriesOf(via), ...spares.map(seriesOf)])
+      const contests = this.#parts.contests().filter((contest) => contest.via === via)
+      if (contests.length === 0 || hasRecovered(used, others)) return true
+      const moves = contests.flatMap((contest) => {
+        const rivals = others.filter((other) => contest.spares.includes(other.via))
+        const verdict = judgeTrial(used, rivals, performance.now())
+        return verdict === null ? [] : [{ to: contest.to, ...verdict }]
+      })
+      if (moves.length === 0) continue
+      const bytes = (await this.#parts.bytes()) - (await bytesBefore)
+      // A new filter has reset the counters.
+      if (bytes < 0) return true
+      if (carriesTransfer(bytes, performance.now() - beganMs)) continue
+      for (const { fault, ...route } of moves) {
+        this.#historyOf(via).leftAtMs[fault] = performance.now()
+        this.#parts.move(route)
+      }
+      return true
+    }
+    return false
+  }
+
+  async #sendRound(via: string): Promise<Promise<number>[]> {
+    const beganMs = performance.now()
+    const probes: Promise<number>[] = []
+    while (probes.length < roundProbes) {
+      probes.push(this.#time(via))
+      await wait(Math.max(0, beganMs + probes.length * trialEveryMs - performance.now()))
+    }
+    return probes
+  }
+
+  async #time(via: string): Promise<number> {
+    const roundTripMs = await this.#parts.time(via)
+    const history = this.#historyOf(via)
+    this.#histories.set(via, { ...history, baseMs: Math.min(history.baseMs, roundTripMs) })
+    return roundTripMs
+  }
+
+  #historyOf(via: string): RouterHistory {
+    return this.#histories.get(via) ?? { baseMs: Infinity, leftAtMs: {} }
+  }
+}

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { carriesTransfer, judgeTrial, roundProbes, type Series } from '#core/networks/router-trial.ts'
+
+const series = (roundTripOf: (index: number) => number, baseMs = 10): Series => ({
+  via: 'router',
+  baseMs,
+  leftAtMs: {},
+  rounds: [0, 1, 2].map((round) =>
+    Array.from({ length: roundProbes }, (_, index) => roundTripOf(round * roundProbes + index))
+  )
+})
+const healthy = series(() => 12)
+const slow = series(() => 400)
+const lossy = series((index) => (index % 10 === 0 ? Infinity : 12))
+const faultOf = (used: Series, spare: Series, nowMs = 0) => judgeTrial(used, [spare], nowMs)?.fault
+
+test('a route leaves a slow or lossy router, but only for a healthy one', () => {
+  assert.equal(faultOf(slow, healthy), 'slow')
+  assert.equal(faultOf(lossy, healthy), 'lossy')
+  for (const used of [slow, lossy])
+    for (const spare of [slow, lossy]) assert.equal(faultOf(used, spare), undefined)
+})
+
+test('a route stays on a router that is distant, stalls once, or carries a transfer', () => {
+  const distant = series(() => 400, 390)
+  const stalled = series((index) => (index < 80 ? Infinity : 12))
+  assert.equal(faultOf(distant, healthy), undefined)
+  assert.equal(faultOf(stalled, healthy), undefined)
+  assert.deepEqual(
+    [1e6, 10e6].map((bytes) => carriesTransfer(bytes, 4_000)),
+    [false, true]
+  )
+})
+
+test('a load that overwhelms each router does not move its route back and forth', () => {
+  const former = { ...healthy, leftAtMs: { slow: 0 } }
+  assert.equal(faultOf(slow, former, 599_000), undefined)
+  assert.equal(faultOf(slow, former, 600_000), 'slow')
+  assert.equal(faultOf(lossy, former), 'lossy')
+})
