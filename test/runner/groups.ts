@@ -36,7 +36,7 @@ export const groups: Readonly<Record<string, Group>> = {
         'access clock-jumps failover forged-frames forwarder tap-port threads trunk'
       ),
       ...tests('slice/forwarder', 'uplink-queue'),
-      'net/unwell-vswitch.test.ts',
+      'net/unwell-hosts.test.ts',
       'net/without-public.test.ts',
       'syscalls/network-errors.test.ts',
       'core/election/election.test.ts'
@@ -171,7 +171,7 @@ export const groups: Readonly<Record<string, Group>> = {
 /** These measure paths, count lost datagrams, or load all processors. They run one by one after all other jobs. */
 export const runAlone: readonly string[] = [
   ...tests('test/e2e', 'absences join-storm rights-own sites timed-examples'),
-  ...tests('test/net', 'attacks nat unwell-vswitch'),
+  ...tests('test/net', 'attacks nat unwell-hosts'),
   ...tests('test/slice/forwarder', 'failover'),
   ...tests('test/upgrade', 'ten-hosts'),
   ...Object.keys(emulatedSystems)

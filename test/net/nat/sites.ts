@@ -109,12 +109,12 @@ export class Sites implements AsyncDisposable {
   /** Limits what a host's site sends to the Internet, as a slow uplink with a large buffer. */
   limitUplink(host: LabHost, megabits: number): void {
     const filter = ['tbf', 'rate', `${megabits}mbit`, 'burst', '32k', 'latency', '500ms']
-    inside(this.#routers.get(host.name) as string, 'tc', 'qdisc', 'add', 'dev', 'wan', 'root', ...filter)
+    inside(this.#borderOf(host), 'tc', 'qdisc', 'add', 'dev', 'wan', 'root', ...filter)
   }
 
   /** Ends the limit, and returns the number of bytes that were sent since its start. */
   freeUplink(host: LabHost): number {
-    const router = this.#routers.get(host.name) as string
+    const router = this.#borderOf(host)
     const [, bytes] = /Sent (\d+) bytes/.exec(inside(router, 'tc', '-s', 'qdisc', 'show', 'dev', 'wan')) ?? []
     inside(router, 'tc', 'qdisc', 'del', 'dev', 'wan', 'root')
     return Number(bytes)
@@ -122,10 +122,13 @@ export class Sites implements AsyncDisposable {
 
   /** Drops a percentage of the packets between a host's site and the Internet, in each direction. */
   setLoss(host: LabHost, percent: number): void {
-    const router = this.#routers.get(host.name) as string
-    const drop = percent === 0 ? '' : `numgen random mod 100 < ${percent} drop;`
-    this.#nft(router, 'add table ip lossy; delete table ip lossy')
-    this.#nft(router, `table ip lossy { chain forward { type filter hook forward priority 0; ${drop} }; }`)
+    const router = `${this.#name}-${internet}`
+    const link = `to${this.outsideAddress(host).split('.')[2]}`
+    const table = `table inet lossy-${link}`
+    const drop = `numgen random mod 100 < ${percent} drop`
+    const rules = percent === 0 ? '' : `iifname ${link} ${drop}; oifname ${link} ${drop};`
+    this.#nft(router, `add ${table}; delete ${table}`)
+    this.#nft(router, `${table} { chain forward { type filter hook forward priority 0; ${rules} }; }`)
   }
 
   /** Gives a host behind a NAT another address in its network. */
@@ -165,6 +168,11 @@ export class Sites implements AsyncDisposable {
 
   readonly #deleteNamespaces = (): void => {
     for (const namespace of this.#namespaces) ip('netns', 'del', namespace)
+  }
+
+  /** Returns the namespace whose device `wan` connects a host's site to the Internet. */
+  #borderOf(host: LabHost): string {
+    return this.#routers.get(host.name) ?? host.namespace
   }
 
   #connect({ nat, hosts, hasDeadAddresses = false }: Site): void {
