@@ -107,6 +107,20 @@ test('a route leaves a router that does not forward, and stays on one that does'
   }
 })
 
+test('a route stays on a healthy router without a default route, and leaves one whose cable is pulled', async () => {
+  const traffic = lap.spawn(['ping', '-q', atTill])
+  await using _traffic = { [Symbol.asyncDispose]: () => end(traffic) }
+  const routes = await sh(lap, `for _ in $(seq 20); do ip route get ${atTill}; sleep 1; done`)
+  assert.doesNotMatch(routes, viaR2)
+  for (const [cable, other] of [
+    ['site', viaR2],
+    ['second', viaR1]
+  ] as const) {
+    await sh(till, `ip link set ${cable} down`)
+    await matches(() => routeTo(atTill), other).finally(() => sh(till, `ip link set ${cable} up`))
+  }
+})
+
 test('probes end with the traffic', async () => {
   const count = `nft 'table ip seen { chain out { type filter hook output priority 0; tcp dport 9 counter; }; }'
     sleep 6; nft list table ip seen; nft delete table ip seen`

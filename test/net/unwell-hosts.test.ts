@@ -134,12 +134,13 @@ for (const [duty, holder] of Object.entries(duties))
 
 for (const state of ['slow', 'lossy'] as const)
   test(`\`status\` names a ${state} host, and there its uplink`, async (context) => {
-    const home = lab.host('home')
-    const own = pairs.filter((pair) => pair.includes(home))
-    context.after(states[state](home))
+    // The routers would also reach each other through their LAN.
+    const cloud = lab.host('cloud')
+    const own = pairs.filter((pair) => pair.includes(cloud))
+    context.after(states[state](cloud))
     for (const [host, subject] of [
-      [office, 'home'],
-      [home, 'the uplink of this host']
+      [office, 'cloud'],
+      [cloud, 'the uplink of this host']
     ] as const) {
       const ask = async () => {
         const [status] = await Promise.all([host.json('status'), measure(own, 4_000)])

@@ -27,11 +27,14 @@ export interface ForwardSide {
   readonly routes: readonly RoutePair[]
   /** The local subnets of those routes whose hosts may open connections. */
   readonly site: readonly string[]
+  /** The link to one of its subnets has no carrier, so it answers no probe. */
+  readonly hasLostLan?: boolean
 }
 
 /** Count the packets to and from the subnets of {@link ForwardSide.probed}. */
 export const usageChains = { sent: 'usage', received: 'received' } as const
 
+const routerProbe = `ip daddr ${routerProbeNetwork} tcp dport ${exitProbe.port}`
 const pass = `meta mark set ${carriedMark} accept`
 
 export function forwardTableOf(device: string): string {
@@ -89,9 +92,10 @@ export function forwardRules(side: ForwardSide): string[] {
 }
 
 function sourceRules(side: ForwardSide): string[] {
-  const { fromSite, fromContainers } = matchesOf(side)
+  const { from, fromSite, fromContainers } = matchesOf(side)
   const answers = all(fromContainers, 'ct status dnat ct direction reply', otherSites('daddr', side))
   return [
+    ...(side.hasLostLan === true ? [`${from} ${routerProbe} drop`] : []),
     // The uplink or a container must not pose as a host of the site.
     ...all('iifname != "lo"', fromSite, 'fib saddr . iif oif missing drop'),
     // A container answers where the request arrived.
@@ -109,7 +113,7 @@ function markingRules(side: ForwardSide): string[] {
   // A router's own address on its LAN is part of the route.
   const published = translatedFrom([...side.addresses, ...side.routes.map(({ local }) => local)])
   return [
-    `${from} ip daddr ${routerProbeNetwork} tcp dport ${exitProbe.port} reject with tcp reset`,
+    `${from} ${routerProbe} reject with tcp reset`,
     // Other firewalls may accept members and sites by their addresses alone.
     ...all(`iifname != "${side.device}"`, [...matching('saddr', side.subnets), ...betweenSites], 'drop'),
     // The mark would open the other door, too.

@@ -19,7 +19,9 @@ const minFreePortions = 8
 /** Frees a portion if the disk has no room for a start. Returns whether it did. */
 export function useReserve(dir: string): boolean {
   if (hasRoom(dir, 1)) return false
-  const folder = portionsIn(dir).findLast((one) => existsSync(one))
+  // The portion that a killed daemon has left unfinished is the last resort.
+  const unfinished = portionsIn(dir).map((one) => `${one}.new`)
+  const folder = [...unfinished, ...portionsIn(dir)].findLast((one) => existsSync(one))
   if (folder === undefined) return false
   rmSync(folder, { recursive: true })
   return true

@@ -16,6 +16,7 @@ import { MarkingTable } from '../doors/marking-table.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
 import type { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { RouterProbes } from './router-probes.ts'
+import { hasLostLan } from './lan-carrier.ts'
 
 /** The steps for an interface, which fail separately. */
 export type ForwardStep = `${'routes' | 'filter'} ${string}`
@@ -60,11 +61,12 @@ export class MemberForwarding {
     return this.#probes.get(device)?.forwards(router) === false
   }
 
-  /** Notices traffic to probed routers, the first bridge of containers, and a table that `nft flush ruleset` has removed. */
+  /** Notices traffic to probed routers, the first bridge of containers, a lost LAN, and a table that `nft flush ruleset` has removed. */
   async check(): Promise<void> {
     await Promise.all(Array.from(this.#probes.values(), (probes) => probes.checkUsage()))
     if (this.#tables.size === 0) return
     const intact = await Promise.all(Array.from(this.#tables.values(), (table) => table.isIntact()))
+    for (const side of this.sides.values()) intact.push(side.hasLostLan === (await hasLostLan(side.routes)))
     if (!this.#isClosed && (intact.includes(false) || !isDeepEqual(containerBridges(), this.#bridges)))
       this.#onChange()
   }
@@ -90,7 +92,7 @@ export class MemberForwarding {
       await this.#steps.attempt(`routes ${device}`, async () => {
         routed = await this.#setRoutes(plan)
       })
-      const side = { ...plan, ...routed, bridges }
+      const side = { ...plan, ...routed, bridges, hasLostLan: await hasLostLan(plan.routes) }
       await this.#steps.attempt(`filter ${device}`, () => this.#load(device, forwardRules(side)))
       this.sides.set(device, side)
     }

@@ -1,4 +1,5 @@
 /** Probes the routers of subnets that have several, but only while this host sends packets there. So an idle network stays quiet. */
+import { setTimeout as wait } from 'node:timers/promises'
 import { forwardTableOf, usageChains } from '#core/doors/forward-rules.ts'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
 import type { Contest } from '#core/networks/routers.ts'
@@ -13,13 +14,15 @@ type Target = [source: string, route: SpecRoute]
 const answers: ReadonlySet<string | null> = new Set(['ECONNREFUSED', 'ENETUNREACH'])
 /** A timed probe ends before the kernel repeats its SYN, which would hide the loss. */
 const timedProbeMs = 900
+/** Further pause after an ICMP error. A kernel that is asked every second stops sending them. */
+const icmpPauseMs = 1_500
 
 export class RouterProbes {
   readonly #device: string
   readonly #monitor: ProbeMonitor<Target>
   readonly #trials: RouterTrials
-  /** The routers whose last answer was a reset. Kernels limit the rate of ICMP errors, which a trial would count as loss. */
-  readonly #comparable = new Set<string>()
+  /** The last answer of each router. */
+  readonly #answers = new Map<string, string>()
   /** The router that has won a trial, by subnet. */
   readonly #moves = new Map<string, string>()
   #contests: readonly Contest[] = []
@@ -82,9 +85,9 @@ export class RouterProbes {
   }
 
   async #probe(source: string, { to, via }: SpecRoute): Promise<boolean> {
+    if (this.#answers.get(via) === 'ENETUNREACH') await wait(icmpPauseMs)
     const answer = await sendProbe(source, withoutPrefixLength(to))
-    if (answer === 'ECONNREFUSED') this.#comparable.add(via)
-    else this.#comparable.delete(via)
+    if (answer !== null) this.#answers.set(via, answer)
     return answers.has(answer)
   }
 
@@ -98,7 +101,9 @@ export class RouterProbes {
   }
 
   #comparableContests(): Contest[] {
-    const isComparable = (via: string): boolean => this.forwards(via) === true && this.#comparable.has(via)
+    // Kernels limit the rate of ICMP errors, which a trial would count as loss.
+    const isComparable = (via: string): boolean =>
+      this.forwards(via) === true && this.#answers.get(via) === 'ECONNREFUSED'
     return this.#contests
       .map((contest) => ({ ...contest, spares: contest.spares.filter(isComparable) }))
       .filter(({ via, spares }) => isComparable(via) && spares.length > 0)
