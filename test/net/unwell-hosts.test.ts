@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
 import type { HostPing } from '#api/results.ts'
 import type { Status } from '#cli/host/status.ts'
 import type { LabHost } from '#lab/host.ts'
@@ -143,7 +144,9 @@ for (const state of ['slow', 'lossy'] as const)
       [cloud, 'the uplink of this host']
     ] as const) {
       const ask = async () => {
-        const [status] = await Promise.all([host.json('status'), measure(own, 4_000)])
+        // Queues last only while traffic flows, and the command is slow behind them.
+        const asked = setTimeout(5_000).then(() => host.json('status'))
+        const [status] = await Promise.all([asked, measure(own, 20_000)])
         return (status as Status).attention
           .map(({ detail }) => detail)
           .filter((text) => / is (slow|lossy)/.test(text))
