@@ -135,13 +135,13 @@ for (const [duty, holder] of Object.entries(duties))
 
 for (const state of ['slow', 'lossy'] as const)
   test(`\`status\` names a ${state} host, and there its uplink`, async (context) => {
-    // The routers would also reach each other through their LAN.
-    const cloud = lab.host('cloud')
-    const own = pairs.filter((pair) => pair.includes(cloud))
-    context.after(states[state](cloud))
+    // The queue is in its NAT router, and it has no second way to another member.
+    const train = lab.host('train')
+    const own = pairs.filter((pair) => pair.includes(train))
+    context.after(states[state](train))
     for (const [host, subject] of [
-      [office, 'cloud'],
-      [cloud, 'the uplink of this host']
+      [office, 'train'],
+      [train, 'the uplink of this host']
     ] as const) {
       const ask = async () => {
         // Queues last only while traffic flows, and the command is slow behind them.
