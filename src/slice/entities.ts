@@ -20,6 +20,7 @@ import {
 } from '#core/status/reasons.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
+import { freezeProgram } from '#core/files/freeze-session.ts'
 import { type DriverName, isMachine } from '#core/spec/drivers.ts'
 import { keptName, type SharedFolder } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
@@ -170,6 +171,7 @@ export class Entities {
         `${request.entity} does not run on this host`,
         'find its host: violin show NAME'
       )
+    if (request.argv[0] === freezeProgram) return this.copies.openFreeze(request)
     return sessionOf(entry, this.hold, request)
   }
 

@@ -2,6 +2,7 @@
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
+import { whileFrozenProgram } from '#core/files/freeze-session.ts'
 import { waitKind } from '#core/status/reasons.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { scriptRemedy } from './contract.ts'
@@ -10,6 +11,7 @@ import type { Hold } from './machines/hold.ts'
 
 /** Returns the function that serves a session over a stream. Throws ViolinError. */
 export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionRequest): (stream: Duplex) => void {
+  if (request.argv[0] === whileFrozenProgram) return sessionWhileFrozen(entry, request)
   const { run, nextStart } = entry
   if (nextStart !== null)
     return (stream) => serveAfter(nextStart.promise, stream, () => sessionOf(entry, hold, request)(stream))
@@ -34,6 +36,13 @@ export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionReques
     }
   }
   return serve
+}
+
+function sessionWhileFrozen({ name, run }: EntityEntry, request: SessionRequest): (stream: Duplex) => void {
+  const [, id, ...argv] = request.argv
+  if (run?.freeze == null || run.freeze.id !== id || run.freeze.movesTo !== undefined)
+    throw new ViolinError('refused', `${name} is no longer frozen`, 'try again')
+  return (stream) => run.machine.session({ ...request, argv }, stream)
 }
 
 function serveAfter(end: Promise<unknown>, stream: Duplex, serve: () => void): void {

@@ -5,10 +5,12 @@ import {
   appendFileSync,
   chmodSync,
   chownSync,
+  closeSync,
   existsSync,
   globSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -91,12 +93,16 @@ function labOf(t: TestContext, first: Texts, owner?: number) {
   const pass = (path = theirs) =>
     sync.pass({ violin: 'lab', entity: 'pc', path, source: 'shared', first: files })
   const aside = (): Texts => textsOf(...globSync(join(lab, '.violin-replaced/*/shared')))
-  return { root, lab, ours, theirs, pass, aside }
+  const rejected = (): Texts => textsOf(...globSync(join(lab, '.violin-replaced/rejected/*/shared')))
+  return { root, lab, ours, theirs, pass, aside, rejected }
 }
 
-test('changes travel in both directions, the later one stays, and no version of the user is lost', async (t) => {
+test('changes travel in both directions, the machine wins a conflict, and no version of the user is lost', async (t) => {
   const names = ['guest', 'user', 'both', 'older', 'gone', 'kept', 'd/removed']
-  const { ours, theirs, pass, aside } = labOf(t, Object.fromEntries(names.map((name) => [name, 'first'])))
+  const { ours, theirs, pass, aside, rejected } = labOf(
+    t,
+    Object.fromEntries(names.map((name) => [name, 'first']))
+  )
   const odd = "-é 'x' \\ $(y) "
   write(theirs, { guest: 'guest', both: 'guest', older: 'guest', 'new/guest': 'guest' })
   write(ours, {
@@ -118,8 +124,7 @@ test('changes travel in both directions, the later one stays, and no version of 
     older: 'guest',
     'new/guest': 'guest',
     user: 'user',
-    both: 'user',
-    kept: 'user'
+    both: 'guest'
   }
   for (const folder of [ours, theirs]) {
     assert.deepEqual(textsOf(folder), { ...all, empty: '', [`n/${odd}`]: 'u'.repeat(70_000) })
@@ -129,10 +134,54 @@ test('changes travel in both directions, the later one stays, and no version of 
     )
   }
   assert.equal(statSync(join(theirs, 'user')).mode & 0o777, 0o755)
-  assert.deepEqual(aside(), { guest: 'first', both: 'guest', older: 'user', gone: 'first' })
-  assert.match(skipped.join('\n'), /^\S+\/both is newer or no plain file; that of pc is \S+$/)
+  assert.deepEqual(aside(), { guest: 'first', gone: 'first' })
+  assert.deepEqual(rejected(), { both: 'user', older: 'user', kept: 'user' })
+  assert.deepEqual(skipped, [])
   assert.ok(isComplete)
   assert.deepEqual(await pass(), { changed: [], skipped: [], isComplete: true })
+})
+
+test('a file that is open for writing stays that file, and the edits in its directory are kept aside', async (t) => {
+  const first = { 'a/my log': 'line', 'a/conf': 'first', 'a/old': 'first', 'b/conf': 'first' }
+  const { ours, theirs, pass, rejected } = labOf(t, first)
+  await pass()
+  const [writer, reader] = [openSync(join(theirs, 'a/my log'), 'a'), openSync(join(theirs, 'b/conf'), 'r')]
+  t.after(() => [writer, reader].map(closeSync))
+  const edits = { 'a/my log': '', 'a/conf': 'user', 'a/new': 'user' }
+  write(ours, { ...edits, 'b/conf': 'user' })
+  rmSync(join(ours, 'a/old'))
+  await pass()
+  appendFileSync(writer, ' later')
+  await pass()
+  for (const folder of [ours, theirs])
+    assert.deepEqual(textsOf(folder), { ...first, 'a/my log': 'line later', 'b/conf': 'user' })
+  assert.deepEqual(rejected(), { ...edits, 'a/old.deleted': '' })
+})
+
+for (const [edited, changed] of [
+  ['x.db', 'x.db-wal'],
+  ['x.db', 'x.db-journal'],
+  ['x.db-wal', 'x.db']
+] as const)
+  test(`an edit of ${edited} is rejected if the machine has changed ${changed}`, async (t) => {
+    const { ours, theirs, pass, rejected } = labOf(t, { 'x.db': 'first' })
+    await pass()
+    write(theirs, { [changed]: 'guest' })
+    write(ours, { [edited]: 'user' })
+    await pass()
+    for (const folder of [ours, theirs])
+      assert.deepEqual(textsOf(folder), { 'x.db': 'first', [changed]: 'guest' })
+    assert.deepEqual(rejected(), { [edited]: 'user' })
+  })
+
+test('an edited file keeps the owner and the mode that the machine gave it', asRoot, async (t) => {
+  const { ours, theirs, pass } = labOf(t, { key: 'first' })
+  chownSync(join(theirs, 'key'), 100, 101)
+  chmodSync(join(theirs, 'key'), 0o600)
+  write(ours, { key: 'user' })
+  await pass()
+  const { uid, gid, mode } = statSync(join(theirs, 'key'))
+  assert.deepEqual([textsOf(theirs), uid, gid, mode & 0o777], [{ key: 'user' }, 100, 101, 0o600])
 })
 
 test('a capture grows in place, and the files of machines leave no versions behind', async (t) => {

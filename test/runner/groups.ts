@@ -99,7 +99,7 @@ export const groups: Readonly<Record<string, Group>> = {
       'topology/ importer/ core/routing/ core/spec/ core/checks/ daemon/checks/ client/input/ client/lab-folder/'
     ),
     tests: [
-      ...tests('e2e', 'checks import lab-edits lab-tools multicast multicast6 ring routing services'),
+      ...tests('e2e', 'checks import lab-edits lab-mirror lab-tools multicast multicast6 ring routing services'),
       ...tests('topology', 'hostile import/hostile ordinary'),
       'cli/import.test.ts'
     ]

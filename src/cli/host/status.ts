@@ -64,6 +64,9 @@ export async function readStatus(context: Context): Promise<Status> {
   // A VIOLIN can be deleted meanwhile.
   const shows = await Promise.all(violins.map(({ id }) => service.show({ name: id }).catch(() => null)))
   const paths = shows.flatMap((show) => show?.paths ?? [])
+  const isOwn = (id: string): boolean =>
+    violins.some((row) => row.id === id && row.mine) && !networks.some((row) => row.id === id)
+  const ownShows = shows.filter((show) => show !== null).filter(({ id }) => isOwn(id))
   const restart = daemonRemedies(dir).restart
   const attention = [
     ...problemsOf([...folder.checks, ...(await daemonChecks(context, hosts))]),
@@ -80,12 +83,22 @@ export async function readStatus(context: Context): Promise<Status> {
       const isReported =
         about.isRevoked === true || networks.some(({ id, trouble }) => id === row.id && trouble !== undefined)
       return show === null || isReported ? [] : violinProblems({ ...show, name: distinctName(row, violins) })
-    })
+    }),
+    ...(await labProblems(context, ownShows))
   ]
   const daemon = { pid: about.pid, version: about.version, isService: isStartedBySystemd(dir) }
   const { use: exit } = await service.exit({}).catch(() => ({ use: null }))
   const state = { ...local, name: about.name, daemon, hosts, violins, networks, attention }
   return exit === null ? state : { ...state, exit }
+}
+
+async function labProblems({ dir, service }: Context, shows: readonly Show[]): Promise<Problem[]> {
+  if (shows.length === 0) return []
+  // A member of a private network does not load this code.
+  const { labFolderProblems } = await import('#client/lab-folder/problems.ts')
+  const problemsIn = async (show: Show): Promise<Problem[]> =>
+    (await labFolderProblems(service, dir, show)).map((problem) => ({ name: show.name, ...problem }))
+  return (await Promise.all(shows.map(problemsIn))).flat()
 }
 
 /** Checks the folder. A running daemon of this release does that much faster than a new process of its program. */

@@ -15,7 +15,7 @@ import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolveViolin } from '#client/input/names.ts'
-import type { SavedFolders } from '#client/lab-folder/running-lab.ts'
+import type { SavedFolders } from '#client/lab-folder/save-folders.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
 import {
   type FilesBeside,

@@ -19,7 +19,7 @@ export function issueCertificates({ certificates }: ForeignLab, root: string, no
         return parsePair(local.contentOf(certPath), local.contentOf(keyPath), local.fileOf(certPath))
       const nowMs = Date.now()
       const write = (path: string, text: string, mode: number): void =>
-        local.write(path, { data: Buffer.from(text), mode, modified: nowMs / 1_000 }, entries.get(path), true)
+        local.write(path, { data: Buffer.from(text), mode, modified: nowMs / 1_000 }, entries.get(path))
       const created = createCertificate(request, issuer, nowMs)
       write(keyPath, created.key.export({ type: 'pkcs1', format: 'pem' }).toString(), 0o600)
       write(certPath, created.cert.toString(), 0o644)

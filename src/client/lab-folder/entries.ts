@@ -43,6 +43,10 @@ export function baseOf(files: readonly EntityFile[]): Base {
   ])
 }
 
+export function isFileVersion(version: string | null | undefined): boolean {
+  return version != null && version !== folderVersion
+}
+
 export function isOwnFile(path: string): boolean {
   return path.includes(`/${ownPrefix}`)
 }
@@ -80,6 +84,10 @@ export class KnownVersions {
     const known = this.#files.get(path)
     const sinceMs = known?.stamp === stamp ? known.sinceMs : performance.now()
     this.#files.set(path, { stamp, version, sinceMs, readMs })
+  }
+
+  forget(paths: Iterable<string>): void {
+    for (const path of paths) this.#files.delete(path)
   }
 
   keepOnly(entries: Entries): void {

@@ -1,19 +1,25 @@
-/** Copies the changes between the folder of a lab and the copies of its shared folders, in both directions. */
+/** Mirrors a folder of machines in the lab's folder, and sends the user's edits to them. */
 import { createHash } from 'node:crypto'
 import { closeSync, constants, openSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { setTimeout } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
+import { inParallel } from '#core/async/in-parallel.ts'
 import { reasonOf } from '#core/base/errors.ts'
+import { rejectedEdits, withJournals } from '#core/files/edit-conflicts.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { tryLock } from '#process/file-lock.ts'
-import { type Base, baseOf, folderVersion, isCopied, versionOf } from './entries.ts'
+import { type Base, baseOf, type Entry, folderVersion, isCopied, versionOf } from './entries.ts'
+import { Freezes } from './freezes.ts'
 import { GuestFolder, type GuestState, maxFetchMs, type Mount, type Update } from './guest-folder.ts'
 import { LocalFolder } from './local-folder.ts'
-import { type Merged, mergeFolder, mergeReadOnly } from './merge.ts'
+import { findEdits, type Merged, mergeFolder, mergeReadOnly, type Verdict } from './merge.ts'
 
 const lockPollMs = 50
+const parallelSearches = 8
+/** Pause before an edit that did not arrive is tried again, because each try freezes the machines. */
+const retryEditMs = 60_000
 
 /** A host's copy of a shared folder. */
 export interface Copy extends Mount {
@@ -21,6 +27,10 @@ export interface Copy extends Mount {
   readonly source: string
   /** The files with which it began. */
   readonly first: readonly EntityFile[]
+  /** The other running machines that have this copy. */
+  readonly sharers?: readonly Mount[]
+  /** Other copies write to the same folder of the lab. */
+  readonly hasSiblings?: boolean
 }
 
 export interface Pass {
@@ -33,37 +43,43 @@ export interface Pass {
 }
 
 export class FolderSync {
+  /** A pass that has edits freezes its machines. The caller thaws them. */
+  readonly freezes: Freezes
   readonly #lab: string
   readonly #service: Service
-  readonly #isFinal: boolean
+  readonly isFinal: boolean
   readonly #locals = new Map<string, LocalFolder>()
   readonly #guests = new Map<string, GuestFolder>()
   /** Read-only copies that still have their first files. They need no session until the user changes one. */
   readonly #idle = new Set<GuestFolder>()
+  /** The edits of each copy that did not arrive, with their versions. */
+  readonly #unsent = new Map<GuestFolder, { readonly edits: Merged['outgoing']; readonly atMs: number }>()
 
   /** `isFinal`: no further pass follows. */
   constructor(service: Service, lab: string, isFinal: boolean) {
     this.#service = service
+    this.freezes = new Freezes(service)
     this.#lab = lab
-    this.#isFinal = isFinal
+    this.isFinal = isFinal
   }
 
-  /** Throws Error if a side cannot be listed. */
+  /** Needs the lock of {@link lockFolder}. Throws Error if a side cannot be listed. */
   async pass(copy: Copy): Promise<Pass> {
     const [local, guest] = [this.#localOf(copy), this.#guestOf(copy)]
-    using _lock = await lockFolder(this.#lab)
     const first = baseOf(copy.first)
     const isReadOnly = copy.bind?.isReadOnly === true
     const isAsFirst = isReadOnly && hasVersions(local, first)
     if (isAsFirst && this.#idle.has(guest)) return { changed: [], skipped: [], isComplete: true }
     this.#idle.delete(guest)
     // A file that a machine removes or shortens during the transfer makes it fail.
-    const state = await guest.read(first).catch(() => guest.read(first))
-    const merged = isReadOnly
-      ? mergeReadOnly(local, state)
-      : mergeFolder(local, state, this.#isFinal, copy.bind !== undefined && !state.hasBase)
+    const seen = await guest.read(first).catch(() => guest.read(first))
+    const [state, merged] = isReadOnly ? [seen, mergeReadOnly(local, seen)] : await this.#merge(copy, seen)
     const unsent = await send(merged, state, local, guest)
-    const { base, changed, conflicts, failures } = merged
+    const { base, changed, conflicts, failures, outgoing } = merged
+    if (unsent.length > 0) {
+      const edits = new Map([...outgoing].filter(([path, entry]) => base.get(path) !== entry?.version))
+      this.#unsent.set(guest, { edits, atMs: performance.now() })
+    }
     if (
       !state.hasBase ||
       base.size !== state.base.size ||
@@ -80,7 +96,7 @@ export class FolderSync {
       paths.slice(0, 1).map((path) => `${copy.path}${path}${andMore(paths)}: ${why}`)
     const skipped = [
       ...conflicts.map(
-        ({ file, aside }) => `${file} is newer or no plain file; that of ${copy.entity} is ${aside}`
+        ({ file, aside }) => `${file} is newer or no plain file, so the file of ${copy.entity} is ${aside}`
       ),
       ...describe(state.skipped, 'only plain files outside .git are copied'),
       ...describe(state.unread, `not readable, or the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`),
@@ -91,6 +107,61 @@ export class FolderSync {
     return { changed, skipped, isComplete: isReadOnly || failures.length + state.unread.length === 0 }
   }
 
+  /** Judges the user's edits while the machines are frozen, and writes everything else to the lab's folder. */
+  async #merge(copy: Copy, seen: GuestState): Promise<[GuestState, Merged]> {
+    const [local, guest] = [this.#localOf(copy), this.#guestOf(copy)]
+    const ours = local.read()
+    const isFromMachine = (path: string): boolean => local.isFromMachine(path, ours.entries.get(path))
+    // A pass that could not store its base has left an earlier version of the machine.
+    const isOutdated = (path: string, state: GuestState): boolean =>
+      copy.hasSiblings !== true && state.hasBase && isFromMachine(path) && isChanged(path, state)
+    const editsOf = (state: GuestState): string[] =>
+      findEdits(ours, state).filter((path) => !isOutdated(path, state))
+    const due = new Set(editsOf(seen).filter((path) => this.#isDue(guest, path, ours.entries.get(path))))
+    const mounts = [copy, ...(copy.sharers ?? [])]
+    // A capture that grows on another host must not freeze these machines every second.
+    if (![...due].every(isFromMachine))
+      await this.freezes.freeze(
+        copy.violin,
+        mounts.map(({ entity }) => entity)
+      )
+    const concerned = [...due].flatMap(withJournals)
+    const state = due.size === 0 ? seen : await guest.read(baseOf(copy.first), concerned)
+    const open = await this.#findOpenFiles(
+      mounts,
+      concerned.filter((path) => state.entries.has(path))
+    )
+    const edits = editsOf(state)
+    const verdicts = new Map<string, Verdict>(
+      edits.map((path) => [path, due.has(path) ? 'send' : 'postpone'])
+    )
+    // After a failover, the machine has begun with files that are older than the mirror.
+    const refills = (path: string): boolean =>
+      due.has(path) && (ours.entries.get(path)?.modified ?? Infinity) <= state.filledAt
+    const rejected = rejectedEdits(
+      edits.filter((path) => due.has(path)),
+      (path) => open.has(path) || (isChanged(path, state) && !refills(path)),
+      copy.hasSiblings === true || !state.hasBase
+    )
+    for (const path of rejected) verdicts.set(path, 'reject')
+    return [state, mergeFolder(local, ours, state, verdicts, this.isFinal)]
+  }
+
+  #isDue(guest: GuestFolder, path: string, entry: Entry | undefined): boolean {
+    const unsent = this.#unsent.get(guest)
+    if (unsent?.edits.has(path) !== true || this.isFinal) return true
+    return unsent.edits.get(path)?.version !== entry?.version || performance.now() - unsent.atMs > retryEditMs
+  }
+
+  async #findOpenFiles(mounts: readonly Mount[], paths: readonly string[]): Promise<ReadonlySet<string>> {
+    const open = new Set<string>()
+    if (paths.length === 0) return open
+    await inParallel(mounts, parallelSearches, async (mount) => {
+      for (const path of await this.#guestOf(mount).findOpenFiles(paths)) open.add(path)
+    })
+    return open
+  }
+
   #localOf({ source, bind }: Copy): LocalFolder {
     const key = JSON.stringify([source, bind?.path])
     const local = this.#locals.get(key) ?? new LocalFolder(this.#lab, source, bind?.path)
@@ -98,13 +169,17 @@ export class FolderSync {
     return local
   }
 
-  #guestOf(copy: Copy): GuestFolder {
+  #guestOf(copy: Mount): GuestFolder {
     const key = JSON.stringify([copy.entity, copy.path, copy.bind])
     const labId = createHash('sha256').update(`${hostname()} ${this.#lab}`).digest('hex').slice(0, 8)
-    const guest = this.#guests.get(key) ?? new GuestFolder(this.#service, copy, labId)
+    const guest = this.#guests.get(key) ?? new GuestFolder(this.#service, copy, labId, this.freezes)
     this.#guests.set(key, guest)
     return guest
   }
+}
+
+function isChanged(path: string, { entries, base }: GuestState): boolean {
+  return entries.get(path)?.version !== base.get(path)
 }
 
 function hasVersions(local: LocalFolder, base: Base): boolean {
@@ -158,7 +233,7 @@ async function send(
 }
 
 /** Waits until no other process copies files of this lab. */
-async function lockFolder(lab: string): Promise<Disposable> {
+export async function lockFolder(lab: string): Promise<Disposable> {
   const fd = openSync(lab, constants.O_RDONLY | constants.O_DIRECTORY)
   const isFree = (): boolean => {
     try {

@@ -22,6 +22,8 @@ import {
   oversized,
   versionOf
 } from './entries.ts'
+import { Freezes } from './freezes.ts'
+import { listOpenFiles, parseOpenFiles } from './open-files.ts'
 
 /** Time for one transfer, and for a machine that sends or accepts nothing. */
 export const maxFetchMs = 600_000
@@ -51,7 +53,8 @@ const unmappedOwner = '65534:65534'
 const packFiles = 'exec tar -cf - "$@"'
 /**
  * Reads updates, and prints the number of each one that it made. A file that changed since the list stays.
- * With an argument, an entry gets the owner of the one that it replaces, or of its folder.
+ * A replaced file keeps its owner and its mode, apart from the permission to execute. With an argument, a new entry gets the
+ * owner of its folder. A frozen virtual machine may end without a shutdown, so it writes its disk at once.
  */
 const applyUpdates = `new=${ownPrefix}new$$ n=0 owns=$1; trap 'rm -f $new' EXIT
 same() { if [ -z "$stamp" ]; then [ ! -e "$path" ]; else [ "$(stat -c '${stampFormat}' "$path")" = "$stamp" ]; fi; }
@@ -60,16 +63,24 @@ own() {
   owner=$(stat -c %u:%g "$2" || stat -c %u:%g "\${2%/*}") && chmod go-w "$1" &&
     { chown $owner "$1" || [ $owner = ${unmappedOwner} ]; }
 }
+inherit() {
+  [ -f "$path" ] || { chmod $mode $new && own $new "$path"; return; }
+  set -- $(stat -c '%u:%g 0%a' "$path")
+  bits=$(($2 & 0777))
+  [ $(((bits ^ 0$mode) & 0100)) = 0 ] || bits=$((0$mode & 0100 ? bits | 0100 | (bits & 044) >> 2 : bits & 0666))
+  { chown $1 $new || [ -z "$owns" ] || [ $1 = ${unmappedOwner} ]; } && chmod $(printf %o $bits) $new
+}
 while read -r kind mode size stamp && IFS= read -r path; do
   case $kind in
   folder) [ -d "$path" ] || { same && rm -f "$path" && mkdir -p "$path" && own "$path" "\${path%/*}"; };;
   none) if [ -d "$path" ]; then rmdir "$path"; else same && rm "$path"; fi;;
   file) dd of=$new bs=65536 count=$size iflag=count_bytes,fullblock && [ "$(stat -c %s $new)" = $size ] || exit
-    chmod $mode $new && { [ -d "\${path%/*}" ] || mkdir -p "\${path%/*}"; } && own $new "$path" &&
+    { [ -d "\${path%/*}" ] || mkdir -p "\${path%/*}"; } && inherit &&
       if [ -d "$path" ]; then rmdir "$path"; else same; fi && mv -f $new "$path";;
   esac && echo $n
   n=$((n+1))
-done`
+done
+[ ! -e /violin/env ] || sync`
 
 /** A machine with the folder, and the path of the folder in it. */
 export interface Mount {
@@ -84,6 +95,8 @@ export interface GuestState {
   readonly base: Base
   /** False: this is the first pass of the copy. */
   readonly hasBase: boolean
+  /** At the first pass of a bind: when its machine started, in seconds since 1970. Otherwise -Infinity. */
+  readonly filledAt: number
   readonly entries: Entries
   /** Also those that are no part of the copy. */
   readonly listed: Entries
@@ -105,6 +118,7 @@ export interface Update {
 /** All methods throw Error. */
 export class GuestFolder {
   readonly #service: Service
+  readonly #freezes: Freezes
   readonly #mount: Mount
   /** The base is stored in the copy, so a copy that begins again has none, and deletes no file of the lab. */
   readonly #basePath: string
@@ -114,14 +128,16 @@ export class GuestFolder {
   #stored: { readonly stamp: string; readonly base: Base | null } = { stamp: '', base: null }
 
   /** `labId` identifies the lab's folder, because several owners can apply one VIOLIN. */
-  constructor(service: Service, mount: Mount, labId: string) {
+  constructor(service: Service, mount: Mount, labId: string, freezes: Freezes = new Freezes(service)) {
+    this.#freezes = freezes
     this.#service = service
     this.#mount = mount
     this.#basePath = `/${ownPrefix}${labId}`
   }
 
-  /** `first`: the versions with which the copy began. */
-  async read(first: Base): Promise<GuestState> {
+  /** `first`: the versions with which the copy began. The files of `fresh` are read even if they seem unchanged. */
+  async read(first: Base, fresh: readonly string[] = []): Promise<GuestState> {
+    this.#known.forget(fresh)
     const listed = await this.#list()
     const marks = [...listed.keys()].filter((path) => path.startsWith(labMarkPrefix))
     // After a lab has replaced another one, a machine of that one runs for a moment.
@@ -131,7 +147,8 @@ export class GuestFolder {
     // A folder without even a base may only be unmounted.
     const whole = stored ?? (listed.size === 0 ? new Map<string, string>() : first)
     const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
-    this.#ofImage = await this.#findImageEntries(listed, stored, first)
+    const filledAt = stored === null && this.#mount.bind !== undefined ? await this.#startTime() : -Infinity
+    this.#ofImage = this.#findImageEntries(listed, stored, first, filledAt)
     const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !this.#ofImage.has(path)))
     const isFile = (path: string, { mode }: Entry): boolean =>
       isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFREG
@@ -161,6 +178,7 @@ export class GuestFolder {
       base,
       listed,
       hasBase: stored !== null,
+      filledAt,
       entries,
       contents,
       skipped,
@@ -168,17 +186,28 @@ export class GuestFolder {
     }
   }
 
-  /** The first pass finds them by their age. Later, they count until they change. */
-  async #findImageEntries(listed: Entries, stored: Base | null, first: Base): Promise<Base> {
-    if (this.#mount.bind === undefined) return new Map()
-    const [started] = stored === null ? await this.#run('stat -c %Y "$1"', [startedPath], readText) : []
+  async #startTime(): Promise<number> {
+    const [started] = await this.#run('stat -c %Y "$1"', [startedPath], readText)
     if (started === '') throw new Error(`${this.#mount.entity} has not started`)
+    return Number(started)
+  }
+
+  /** The first pass finds them by their age. Later, they count until they change. */
+  #findImageEntries(listed: Entries, stored: Base | null, first: Base, filledAt: number): Base {
+    if (this.#mount.bind === undefined) return new Map()
     const found = [...listed].filter(([path, { modified }]) =>
-      stored === null
-        ? !first.has(path) && modified < Number(started)
-        : stored.get(path) === imageVersion + modified
+      stored === null ? !first.has(path) && modified < filledAt : stored.get(path) === imageVersion + modified
     )
     return new Map(found.map(([path, { modified }]) => [path, imageVersion + modified]))
+  }
+
+  /** Returns those files that programs of this machine have open for writing. */
+  async findOpenFiles(paths: readonly string[]): Promise<string[]> {
+    const input = Readable.from([Buffer.from(paths.map((path) => `.${path}\n`).join(''))])
+    const [output] = await this.#run(listOpenFiles, [], readText, input)
+    const open = parseOpenFiles(output)
+    if (open === null) throw new Error(`${this.#mount.entity} cannot list its open files`)
+    return open
   }
 
   /** Makes updates in their order, and returns those that succeeded. */
@@ -284,7 +313,7 @@ export class GuestFolder {
     const output = new PassThrough()
     const ended = new AbortController()
     const timers = [maxSilenceMs, maxFetchMs].map((ms) => setTimeout(() => ended.abort(), ms))
-    const argv = ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args]
+    const argv = this.#freezes.commandFor(entity, ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args])
     const streams = { input, output, signal: ended.signal, onTransfer: () => void timers[0]?.refresh() }
     const session = runSession(this.#service, { violin, entity, argv }, streams)
     try {

@@ -40,7 +40,7 @@ async function writeInventory(service: Service, topology: Topology, lab: Foreign
   const local = new LocalFolder(topology.labFolder, inventory.folder)
   const old = local.read().entries.get(path)
   if (old === undefined || !data.equals(local.contentOf(path)))
-    local.write(path, { data, mode: 0o644, modified: Date.now() / 1_000 }, old, true)
+    local.write(path, { data, mode: 0o644, modified: Date.now() / 1_000 }, old)
 }
 
 /** Returns whether this host has the gateway address of the lab's management network in another network. */

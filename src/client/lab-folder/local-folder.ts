@@ -37,12 +37,19 @@ import {
   oversized,
   versionOf
 } from './entries.ts'
+import { deletionSuffix, rejectedFolder } from './rejected-edits.ts'
 
 export interface GuestFile {
   readonly data: Uint8Array
   readonly mode: number
   /** Seconds since 1970. */
   readonly modified: number
+}
+
+export interface LocalState {
+  readonly entries: Entries
+  /** Reasons why entries are not copied. */
+  readonly skipped: readonly string[]
 }
 
 /** Limit of the versions that one process moves aside, bytes. A machine can cause any number of conflicts. */
@@ -60,6 +67,8 @@ export class LocalFolder {
   readonly #known = new KnownVersions()
   /** The versions that came from machines. A machine replaces these without a trace, as in a mounted folder. */
   readonly #written = new Map<string, string>()
+  /** The stamps that files had after this process wrote them. */
+  readonly #writtenStamps = new Map<string, string>()
   #asideName = ''
   #asideBytes = 0
 
@@ -75,8 +84,8 @@ export class LocalFolder {
     return join(this.#lab, this.#source, path)
   }
 
-  /** Begins a pass. Returns the entries, and the reasons for those that are not copied. */
-  read(): { readonly entries: Entries; readonly skipped: readonly string[] } {
+  /** Begins a pass. */
+  read(): LocalState {
     this.#asideName = `${new Date().toISOString().replaceAll(':', '')}-${randomBytes(2).toString('hex')}`
     const entries = new Map<string, Entry>()
     const skipped: string[] = []
@@ -131,13 +140,20 @@ export class LocalFolder {
     return this.#inside === undefined ? data : contentAt(this.#inside + path, data)
   }
 
-  /** Replaces the entry `old` of {@link read}. `isConflict`: the machine has not seen that version. */
+  /** Returns whether this process has written a file for a machine, and the user has not touched it since. */
+  isFromMachine(path: string, entry: Entry | undefined): boolean {
+    return entry !== undefined && this.#writtenStamps.get(path) === entry.stamp
+  }
+
+  /** Replaces the entry `old` of {@link read}. `isRejected`: it is an edit that the machine does not get. */
   write(
     path: string,
     content: GuestFile | 'folder' | 'none',
     old: Entry | undefined,
-    isConflict: boolean
+    isRejected: boolean = false
   ): void {
+    if (isRejected && old === undefined)
+      this.setAside(path + deletionSuffix, { data: new Uint8Array(), mode: 0o644, modified: Infinity }, true)
     this.#asOwner(() => {
       using folder = this.#open(dirname(this.#source + path), content !== 'none')
       if (folder === null && old === undefined) return
@@ -146,30 +162,35 @@ export class LocalFolder {
       const now = lstatSync(file, { throwIfNoEntry: false })
       const isFolder = now?.isDirectory() === true
       if (isFolder && content === 'folder') return
-      if (!isFolder && (now === undefined ? undefined : stampOf(now)) !== old?.stamp)
-        throw new Error('it changed meanwhile')
-      const isKept = isConflict || this.#written.get(path) !== old?.version
+      if (!isFolder) assertUnchanged(file, old)
+      const isKept = isRejected || this.#written.get(path) !== old?.version
       const remove = (): void => {
+        // Writing a large file takes long enough for an edit.
+        if (!isFolder) assertUnchanged(file, old)
         if (isFolder) rmdirSync(file)
         else if (now !== undefined && isKept) {
-          using aside = this.#open(dirname(this.#asideOf(path, now.size)), true) as TreeFolder
+          using aside = this.#open(dirname(this.#asideOf(path, now.size, isRejected)), true) as TreeFolder
           renameSync(file, aside.pathOf(basename(path)))
         } else if (typeof content === 'string') ignoring(['ENOENT'], () => unlinkSync(file))
       }
-      if (typeof content === 'string') remove()
-      else if (now === undefined || !this.#append(path, content, now))
-        place(folder, basename(path), content, remove)
-      else if (isKept) return
-      if (content === 'folder') mkdirSync(file)
-      if (typeof content === 'string') this.#written.delete(path)
-      else this.#written.set(path, versionOf(content))
+      if (typeof content === 'string') {
+        remove()
+        if (content === 'folder') mkdirSync(file)
+        this.#written.delete(path)
+        this.#writtenStamps.delete(path)
+        return
+      }
+      const isAppended = now !== undefined && !isRejected && this.#append(path, content, now)
+      if (!isAppended) place(folder, basename(path), content, remove)
+      if (!isAppended || !isKept) this.#written.set(path, versionOf(content))
+      this.#writtenStamps.set(path, stampOf(lstatSync(file)))
     })
   }
 
-  /** Stores a machine's version of a file that stays as it is, and returns its place. */
-  setAside(path: string, content: GuestFile): string {
+  /** Stores a version of a file that does not take its place in the lab, and returns where. */
+  setAside(path: string, content: GuestFile, isRejected: boolean = false): string {
     return this.#asOwner(() => {
-      const aside = this.#asideOf(path, content.data.length)
+      const aside = this.#asideOf(path, content.data.length, isRejected)
       using folder = this.#open(dirname(aside), true) as TreeFolder
       place(folder, basename(path), content, () => undefined)
       return join(this.#lab, aside)
@@ -197,7 +218,6 @@ export class LocalFolder {
         ftruncateSync(fd, old.size)
         throw error
       }
-      // If the pass ends here, the next one must not take this version for a later change of the user.
       futimesSync(fd, timeOf(modified), timeOf(modified))
       return true
     })
@@ -218,11 +238,11 @@ export class LocalFolder {
   }
 
   /** Returns the path in the lab for a version that is moved aside. */
-  #asideOf(path: string, bytes: number): string {
+  #asideOf(path: string, bytes: number, isRejected: boolean): string {
     const total = this.#asideBytes + Math.max(bytes, minAsideBytes)
     if (total > maxAsideBytes) throw new Error(`${asideFolder} grew by ${maxAsideBytes / 2 ** 20} MiB`)
     this.#asideBytes = total
-    return `${asideFolder}/${this.#asideName}/${this.#source}${path}`
+    return `${isRejected ? rejectedFolder : asideFolder}/${this.#asideName}/${this.#source}${path}`
   }
 
   /** Opens a folder in the lab, after creating it if `creates`; null: it does not exist. Throws for a link. */
@@ -259,8 +279,13 @@ function stampOf({ ino, mode, size, mtimeMs, ctimeMs }: Stats): string {
   return [ino, mode, size, mtimeMs, ctimeMs].join(' ')
 }
 
+function assertUnchanged(file: Buffer, old: Entry | undefined): void {
+  const now = lstatSync(file, { throwIfNoEntry: false })
+  if ((now === undefined ? undefined : stampOf(now)) !== old?.stamp) throw new Error('it changed meanwhile')
+}
+
 function timeOf(modified: number): number {
-  return Math.min(Math.max(0, modified), Date.now() / 1_000)
+  return Math.min(Math.max(0, modified), Math.floor(Date.now() / 1_000))
 }
 
 /** Writes a file, and calls `remove` for its former version. A full disk leaves that version in its place. */

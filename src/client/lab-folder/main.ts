@@ -46,7 +46,7 @@ async function follow(socket: string, violin: string, lab: string): Promise<void
       const running = new RunningLab(service, violin, await readRunning(service, violin))
       answeredMs = performance.now()
       if (running.folder !== lab || !running.hasFolders) return
-      await running.save(sync)
+      await running.save({ sync, exactFor: [] })
     } catch (error: unknown) {
       if (errorData(error).code === 'unknown-violin') return
     }

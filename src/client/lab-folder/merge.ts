@@ -1,8 +1,8 @@
 /** Compares both sides of a shared folder with their base, and writes the changes of machines to the lab's folder. */
 import { reasonOf } from '#core/base/errors.ts'
-import { type Entry, folderVersion, isBlocked, isCopied } from './entries.ts'
+import { type Entry, folderVersion, isBlocked, isCopied, isFileVersion } from './entries.ts'
 import type { GuestState } from './guest-folder.ts'
-import type { GuestFile, LocalFolder } from './local-folder.ts'
+import type { GuestFile, LocalFolder, LocalState } from './local-folder.ts'
 
 export interface Merged {
   /** The base after the changes in the lab's folder. */
@@ -11,7 +11,7 @@ export interface Merged {
   readonly changed: string[]
   /** The entries that the machines must get, in this order; undefined: the user removed it. */
   readonly outgoing: Map<string, Entry | undefined>
-  /** Files that stay as they are, because they are newer or not plain, with the place of the machine's version. */
+  /** Entries that stay as they are, because they refill a folder or are no plain files, with the place of the machine's version. */
   readonly conflicts: { readonly file: string; readonly aside: string }[]
   /** Reasons why files of the lab's folder were not read. */
   readonly skipped: readonly string[]
@@ -19,43 +19,61 @@ export interface Merged {
   readonly failures: string[]
 }
 
+/** What happens to the user's edit of a file. A postponed one stays in the lab's folder. */
+export type Verdict = 'send' | 'reject' | 'postpone'
+
+type GuestSide = Pick<GuestState, 'base' | 'entries' | 'contents'>
+
+/** Returns the files that the user has created, changed or deleted since the last pass, and that can reach the machine. */
+export function findEdits({ entries }: LocalState, guest: GuestSide): string[] {
+  return [...new Set([...guest.base.keys(), ...entries.keys()])].filter((path) => {
+    const [ours, theirs, last] = [entries.get(path), guest.entries.get(path), guest.base.get(path)]
+    if (ours?.version === last || ours?.version === theirs?.version) return false
+    if (!isCopied(path) || isBlocked(entries, path) || isBlocked(guest.entries, path)) return false
+    if (theirs?.version !== last && isOtherKind(ours, theirs)) return false
+    return isFileVersion(ours?.version) || isFileVersion(theirs?.version)
+  })
+}
+
 /**
- * As in a mounted folder, the later change stays. `isFinal`: the copy may end after this pass, so a file that cannot take
- * its place is stored aside. `isOutdated`: the machine has begun with old files, so its changes win no conflict.
- * Throws the system's errors if the lab's folder cannot be listed.
+ * Makes the lab's folder a mirror, apart from the edits that are sent or postponed. `isFinal`: the copy may end after this
+ * pass, so a file that cannot take its place is stored aside.
  */
 export function mergeFolder(
   local: LocalFolder,
-  guest: Pick<GuestState, 'base' | 'entries' | 'contents'>,
-  isFinal: boolean,
-  isOutdated = false
+  { entries, skipped }: LocalState,
+  guest: GuestSide,
+  verdicts: ReadonlyMap<string, Verdict>,
+  isFinal: boolean
 ): Merged {
-  const { entries, skipped } = local.read()
   const base = new Map(guest.base)
   const merged: Merged = { base, changed: [], outgoing: new Map(), conflicts: [], skipped, failures: [] }
   const merge = (path: string): void => {
     const [ours, theirs, last] = [entries.get(path), guest.entries.get(path), base.get(path)]
     const file = local.fileOf(path)
     const content = contentOf(theirs, guest.contents.get(path))
+    const verdict = verdicts.get(path)
+    const isRejected = verdict === 'reject'
+    const isConflict = isRejected || (ours?.version !== last && theirs?.version !== last)
     const setAside = (): void => {
       if (typeof content === 'object') merged.conflicts.push({ file, aside: local.setAside(path, content) })
     }
-    const isConflict = ours?.version !== last && theirs?.version !== last
+    if (verdict === 'postpone') return
     if (isBlocked(entries, path) || (isConflict && isOtherKind(ours, theirs))) {
-      if (isFinal && theirs?.version !== last) setAside()
+      if (isFinal && (isRejected || theirs?.version !== last)) setAside()
       return
     }
     if (ours?.version !== theirs?.version) {
-      if (theirs?.version === last || (isConflict && isLater(ours, isOutdated ? undefined : theirs))) {
+      if (verdict === 'send' || (theirs?.version === last && !isRejected)) {
         if (isConflict) setAside()
-        merged.outgoing.set(path, ours)
         // If the machines do not get the file now, the next pass finds no conflict.
-        if (isConflict) setVersion(base, path, theirs)
+        setVersion(base, path, theirs)
+        merged.outgoing.set(path, ours)
         return
       }
       // A folder that still has files stays, and the next pass copies it back.
       if (theirs === undefined && ours?.version === folderVersion) base.delete(path)
-      local.write(path, content, ours, isConflict)
+      local.write(path, content, ours, isRejected)
       if ((theirs ?? ours)?.version !== folderVersion) merged.changed.push(file)
     }
     setVersion(base, path, theirs)
@@ -106,9 +124,4 @@ function contentOf(entry: Entry | undefined, data: Uint8Array | undefined): Gues
 function isOtherKind(one: Entry | undefined, other: Entry | undefined): boolean {
   if (one === undefined || other === undefined) return false
   return (one.version === folderVersion) !== (other.version === folderVersion)
-}
-
-/** A change counts as later than a removal. */
-function isLater(one: Entry | undefined, other: Entry | undefined): boolean {
-  return one !== undefined && (other === undefined || one.modified > other.modified)
 }

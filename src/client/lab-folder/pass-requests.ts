@@ -1,9 +1,13 @@
 /** Lets a command wait for a pass of the process that keeps a lab in sync, so that the folder behaves as a mounted one. */
+import { once } from 'node:events'
 import { statSync } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 /** Longest wait of a command: a large capture that grows makes every pass long. */
 const maxWaitMs = 3_000
+const startWithinMs = 1_000
+const pollMs = 100
 
 /** `dir`: the folder of the host. */
 function addressOf(dir: string, violin: string): string {
@@ -22,6 +26,17 @@ export function waitForPass(dir: string, violin: string): Promise<void> {
       resolve()
     })
   })
+}
+
+/** Returns whether a process follows the VIOLIN. The process of a command that has just ended gets time to start. */
+export async function isFollowed(dir: string, violin: string): Promise<boolean> {
+  for (const endMs = performance.now() + startWithinMs; performance.now() < endMs; await sleep(pollMs)) {
+    const socket = connect(addressOf(dir, violin))
+    const isConnected = (await once(socket, 'connect').catch(() => null)) !== null
+    socket.destroy()
+    if (isConnected) return true
+  }
+  return false
 }
 
 /** Each connection is a request, and its end is the answer. */

@@ -15,31 +15,12 @@ import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import type { ForeignLab } from '#importer/foreign.ts'
 import { withRunningNetwork } from '#importer/network/running-network.ts'
-import { syncFileSystem } from '#process/durable.ts'
 import { spawn } from '#process/spawn.ts'
 import { appliedSourceOf, labBindsOf, labSourceOf } from '#core/files/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
 import { currentFiles, emptyFolders, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
 import { FolderSync } from './folder-sync.ts'
-
-export interface SavedFolders {
-  /** Written or removed files, with the machine from which the change comes. */
-  readonly files: readonly { readonly file: string; readonly entities: readonly string[] }[]
-  /** Reasons why a part was not saved. */
-  readonly skipped: readonly string[]
-  /** False: a folder could not be read or written. */
-  readonly isComplete: boolean
-}
-
-/** A folder that comes from the lab's folder. */
-interface LabFolder {
-  readonly entity: string
-  readonly folder: SharedFolder
-  /** Its path in the lab's folder. */
-  readonly source: string
-  /** Absent: it is a shared folder. */
-  readonly bind?: MachineBind
-}
+import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
 
 /**
  * Adds an empty file to each folder that follows the lab's folder. Its name stays when that folder is moved. So a lab from
@@ -219,42 +200,35 @@ export class RunningLab {
       .unref()
   }
 
-  /** Copies the changes in shared folders in both directions. Each host has its own copy. `repeated`: that of former passes. */
-  async save(repeated?: FolderSync): Promise<SavedFolders> {
+  /** Returns the machines whose changes reach the lab's folder. */
+  get writers(): string[] {
+    return [
+      ...new Set(this.#folders().flatMap(({ entity, bind }) => (bind?.isReadOnly === true ? [] : entity)))
+    ]
+  }
+
+  /** Returns the state for the passes of one command. */
+  newSync(): FolderSync {
+    return new FolderSync(this.#service, this.folder ?? '', true)
+  }
+
+  /** Makes a pass for each copy of each folder. By default, the mirror is exact afterwards. */
+  async save({
+    sync = this.newSync(),
+    exactFor = this.writers,
+    stopping = []
+  }: Partial<SaveOptions> = {}): Promise<SavedFolders> {
     const [folders, lab] = [this.#folders(), this.folder ?? '']
-    const saved = { files: [] as SavedFolders['files'][number][], skipped: [] as string[], isComplete: true }
-    if (folders.length === 0) return saved
+    if (folders.length === 0) return { files: [], skipped: [], isComplete: true }
     if (!existsSync(lab)) {
       const remedy = `if you moved it: violin up NEW-PLACE --name ${this.#topology?.name} --yes`
       return { files: [], skipped: [printable(`${lab} is gone; ${remedy}`, 1_000)], isComplete: false }
     }
-    const sync = repeated ?? new FolderSync(this.#service, lab, true)
-    const machines = await this.#machines()
-    const copies = Map.groupBy(folders, ({ entity, source, bind }) =>
-      bind === undefined ? `${machines.get(entity)?.host} ${source}` : `${entity} ${bind.path}`
+    const machines = (): Promise<Map<string, ShowEntity>> => this.#machines()
+    const saved = await saveFolders(
+      { violin: this.#violin, lab, folders, machines },
+      { sync, exactFor, stopping }
     )
-    for (const users of copies.values()) {
-      const user = users.find(({ entity }) => machines.get(entity)?.state === 'running')
-      const { entity, folder, source, bind } = user ?? (users[0] as LabFolder)
-      // A machine's own files were saved when it stopped.
-      if (user === undefined && bind !== undefined) continue
-      try {
-        if (user === undefined) throw new Error(`${entity} is not running`)
-        const copy = { violin: this.#violin, entity, path: folder.path, source, bind, first: folder.files }
-        const { changed, skipped, isComplete } = await sync.pass(copy)
-        if (repeated === undefined) await syncFileSystem(lab)
-        saved.files.push(...changed.map((file) => ({ file, entities: [entity] })))
-        saved.skipped.push(...skipped)
-        saved.isComplete &&= isComplete
-      } catch (error: unknown) {
-        saved.skipped.push(`${join(lab, source)}: ${reasonOf(error)}`)
-        // A node that is stopped or has failed must not block `down` with a bind of its own. That copy goes to the trash.
-        const isOwnBind =
-          folder.path !== '/shared' &&
-          folders.filter((one) => one.source === source && one.bind === undefined).length === 1
-        saved.isComplete &&= bind?.isReadOnly ?? (user === undefined && isOwnBind)
-      }
-    }
     return { ...saved, skipped: saved.skipped.map((text) => printable(text, 1_000)) }
   }
 

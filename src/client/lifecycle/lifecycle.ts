@@ -4,10 +4,13 @@
  */
 import type { Service } from '#api/contract.ts'
 import { uploadFiles } from '#api/file-upload.ts'
-import type { Progress } from '#api/results.ts'
+import type { Plan, Progress } from '#api/results.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import type { Freezes } from '../lab-folder/freezes.ts'
+import { describeLateEdits } from '../lab-folder/late-edits.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
-import { runShutdownScripts } from './shutdown-scripts.ts'
+import type { SaveOptions } from '../lab-folder/save-folders.ts'
+import { runShutdownScripts, stopPrograms } from './shutdown-scripts.ts'
 
 type Request<M extends keyof Service> = Parameters<Service[M]>[0]
 export type PowerRequest = Omit<Request<'power'>, 'on' | 'filesOf'>
@@ -39,10 +42,23 @@ export class Lifecycle {
   async apply(request: Request<'apply'>): Change {
     const { topology } = request
     const former = await this.labOf(topology.name)
-    if (await former.needsSaveBefore(topology)) await this.#save(former)
+    if (await former.needsSaveBefore(topology)) await this.#save(former, { exactFor: [] })
     const next =
       topology.labFolder === undefined ? former : new RunningLab(this.#service, topology.name, topology)
-    return afterPlan(this.#service.apply(request), () => this.keepInSync(next))
+    return afterPlan(this.#service.apply(request), async ({ steps }) => {
+      this.keepInSync(next)
+      const replaced = steps.flatMap(({ kind, name }) =>
+        kind === 'restart' || kind === 'remove' ? name : []
+      )
+      // The note is no reason to fail a change that has begun.
+      await this.#noteLateEdits(topology.name, former, replaced).catch(() => undefined)
+    })
+  }
+
+  async #noteLateEdits(violin: string, lab: RunningLab, except: readonly string[]): Promise<void> {
+    if (lab.folder === undefined) return
+    const folders = (await lab.foldersInUse()).filter(({ entity }) => !except.includes(entity))
+    for await (const line of describeLateEdits(this.#service, violin, lab.folder, folders)) this.#notify(line)
   }
 
   /** Returns the new version, as `stop` and `restart` do. */
@@ -64,14 +80,14 @@ export class Lifecycle {
   }
 
   async stop(request: PowerRequest): Promise<number> {
-    await this.#beforeStop(request.violin, [request.entity].flat())
-    return this.#power({ ...request, on: false })
+    using _frozen = await this.#beforeStop(request.violin, [request.entity].flat())
+    return await this.#power({ ...request, on: false })
   }
 
   /** The time limit covers the stop and the start together. */
   async restart(request: PowerRequest): Promise<number> {
     const { violin, entity, timeoutMs } = request
-    await this.#beforeStop(violin, [entity].flat())
+    using _frozen = await this.#beforeStop(violin, [entity].flat())
     const deadline = performance.now() + timeoutMs
     await this.#power({ ...request, on: false }).catch((error: unknown) => {
       if (!(error instanceof ViolinError) || error.code !== 'timeout') throw error
@@ -85,7 +101,7 @@ export class Lifecycle {
   /** Saves first, because the machine leaves the shared folders of its host behind. */
   async move(request: Request<'move'>): Change {
     const lab = await this.labOf(request.violin)
-    if (lab.hasFolderIn(request.entity)) await this.#save(lab)
+    if (lab.hasFolderIn(request.entity)) await this.#save(lab, { exactFor: [request.entity] })
     this.keepInSync(lab)
     return this.#service.move(request)
   }
@@ -103,8 +119,8 @@ export class Lifecycle {
 
   /** Calls `confirmUnsaved` if shared files could not be saved. Its rejection prevents the deletion. */
   async delete(request: Request<'delete'>, confirmUnsaved?: () => Promise<void>): Change {
-    if (!(await this.#beforeStop(request.name))) await confirmUnsaved?.()
-    return this.#service.delete(request)
+    const frozen = await this.#beforeStop(request.name, undefined, confirmUnsaved)
+    return whileFrozen(this.#service.delete(request), frozen)
   }
 
   async drain(request: Request<'drain'>): Change {
@@ -128,12 +144,31 @@ export class Lifecycle {
     if (this.#options.dir !== undefined) lab.keepInSync(this.#options.dir, this.#notify)
   }
 
-  /** Takes the steps before these machines stop, or all. Returns whether all shared files are saved. */
-  async #beforeStop(violin: string, names?: readonly string[]): Promise<boolean> {
+  /**
+   * Takes the steps before these machines stop, or all. Those that write to the lab's folder stay frozen, so that they write
+   * nothing after their last save.
+   */
+  async #beforeStop(
+    violin: string,
+    names?: readonly string[],
+    confirmUnsaved?: () => Promise<void>
+  ): Promise<Freezes> {
     const lab = await this.labOf(violin)
-    const stopping = lab.entities.filter(({ name }) => names?.includes(name) !== false)
-    await runShutdownScripts(this.#service, violin, stopping, this.#notify)
-    return this.#save(lab)
+    const entities = lab.entities.filter(({ name }) => names?.includes(name) !== false)
+    await runShutdownScripts(this.#service, violin, entities, this.#notify)
+    const stopping = lab.writers.filter((name) => names?.includes(name) !== false)
+    const reported = new Set<string>()
+    // A first save finds a reason to ask, so that a refusal leaves all programs running.
+    if (confirmUnsaved !== undefined && !(await this.#save(lab, { exactFor: stopping }, reported)))
+      await confirmUnsaved()
+    await stopPrograms(
+      this.#service,
+      violin,
+      entities.filter(({ name }) => stopping.includes(name))
+    )
+    const sync = lab.newSync()
+    await this.#save(lab, { sync, exactFor: stopping, stopping }, reported)
+    return sync.freezes
   }
 
   async #power(request: Request<'power'>): Promise<number> {
@@ -142,9 +177,14 @@ export class Lifecycle {
     return version
   }
 
-  async #save(lab: RunningLab): Promise<boolean> {
-    const { files, skipped, isComplete } = await lab.save()
-    for (const reason of skipped) this.#notify(`not saved: ${reason}`)
+  async #save(
+    lab: RunningLab,
+    options?: Partial<SaveOptions>,
+    reported = new Set<string>()
+  ): Promise<boolean> {
+    const { files, skipped, isComplete } = await lab.save(options)
+    for (const reason of skipped) if (!reported.has(reason)) this.#notify(`not saved: ${reason}`)
+    for (const reason of skipped) reported.add(reason)
     if (files.length > 0)
       this.#notify(`saved ${files.length} ${files.length === 1 ? 'file' : 'files'} in ${lab.folder}`)
     return isComplete
@@ -163,9 +203,18 @@ export class Lifecycle {
   }
 }
 
-async function* afterPlan(rows: AsyncIterable<Progress>, action: () => void): AsyncGenerator<Progress> {
+async function* whileFrozen(rows: AsyncIterable<Progress>, freezes: Freezes): AsyncGenerator<Progress> {
+  using frozen = freezes
+  yield* rows
+  await frozen.untilStopped()
+}
+
+async function* afterPlan(
+  rows: AsyncIterable<Progress>,
+  action: (plan: Plan) => Promise<void>
+): AsyncGenerator<Progress> {
   for await (const row of rows) {
-    if (row.kind === 'plan') action()
+    if (row.kind === 'plan') await action(row.plan)
     yield row
   }
 }

@@ -9,6 +9,9 @@ import { runSession } from '../streams/session.ts'
 /** Time for the shutdown scripts of one machine. */
 const maxShutdownMs = 60_000
 const parallelShutdowns = 8
+/** The script of slice/machines/program-script.ts, in a virtual machine and in `netns`. */
+const stopProgram =
+  'for script in /violin/program /run/violin/program; do [ ! -f $script ] || sh $script stop; done'
 
 export async function runShutdownScripts(
   service: Service,
@@ -28,5 +31,20 @@ export async function runShutdownScripts(
     const problem = await runSession(service, request, { input: null, signal }).then(() => null, reasonOf)
     const why = signal.aborted ? `it still ran after ${maxShutdownMs / 1_000} s` : problem
     if (why !== null) notify(`the shutdown script of ${name} did not finish: ${why}`)
+  })
+}
+
+/** Stops the programs of container images with their signals, because a frozen machine ends without that step. */
+export async function stopPrograms(
+  service: Service,
+  violin: string,
+  entities: readonly TopologyEntity[]
+): Promise<void> {
+  const withImages = entities.filter(({ image }) => image !== 'tiny')
+  await inParallel(withImages, parallelShutdowns, async ({ name }) => {
+    const signal = AbortSignal.timeout(maxShutdownMs)
+    const request = { violin, entity: name, argv: ['sh', '-c', stopProgram] }
+    // A machine that is not running has no program.
+    await runSession(service, request, { input: null, signal }).catch(() => undefined)
   })
 }

@@ -9,7 +9,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { constants, createZstdCompress } from 'node:zlib'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import type { CopyRequest } from '#core/base/session.ts'
+import {
+  type CopyRequest,
+  encodeSessionFrame,
+  sessionFrameType,
+  type SessionRequest
+} from '#core/base/session.ts'
+import { freezeLeaseMs } from '#core/files/freeze-session.ts'
 import { extendHistory } from '#core/files/file-history.ts'
 import { holdTimeoutMs } from '#core/files/kept-files.ts'
 import { copyTree } from '#process/copy/rounds.ts'
@@ -51,13 +57,26 @@ export class OutgoingCopies {
 
   /** Returns the function that sends the copy in session frames. Throws ViolinError. */
   open(request: CopyRequest): (stream: Duplex) => void {
+    const copy = this.#copyFor(request)
+    const { freeze } = copy.run
+    // A host that asks again has discarded its copy.
+    if (request.movesTo !== undefined && freeze?.movesTo === request.movesTo) freeze.cancel()
+    return (stream) => void this.#serve(copy, stream)
+  }
+
+  /** Returns the function that freezes a machine for a copy that its caller makes. Throws ViolinError. */
+  openFreeze({ violin, entity, argv }: SessionRequest): (stream: Duplex) => void {
+    if (argv.length > 1) return succeed
+    const copy = this.#copyFor({ violin, copyOf: entity })
+    return (stream) => void this.#serveFreeze(copy, stream)
+  }
+
+  #copyFor(request: CopyRequest): Copy {
     const entry = this.#options.entryOf(request.copyOf)
     const run = entry?.run
     const layer = run?.machine.layer
     if (entry?.state !== 'running' || run == null || layer === undefined) throw notRunning(request)
-    // A host that asks again has discarded its copy.
-    if (request.movesTo !== undefined && run.freeze?.movesTo === request.movesTo) run.freeze.cancel()
-    return (stream) => void this.#serve({ request, entry, run, layer, cancel: new AbortController() }, stream)
+    return { request, entry, run, layer, cancel: new AbortController() }
   }
 
   thaw(entity: string, id: string): void {
@@ -82,6 +101,26 @@ export class OutgoingCopies {
         stream,
         entry.run === run && entry.state === 'running' ? cancel.signal.reason : notRunning(request)
       )
+    }
+  }
+
+  async #serveFreeze(copy: Copy, stream: Duplex): Promise<void> {
+    const end = (): void => copy.cancel.abort()
+    using lease = setTimeout(end, freezeLeaseMs)
+    stream
+      .on('error', () => stream.destroy())
+      .on('data', () => lease.refresh())
+      .once('end', end)
+      .once('close', end)
+    try {
+      await this.#freeze(copy)
+      const { freeze } = copy.run
+      if (freeze !== null) stream.write(encodeSessionFrame(sessionFrameType.stdout, Buffer.from(freeze.id)))
+      await freeze?.ended
+      succeed(stream)
+    } catch (error: unknown) {
+      end()
+      failSession(stream, error)
     }
   }
 
@@ -155,6 +194,11 @@ export class OutgoingCopies {
         : new ViolinError('refused', 'an earlier move has not ended', 'it is retried')
     return entry.isReconciling || hold.isPaused(run) || hold.includes(entry)
   }
+}
+
+function succeed(stream: Duplex): void {
+  stream.on('error', () => stream.destroy()).resume()
+  stream.end(encodeSessionFrame(sessionFrameType.exit, new Uint8Array(4)))
 }
 
 function notRunning({ copyOf }: CopyRequest): ViolinError {

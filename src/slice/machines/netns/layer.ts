@@ -15,6 +15,7 @@ import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
 const skipped = ['/run', '/dev', '/proc', '/sys', '/.names', '/.memory']
 
 export class JailLayer implements Layer {
+  isFrozen = false
   readonly #jail: Jail
   #frozen: { readonly processes: PausedProcesses; readonly end: PromiseWithResolvers<boolean> } | null = null
 
@@ -47,11 +48,13 @@ export class JailLayer implements Layer {
   }
 
   freeze(): Promise<void> {
+    this.isFrozen = true
     this.#frozen = { processes: new PausedProcesses(), end: Promise.withResolvers() }
     return this.#frozen.processes.pauseJail(this.#jail.pid)
   }
 
   thaw(): void {
+    this.isFrozen = false
     const isKilled = this.#jail.isKilled()
     if (isKilled) this.#frozen?.processes.killInside()
     this.#frozen?.processes.resume()

@@ -87,7 +87,9 @@ class NetnsMachine implements Machine {
   }
 
   session(request: SessionRequest, stream: Duplex): void {
-    const endedFrozen = async (): Promise<boolean> => (await this.layer?.endedFrozen()) === true
+    // A session that begins during a freeze is not frozen itself.
+    const isExempt = this.layer?.isFrozen === true
+    const endedFrozen = async (): Promise<boolean> => !isExempt && (await this.layer?.endedFrozen()) === true
     const { name } = this.#setup.entity
     // With the image `tiny`, no /etc/profile sets the prompt of a console.
     const env = request.argv.length === 0 ? { PS1: `root@${name}:$PWD# `, ...this.#env } : this.#env

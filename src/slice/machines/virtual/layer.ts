@@ -76,7 +76,7 @@ function startSender(image: Image, sessions: Sessions): TreeSender {
   }
 }
 
-/** Throws at the first line of errors, because a frozen guest reports no exit status. */
+/** Throws at the first line of errors. */
 async function* outputOf(session: Duplex): AsyncGenerator<Uint8Array> {
   const failure = (text: string): ViolinError =>
     new ViolinError('refused', printable(text.trim(), maxProblemLength), 'it is retried')

@@ -14,6 +14,8 @@ is_stopped() {
   set -- ${'$'}{line##*) }
   case $1 in T | t | Z | X) return 0 ;; esac
   case $senders in *" $4 "*) return 0 ;; esac
+  # This process passes on the reports of the sessions that run during a freeze.
+  [ ! /proc/$pid/fd/0 -ef /run/violin/out ] || return 0
   # Threads of the kernel ignore signals.
   [ $2 = 2 ]
 } 2>/dev/null

@@ -1,0 +1,31 @@
+/** Decides which edits in a lab's folder reach a machine. Paths begin with `/`. */
+
+const journalSuffixes = ['-wal', '-shm', '-journal']
+
+/** Returns a file together with those that SQLite keeps beside it. One of them alone is no consistent database. */
+export function withJournals(path: string): string[] {
+  const suffix = journalSuffixes.find((one) => path.endsWith(one))
+  const database = suffix === undefined ? path : path.slice(0, -suffix.length)
+  return [database, ...journalSuffixes.map((one) => database + one)]
+}
+
+/**
+ * Returns the edits that are rejected. `isInUse`: the machine has changed a file, or has it open for writing.
+ *
+ * The files that a user edits in one directory may belong together, so one conflict rejects them all. With `perFile`,
+ * they can be the work of other machines, which would lose their files.
+ */
+export function rejectedEdits(
+  edits: readonly string[],
+  isInUse: (path: string) => boolean,
+  perFile: boolean
+): string[] {
+  const conflicts = edits.filter((path) => withJournals(path).some(isInUse))
+  if (perFile) return conflicts
+  const directories = new Set(conflicts.map(directoryOf))
+  return edits.filter((path) => directories.has(directoryOf(path)))
+}
+
+function directoryOf(path: string): string {
+  return path.slice(0, path.lastIndexOf('/'))
+}

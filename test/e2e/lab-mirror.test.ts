@@ -1,0 +1,118 @@
+/** Programs write to the bound folders of a lab, while its user reads and edits the mirror. */
+import assert from 'node:assert/strict'
+import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import { after, test, type TestContext } from 'node:test'
+import { busyboxPath } from '#process/guest-system.ts'
+import { dockerArchive, layerOf } from '../images/saved-image.ts'
+import { testedDrivers } from './drivers.ts'
+import { buildTreeTool, checkDatabase, startWriter, treeToolPath } from './tree-tool.ts'
+import { inside, meshOf, succeeded, until } from './world.ts'
+
+const work = mkdtempSync(join(tmpdir(), 'violin-lab-mirror-'))
+const mesh = await meshOf('p1')
+after(async () => {
+  await mesh[Symbol.asyncDispose]()
+  rmSync(work, { recursive: true, force: true })
+})
+const home = mesh.host('p1')
+const layer = await layerOf([['bin/busybox', readFileSync(busyboxPath), { mode: 0o755 }]])
+const config = {
+  Cmd: ['/bin/busybox', 'sh', '-c', 'trap "echo bye >/data/last; exit" TERM; sleep 1000 & wait']
+}
+writeFileSync(join(work, 'app.tar'), await dockerArchive({ layers: [layer], config, reference: 'app:1' }))
+await home.violin('image', 'import', join(work, 'app.tar'))
+
+/** The lab's folder `own` is a bind of the node `a` alone. */
+const places = { own: '/var/lib/app', out: '/data' }
+
+async function startLab(t: TestContext, driver: string) {
+  const lab = mkdtempSync(join(work, 'lab-'))
+  for (const source of Object.keys(places)) {
+    mkdirSync(join(lab, source))
+    writeFileSync(join(lab, source, 'log'), 'first\n')
+  }
+  copyFileSync(buildTreeTool(), join(lab, 'tool'))
+  const nodes = {
+    a: { kind: 'linux', image: 'app:1', binds: ['own:/var/lib/app', 'out:/data', `tool:${treeToolPath}`] },
+    b: { kind: 'linux', binds: ['out:/data'] }
+  }
+  const file = join(lab, 'net.clab.yml')
+  writeFileSync(file, JSON.stringify({ name: 'net', topology: { nodes } }))
+  const apply = async () =>
+    succeeded(await home.runViolin(['apply', file, '--driver', driver, '--pull', 'never'])).stderr
+  t.after(() => home.runViolin(['down', 'net', '--yes']))
+  await apply()
+  return { lab, apply }
+}
+
+function keysIn(file: string): Set<string> {
+  using database = new DatabaseSync(file)
+  assert.equal(database.prepare('pragma integrity_check').get()?.['integrity_check'], 'ok')
+  return new Set(
+    database
+      .prepare('select * from keys')
+      .all()
+      .map((row) => String(Object.values(row)[0]))
+  )
+}
+
+for (const driver of testedDrivers) {
+  test(`every acknowledged row survives a restart, and is in the mirror after \`down\`: ${driver}`, async (t) => {
+    const { lab } = await startLab(t, driver)
+    const acknowledged = { own: [] as string[], out: [] as string[] }
+    const writeDuring = async (...command: string[]) => {
+      const own = await startWriter(home, 'net/a', `${places.own}/x.db`)
+      const out = await startWriter(home, 'net/a', `${places.out}/x.db`)
+      assert.doesNotMatch(succeeded(await home.runViolin(command)).stderr, /not saved/)
+      acknowledged.own.push(...(await own()))
+      acknowledged.out.push(...(await out()))
+    }
+    await writeDuring('restart', 'net/a')
+    assert.equal(readFileSync(join(lab, 'out/last'), 'utf8'), 'bye\n')
+    assert.equal((await checkDatabase(home, 'net/a', `${places.own}/x.db`)).integrity, 'ok')
+    await writeDuring('down', 'net')
+    for (const [source, rows] of Object.entries(acknowledged)) {
+      const keys = keysIn(join(lab, source, 'x.db'))
+      assert.deepEqual(
+        rows.filter((key) => !keys.has(key)),
+        [],
+        source
+      )
+    }
+  })
+
+  test(`an edit of an open file is kept and named, and another one arrives: ${driver}`, async (t) => {
+    const { lab, apply } = await startLab(t, driver)
+    for (const [source, node] of [
+      ['own', 'net/a'],
+      ['out', 'net/b']
+    ] as const) {
+      const log = `${places[source]}/log`
+      const writer = `exec 7>>${log}; mkfifo /tmp/go; setsid sh -c 'cat /tmp/go >&7' <&- >/dev/null 2>&1 &`
+      await inside(home, node, 'sh', '-c', writer)
+      writeFileSync(join(lab, source, 'log'), 'edit')
+      const mirrored = () => Promise.resolve(readFileSync(join(lab, source, 'log'), 'utf8'))
+      await until('the mirror', mirrored, (text) => text === 'first\n')
+      await inside(home, node, 'sh', '-c', 'echo later >/tmp/go')
+      const { stderr } = succeeded(await home.runViolin(['save', 'net', lab]))
+      assert.match(stderr, new RegExp(`not saved: ${source}/log: a machine was writing`))
+      assert.equal(await mirrored(), 'first\nlater\n')
+      const kept = globSync(join(lab, '.violin-replaced/rejected/*', source, 'log'))
+      assert.deepEqual(
+        kept.map((file) => readFileSync(file, 'utf8')),
+        ['edit']
+      )
+    }
+    const { stdout } = await home.runViolin(['status'])
+    t.diagnostic(stdout)
+    assert.match(stdout, /your edits of own\/log, out\/log were rejected/)
+    writeFileSync(join(lab, 'own/log'), 'second')
+    assert.match(await apply(), /own\/log changed after a started;.*violin restart net\/a/s)
+    assert.equal(await inside(home, 'net/a', 'cat', `${places.own}/log`), 'second')
+    await home.violin('restart', 'net/a')
+    assert.doesNotMatch(await apply(), /changed after/)
+  })
+}
