@@ -429,3 +429,19 @@ test('a peer that uses another relay does not cause a probe with each datagram',
   }
   assert.ok(network.probes < 100, `${network.probes} probes`)
 })
+
+test('datagrams from a lost address cause few probes, however many they are', () => {
+  const network = new Network()
+  network.rtt.set(near.ip, 3).set(far.ip, 300)
+  network.paths.setAnnounced([near, far], 0)
+  network.run(1_000)
+  network.rtt.delete(far.ip)
+  network.run(60_000)
+  network.rtt.set(near.ip, 200)
+  const before = network.probes
+  while (network.now < 65_000) {
+    network.paths.noteSource(far.ip, far.port, network.now)
+    network.run(network.now + 1)
+  }
+  assert.ok(network.probes - before < 50, `${network.probes - before} probes`)
+})

@@ -400,9 +400,8 @@ export class UnderlayPaths {
   }
 
   #probeSoon(candidate: PathCandidate, nowMs: number): void {
-    // The answer to a second probe would hide the loss of the first.
-    const recent = nowMs - candidate.sentMs < (candidate.isReachable ? timeoutOf(candidate) : probeTimeoutMs)
-    if (!recent && candidate.nextMs > nowMs) candidate.nextMs = nowMs
+    // A second probe would hide the loss of the first. On a slow path, the probes of both ends would also multiply.
+    if (Number.isNaN(candidate.sentMs) && candidate.nextMs > nowMs) candidate.nextMs = nowMs
   }
 
   #interval(candidate: PathCandidate): number {
