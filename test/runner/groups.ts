@@ -62,7 +62,8 @@ export const groups: Readonly<Record<string, Group>> = {
         'e2e',
         'checkpoint copies departure entities files hung-slice keep keep-renames move-pauses overlapping-moves placement topology-files trash'
       ),
-      ...tests('daemon', 'departure file-sets liveness moves owner-policy pointers')
+      ...tests('daemon', 'departure file-sets liveness moves owner-policy pointers'),
+      'fuzz/copy-tree/'
     ]
   },
   membership: {

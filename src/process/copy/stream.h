@@ -75,6 +75,7 @@ static u64 receive_frame(void)
 {
     read_input(&frame.length, sizeof frame.length);
     require(unread_bytes == 0 && frame.length <= frame_bytes);
+    set_bounds(frame.bytes, smaller(frame.length, frame_bytes), frame_bytes);
     read_input(frame.bytes, frame.length);
     return unread_bytes = frame.length;
 }

@@ -22,7 +22,18 @@ typedef unsigned long u64;
 #define sys(name, ...) pad_call(__NR_##name, __VA_ARGS__, 0, 0, 0, 0, 0, 0)
 #define pad_call(n, a, b, c, d, e, f, ...) call(n, (long)(a), (long)(b), (long)(c), (long)(d), (long)(e), (long)(f))
 
-#ifdef __x86_64__
+/* The sanitizers see neither system calls nor the bounds within a mapping. test/fuzz/copy-tree passes both to them. */
+#ifdef __SANITIZE_ADDRESS__
+enum { red_zone_bytes = 32 };
+void set_bounds(const char *start, u64 valid_bytes, u64 room);
+#else
+enum { red_zone_bytes = 0 };
+#define set_bounds(start, valid_bytes, room)
+#endif
+
+#ifdef __SANITIZE_ADDRESS__
+long call(long number, long a, long b, long c, long d, long e, long f);
+#elif defined __x86_64__
 __asm__(".text\n.globl _start\n_start: mov %rsp, %rdi\ncall run");
 
 static long call(long number, long a, long b, long c, long d, long e, long f)
@@ -125,11 +136,12 @@ static void *allocate(u64 bytes)
 {
     static char *next;
     static u64 left;
-    bytes = (bytes + 7) & ~7UL;
-    if (bytes > left)
-        next = map(left = bytes + (1 << 18));
-    left -= bytes;
-    return (next += bytes) - bytes;
+    u64 room = (bytes + red_zone_bytes + 7) & ~7UL;
+    if (room > left)
+        next = map(left = room + (1 << 18));
+    set_bounds(next, bytes, room);
+    left -= room;
+    return (next += room) - room;
 }
 
 /* An array that grows, and may move then. */
@@ -145,6 +157,7 @@ static void append(struct list *list, const void *item, u64 bytes)
         list->start = list->start ? (char *)check(sys(mremap, list->start, list->room, room, MREMAP_MAYMOVE), "get memory") : map(room);
         list->room = room;
     }
+    set_bounds(list->start, list->bytes + bytes, list->room);
     copy_bytes(list->start + list->bytes, item, bytes);
     list->bytes += bytes;
 }
