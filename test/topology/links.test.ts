@@ -191,6 +191,21 @@ test('a trace that cannot be followed is refused with its line', () => {
     refuses(() => timelineOf(text), message)
 })
 
+test('a number that may have a separator of thousands is read with a note', () => {
+  const notesOf = (text: string): string => {
+    const notes: string[] = []
+    parseTraceFile(Buffer.from(text), 't', (note) => notes.push(note))
+    return notes.join()
+  }
+  assert.match(
+    notesOf('time;rate\n0;10,5\n7,5;1.200\n'),
+    /^t:3: "1.200" is read as 1.2, because both "," and "."/
+  )
+  assert.match(notesOf('time\trate\n0\t900\n1\t1,200\n'), /^t:3: "1,200" is read as 1.2,/)
+  for (const clear of ['time,rate\n0,1.200\n', 'time;rate\n0;1,200\n0,5;1\n'])
+    assert.equal(notesOf(clear), '')
+})
+
 test('an unknown column of a trace is ignored with a note', () => {
   const notes: string[] = []
   const read = (text: string): unknown => parseTraceFile(Buffer.from(text), 't', (note) => notes.push(note))

@@ -6,6 +6,8 @@ import { maxStudents } from './class.ts'
 
 /** Longest name, id, e-mail address or host in a roster, characters. */
 const maxCellLength = 256
+/** A short row gets empty cells up to this column. Without a limit, a small file could have millions of cells. */
+const maxPaddedCells = 256
 
 export interface RosterRow {
   readonly line: number
@@ -26,7 +28,7 @@ export interface Roster {
   readonly file: string
   readonly delimiter: string
   readonly rows: readonly RosterRow[]
-  /** The lines that a gradebook adds, which are no students. */
+  /** The lines that a gradebook or a spreadsheet adds, which are no students. */
   readonly skipped: readonly number[]
 }
 
@@ -39,6 +41,8 @@ const headings = {
   email: ['email', 'emailaddress', 'mail', 'emailadresse'],
   host: ['host']
 } as const
+
+const summaryLabel = /^(?:(?:grand |sub)?totals?|average|summe|gesamt|durchschnitt)(?::? \d+|:)?$/i
 
 /** Letters that Unicode does not decompose into a Latin letter and an accent. */
 const latinLetters: Readonly<Record<string, string>> = {
@@ -66,13 +70,15 @@ export function parseRoster(bytes: Uint8Array, file: string): Roster {
   if (bytes[0] === 0x50 && bytes[1] === 0x4b && bytes[2] === 3)
     throw new ViolinError('usage', `${file} is a workbook, not CSV`, 'save its sheet as CSV')
   const { delimiter, header, body: all } = findTable(decodeSpreadsheetText(bytes, file), file)
-  const skipped = all.filter((row) => isOfGradebook(row, header))
-  const body = all.filter((row) => !isOfGradebook(row, header))
+  const words = header.cells.map(asWord)
+  const columns = new Map(words.map((word, column) => [word, column] as const).toReversed())
+  const { skipped = [], body = [] } = Object.groupBy(all, (row) =>
+    isOfGradebook(row, columns) || isSummary(row, columns) ? 'skipped' : 'body'
+  )
   if (body.length === 0)
     throw new ViolinError('usage', `${file} lists no students`, 'add a row for each below the headings')
   if (body.length > maxStudents) throw tooManyStudents(file)
-  const words = header.cells.map(asWord)
-  const rows = body.map((row) => readRow(row, words, file))
+  const rows = body.map((row) => readRow(row, words, columns, file))
   for (const [first, second] of Map.groupBy(rows, ({ key }) => key.toLowerCase()).values())
     if (first !== undefined && second !== undefined)
       throw new ViolinError(
@@ -83,13 +89,25 @@ export function parseRoster(bytes: Uint8Array, file: string): Roster {
   return { file, delimiter, rows, skipped: skipped.map(({ line }) => line) }
 }
 
+/** The index of the first column with each heading. */
+type Columns = ReadonlyMap<string, number>
+
+/** Finds a row such as `Total,,24`. A student with such a name has another name, an e-mail address or an id that is no count. */
+function isSummary({ cells }: CsvRow, columns: Columns): boolean {
+  const labelAt = cells.findIndex((cell) => cell.trim() !== '')
+  if (!summaryLabel.test(cells[labelAt]?.trim() ?? '')) return false
+  return Object.values(headings)
+    .flat()
+    .map((word) => columns.get(word) ?? -1)
+    .every((column) => column === labelAt || /^\d{0,3}$/.test(cells[column]?.trim() ?? ''))
+}
+
 /** Canvas adds rows about the assignments, which have no id, and a student for the teacher's own trials. */
-function isOfGradebook({ cells }: CsvRow, header: CsvRow): boolean {
-  const columns = header.cells.map(asWord)
-  const wordIn = (column: string): string => asWord(cells[columns.indexOf(column)] ?? '')
+function isOfGradebook({ cells }: CsvRow, columns: Columns): boolean {
+  const wordIn = (column: string): string => asWord(cells[columns.get(column) ?? -1] ?? '')
   if (wordIn('student') === 'pointspossible') return true
-  if (!['student', 'id', 'sisloginid'].every((column) => columns.includes(column))) return false
-  const isUnnamed = cells[columns.indexOf('student')]?.trim() === '' && wordIn('id') === ''
+  if (!['student', 'id', 'sisloginid'].every((column) => columns.has(column))) return false
+  const isUnnamed = cells[columns.get('student') ?? -1]?.trim() === '' && wordIn('id') === ''
   return isUnnamed || (/^(?:studenttest|teststudent)$/.test(wordIn('student')) && wordIn('sisuserid') === '')
 }
 
@@ -114,7 +132,9 @@ function findTable(text: string, file: string): Table {
     const rows = splitCsv(text, delimiter).filter(({ cells }) =>
       cells.some((cell) => /[\p{L}\p{N}]/u.test(cell))
     )
-    const counts = rows.map(({ cells }) => cells.filter((cell) => known.has(asWord(cell))).length)
+    const counts = rows.map(
+      ({ cells }) => cells.filter((cell) => cell !== '' && known.has(asWord(cell))).length
+    )
     const most = counts.reduce((a, b) => Math.max(a, b), 0)
     const at = counts.indexOf(most)
     return most === 0 ? [] : [{ delimiter, most, header: rows[at] as CsvRow, body: rows.slice(at + 1) }]
@@ -136,6 +156,7 @@ function findTable(text: string, file: string): Table {
 function readRow(
   { line, cells: written, isUnclosed }: CsvRow,
   words: readonly string[],
+  columns: Columns,
   file: string
 ): RosterRow {
   const refuse = (what: string, remedy: string): ViolinError =>
@@ -144,7 +165,8 @@ function readRow(
   const texts = written.map((cell) => cell.normalize('NFC').replaceAll(/\s+/g, ' ').trim())
   if (texts.slice(words.length).some((text) => text !== ''))
     throw refuse('the row has more cells than there are headings', 'put quotes around a name with a comma')
-  const cells = new Map(words.map((word, column) => [word, texts[column] ?? ''] as const).toReversed())
+  const filled = words.slice(0, Math.max(texts.length, maxPaddedCells))
+  const cells = new Map(filled.map((word, column) => [word, texts[column] ?? ''] as const).toReversed())
   const valueOf = (column: keyof typeof headings): string => {
     const value = headings[column].map((word) => cells.get(word) ?? '').find((text) => text !== '') ?? ''
     if (value.length <= maxCellLength) return value
@@ -153,7 +175,7 @@ function readRow(
   const [id, email] = [valueOf('id'), valueOf('email')]
   const name = fullName(valueOf('name'), valueOf('first'), valueOf('last')) || id || email
   if (name === '') throw refuse('the row has no name', 'add one, or remove the row')
-  const host = cells.has('host') ? valueOf('host') || null : undefined
+  const host = columns.has('host') ? valueOf('host') || null : undefined
   return { line, name, key: id || email || name, email, label: id || name, host, cells }
 }
 

@@ -123,3 +123,21 @@ test('grades contain no formulas, and no points for a copy that was not graded',
     ''
   ])
 })
+
+test('a row of totals is skipped, and a student with such a name is not', () => {
+  const { rows, skipped } = read('name,id,points\nAda,1,3\nTotal,s77,4\nTotal,2,7\n,Average:,3.5\n')
+  assert.deepEqual(
+    [rows.map(({ key }) => key), skipped],
+    [
+      ['1', 's77'],
+      [4, 5]
+    ]
+  )
+})
+
+test('many headings do not multiply the cells of short rows', () => {
+  const numbered = (length: number): string[] => Array.from({ length }, (_, at) => `n${at}`)
+  const { rows } = read(`name,${numbered(16_000).join()},host\n${numbered(1_000).join('\n')}`)
+  assert.equal(rows.length, 1_000)
+  assert.ok(rows.every(({ cells, host }) => cells.size <= 256 && host === null))
+})

@@ -32,7 +32,17 @@ const headerRemedy = 'begin with a line such as time,rate,delay,loss, or write o
 /** Returns the error for a line, counted from 0. */
 type Failure = (line: number, problem: string, remedy: string) => ViolinError
 
-/** Reads the content of the file `path`, and passes ignored columns to `onNote`. Throws ViolinError `usage` with the line of a mistake. */
+/** The parts of a CSV file that its author may have meant otherwise. */
+interface Doubts {
+  /** The names of unknown columns. */
+  readonly ignored: string[]
+  /** The marks that are certain to precede decimals. */
+  readonly marks: Set<string>
+  /** For each mark, the first number in which it could separate thousands. */
+  readonly grouped: Map<string, { readonly line: number; readonly cell: string }>
+}
+
+/** Reads the content of the file `path`, and passes ignored columns and ambiguous numbers to `onNote`. Throws ViolinError `usage` with the line of a mistake. */
 export function parseTraceFile(
   content: Uint8Array,
   path: string,
@@ -47,14 +57,19 @@ export function parseTraceFile(
     new ViolinError('usage', `${path}:${line + 1}: ${problem}`, remedy)
   const [first] = linesOf(text)
   if (first === undefined) throw refuse('is empty', headerRemedy)
-  const ignored: string[] = []
-  const timeline = /^\d+$/.test(first[1].trim()) ? readPackets(text, fail) : readRows(text, fail, ignored)
+  const doubts: Doubts = { ignored: [], marks: new Set(), grouped: new Map() }
+  const timeline = /^\d+$/.test(first[1].trim()) ? readPackets(text, fail) : readRows(text, fail, doubts)
   if (timeline.periodMs === 0 || timeline.periodMs > maxTraceMs)
     throw refuse('lasts no time, or over 24 hours', 'count its times from 0, and end with a later one')
   const data = encodeTrace(timeline)
   if (data.length > maxTraceBytes)
     throw refuse(`exceeds the limit of ${maxTraceBytes / 1024} KiB in its packed form`, 'use a part of it')
   if (!isTraceData(data)) throw refuse('has no rate above 0, or one above 100gbit', 'correct its values')
+  for (const { line, cell } of ambiguousNumbers(doubts))
+    onNote?.(
+      `${path}:${line + 1}: ${quoted(cell)} is read as ${Number.parseFloat(cell.replace(',', '.'))}, because both "," and "." are decimal marks; write no separator of thousands`
+    )
+  const { ignored } = doubts
   if (ignored.length > 0)
     onNote?.(
       `${path}: ignored ${ignored.slice(0, 8).map(quoted).join(', ')}; a trace has the columns time, rate, delay and loss`
@@ -103,17 +118,19 @@ function readPackets(text: string, fail: Failure): Timeline {
   return { periodMs, timesMs, packets }
 }
 
-/** Adds the names of unknown columns to `ignored`. */
-function readRows(text: string, fail: Failure, ignored: string[]): Timeline {
+function readRows(text: string, fail: Failure, doubts: Doubts): Timeline {
   const lines = linesOf(text)
   const [headerIndex, header] = lines.next().value as readonly [number, string]
   const separator = /[;\t]/.exec(header)?.[0] ?? ','
+  if (separator === ',') doubts.marks.add('.')
   const cellsOf = (line: string): string[] =>
     (splitCsv(line, separator)[0]?.cells ?? []).map((cell) => cell.trim())
   const titles = cellsOf(header)
   const width = titles.findLastIndex((title) => title !== '') + 1
   const heads = readHeader(titles, (problem) => fail(headerIndex, problem, headerRemedy))
-  ignored.push(...new Set(titles.slice(0, width).filter((_, at) => heads.every((head) => head.at !== at))))
+  doubts.ignored.push(
+    ...new Set(titles.slice(0, width).filter((_, at) => heads.every((head) => head.at !== at)))
+  )
   const times = heads.find(({ name }) => name === 'time')?.values as number[]
   for (const [index, line] of lines) {
     const cells = cellsOf(line)
@@ -131,6 +148,7 @@ function readRows(text: string, fail: Failure, ignored: string[]): Timeline {
           `write a number in ${column.unit}, or add its unit`
         )
       values.push(value)
+      noteMark(cell, index, doubts)
     }
     if ((times.at(-1) as number) <= (times.at(-2) ?? -1))
       throw fail(index, 'the time is not at least 1 ms after the one before', 'sort the rows, or remove one')
@@ -142,6 +160,18 @@ function readRows(text: string, fail: Failure, ignored: string[]): Timeline {
   // The last row lasts as long as the one before it.
   const periodMs = 2 * lastMs - (timesMs.at(-2) ?? -1_000)
   return { ...Object.fromEntries(heads.map(({ list, values }) => [list, values])), timesMs, periodMs }
+}
+
+function noteMark(cell: string, line: number, { marks, grouped }: Doubts): void {
+  const mark = /[.,]/.exec(cell)?.[0]
+  if (mark === undefined) return
+  if (!/^[1-9]\d{0,2}[.,]\d{3}(?![\de])/i.test(cell)) marks.add(mark)
+  else if (!grouped.has(mark)) grouped.set(mark, { line, cell })
+}
+
+/** Returns the numbers such as `1.200`, unless the file clearly has only their mark for decimals. */
+function ambiguousNumbers({ marks, grouped }: Doubts): { readonly line: number; readonly cell: string }[] {
+  return [...grouped].filter(([mark]) => marks.size > 1 || !marks.has(mark)).map(([, number]) => number)
 }
 
 /** Reads cells such as `rate`, `rate_kbit` and `Rate (Mbit/s)`. */
