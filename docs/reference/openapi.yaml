@@ -1437,6 +1437,62 @@ paths:
                     $ref: "#/components/schemas/TrashList"
         4XX:
           $ref: "#/components/responses/Failed"
+  /forecastTrash:
+    post:
+      operationId: forecastTrash
+      summary: Warns of the files of a VIOLIN that the trash could not keep now
+      description: Warns of the files of a VIOLIN that the trash could not keep now. Without `only`, the VIOLIN
+        would give up all.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                only:
+                  type: object
+                  properties:
+                    kind:
+                      type: string
+                      enum:
+                        - kept
+                        - checkpoint
+                    name:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  required:
+                    - kind
+                  additionalProperties: false
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - warnings
+                    properties:
+                      warnings:
+                        type: array
+                        items:
+                          type: string
+        4XX:
+          $ref: "#/components/responses/Failed"
   /emptyTrash:
     post:
       operationId: emptyTrash
@@ -1471,9 +1527,10 @@ paths:
   /restoreTrash:
     post:
       operationId: restoreTrash
-      summary: Gives kept files to a machine, which restarts, or a checkpoint to a VIOLIN
-      description: Gives kept files to a machine, which restarts, or a checkpoint to a VIOLIN. The default is the
-        former name.
+      summary: Gives kept files to a machine, which restarts, a checkpoint to a VIOLIN, or results to the class
+        `violin`
+      description: Gives kept files to a machine, which restarts, a checkpoint to a VIOLIN, or results to the class
+        `violin`. The default is the former name.
       requestBody:
         required: true
         content:
@@ -9263,11 +9320,12 @@ components:
         kind:
           enum:
             - checkpoint
+            - class
             - edits
             - kept
             - shared
         name:
-          description: The machine, the path of the shared folder, or the checkpoint.
+          description: The machine, the path of the shared folder, the checkpoint, or the class.
           type: string
         bytes:
           type: number

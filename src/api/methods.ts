@@ -58,6 +58,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   deleteCheckpoint: 'stream',
   rollback: 'stream',
   trash: 'value',
+  forecastTrash: 'value',
   emptyTrash: 'value',
   restoreTrash: 'stream',
   readTrash: 'stream',

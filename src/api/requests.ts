@@ -254,6 +254,10 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     Request<'rollback'>
   >),
   trash: z.strictObject({ which: name.exactOptional() } satisfies Shape<Request<'trash'>>),
+  forecastTrash: z.strictObject({
+    violin: name,
+    only: z.strictObject({ kind: z.enum(['kept', 'checkpoint']), name: name.exactOptional() }).exactOptional()
+  } satisfies Shape<Request<'forecastTrash'>>),
   emptyTrash: z.strictObject({ which: name.exactOptional() } satisfies Shape<Request<'emptyTrash'>>),
   restoreTrash: z.strictObject({
     id: name,

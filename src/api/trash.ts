@@ -5,8 +5,8 @@ export interface TrashRow {
   readonly id: string
   readonly host: string
   readonly violin: string
-  readonly kind: 'kept' | 'shared' | 'checkpoint' | 'edits'
-  /** The machine, the path of the shared folder, or the checkpoint. */
+  readonly kind: 'kept' | 'shared' | 'checkpoint' | 'edits' | 'class'
+  /** The machine, the path of the shared folder, the checkpoint, or the class. */
   readonly name: string
   readonly bytes: number
   /** ISO 8601. */
@@ -24,9 +24,14 @@ export interface TrashList {
 export interface TrashService {
   /** Lists the trash. `which`: the id of an item, or the name of a VIOLIN. */
   trash(request: { readonly which?: string }): Promise<TrashList>
+  /** Warns of the files of a VIOLIN that the trash could not keep now. Without `only`, the VIOLIN would give up all. */
+  forecastTrash(request: {
+    readonly violin: string
+    readonly only?: { readonly kind: 'kept' | 'checkpoint'; readonly name?: string }
+  }): Promise<{ readonly warnings: readonly string[] }>
   /** Deletes the items that `trash` lists, and returns them. */
   emptyTrash(request: { readonly which?: string }): Promise<TrashList>
-  /** Gives kept files to a machine, which restarts, or a checkpoint to a VIOLIN. The default is the former name. */
+  /** Gives kept files to a machine, which restarts, a checkpoint to a VIOLIN, or results to the class `violin`. The default is the former name. */
   restoreTrash(request: {
     readonly id: string
     readonly violin?: string

@@ -71,7 +71,10 @@ export function connectParts(
   const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
   cleanup.adopt(new HolderConnections({ self: identity.id, records, peers, log }), (one) => one.close())
   const entrances = createEntrances(plane, doors, cleanup)
-  const teaching = createTeaching({ dir, log }, cleanup)
+  const teaching = createTeaching(
+    { dir, log, discard: (folder, name) => plane.runtime.trash.putClass(folder, name) },
+    cleanup
+  )
   const probing = createProbing({ host, records, peers, violins, topologies, sessions })
   const recovery = createRecovery({
     ...basics,

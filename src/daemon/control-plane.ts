@@ -61,6 +61,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
       images,
       isLost,
       keptFiles,
+      trashForecast: runtime.trashForecast,
       trashRequests,
       violins,
       statuses,

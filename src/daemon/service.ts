@@ -1,5 +1,7 @@
 /** Assembles the local API from the methods of the daemon's folders, and adds those that span several folders. */
+import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
+import type { Request } from '#api/methods.ts'
 import type { About, Progress } from '#api/results.ts'
 import type { DaemonParts } from './connect-parts.ts'
 import { folderState } from './doctor/folder.ts'
@@ -18,6 +20,15 @@ export function createService(parts: DaemonParts): Service {
     yield* moving.departure.leave(stop, usesTrash)
   }
 
+  async function* restoreTrash(request: Request<'restoreTrash'>): AsyncGenerator<Progress, void, void> {
+    const { trash } = parts.plane.runtime
+    const item = trash.all().find(({ id, kind }) => id === request.id && kind === 'class')
+    if (item === undefined) return yield* editing.trash.restore(request)
+    const target = request.violin ?? item.name
+    await trash.restoreWith(item, ({ folder, name }) => teaching.classes.restore(join(folder, name), target))
+    yield { kind: 'done', text: `restored the results; see \`violin class grade ${target} --use best\`` }
+  }
+
   const methods: Service = {
     ...membership.api,
     ...hostImages.api,
@@ -31,6 +42,7 @@ export function createService(parts: DaemonParts): Service {
     ...teaching.api,
     ...probing.api,
     ...recovery.api,
+    restoreTrash,
     about: () => Promise.resolve(about(basics)),
     folder: async () => ({ dir: basics.dir, ...(await folderState(basics.dir)) }),
     checkNetwork: () => reachability.findings(),

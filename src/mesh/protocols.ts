@@ -45,6 +45,7 @@ export interface Protocols {
   'kept-release': 'completes their handover'
   checkpoint: 'a step of a checkpoint or a rollback'
   trash: 'lists, restores or deletes items of the trash'
+  'trash-forecast': 'the files of a VIOLIN that the trash could not keep'
   'trash-files': 'the files of an item'
   'kept-reclaim': 'takes kept files back from the trash after a merge'
   // State of a VIOLIN

@@ -2,6 +2,7 @@
  * A daemon in memory, for tests of its clients. It stores applied topologies, runs programs of this machine as
  * entities, and records every request.
  */
+import { rm } from 'node:fs/promises'
 import { Classes } from '#daemon/classes/classes.ts'
 import { noTiming } from '#core/status/timing.ts'
 import { spawn } from 'node:child_process'
@@ -172,11 +173,12 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
       yield { kind: 'done', text: `saved a checkpoint of ${violin}` }
     },
     trash: () => Promise.resolve({ items: [], unreachable: [] }),
+    forecastTrash: () => Promise.resolve({ warnings: [] }),
     emptyTrash: () => Promise.resolve({ items: [], unreachable: [] }),
     async *restoreTrash({ id }) {
       yield { kind: 'done', text: `restored ${id}` }
     },
-    ...new Classes(dir).service,
+    ...new Classes(dir, (folder) => rm(folder, { recursive: true })).service,
     async *readTrash() {
       yield { data: '' }
     },

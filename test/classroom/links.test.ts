@@ -1,9 +1,10 @@
 /** How long links work, and how much their holders can open and start. */
 import assert from 'node:assert/strict'
+import { rm } from 'node:fs/promises'
 import { once } from 'node:events'
 import { describe, it } from 'node:test'
 import type { ProgressRow } from '#api/pages/class-page.ts'
-import { removeClass, writeClass } from '#store/classes/class-file.ts'
+import { classFolder, writeClass } from '#store/classes/class-file.ts'
 import { checkPauseMs, maxCheckRuns } from '#web/class/check-runs.ts'
 import { maxConsoles, maxLinkCaptures, maxMachineConsoles } from '#web/class/consoles.ts'
 import { maxMinuteRequests } from '#web/class/quotas.ts'
@@ -63,7 +64,7 @@ describe('a link', { concurrency: true }, () => {
     const alice = await room.tokenOf('alice')
     await room.restart()
     const { closed } = await openConsole(room, alice, 'alice')
-    await removeClass(room.dir, 'ospf')
+    await rm(classFolder(room.dir, 'ospf'), { recursive: true })
     await writeClass(room.dir, room.content)
     assert.equal(await statusOf(room, alice), 401)
     await closed

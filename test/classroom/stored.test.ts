@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { globSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -20,7 +21,7 @@ const content = classOf(['Ada', 'Bob'])
 
 async function openClass() {
   const dir = mkdtempSync(join(root, 'host-'))
-  const classes = new Classes(dir)
+  const classes = new Classes(dir, (ended) => rename(ended, join(dir, 'ended')))
   await classes.service.putClass({ content })
   const add = (student: string, kind: ResultKind, data = Buffer.from('work')) => {
     const result = { kind, atMs: 1, version: 1, note: '', report: reportOf('', resultsOf(2)) }
@@ -68,6 +69,23 @@ test('a later student with the same id has no results', async () => {
   await assert.rejects(add('ada', 'hand-in'), /no student ada/)
   await classes.service.putClass({ content })
   assert.deepEqual(await files.list('ada'), [])
+})
+
+test('ended students return with their hand-ins, and replace no other student', async () => {
+  for (const students of [['ada'], ['ada', 'bob']]) {
+    const { dir, classes, add, files } = await openClass()
+    await add('ada', 'hand-in')
+    const results = await files.list('ada')
+    await classes.service.removeStudents({ name: 'ospf', students })
+    const restore = (name: string): Promise<void> => classes.restore(join(dir, 'ended'), name)
+    await restore('ospf')
+    await assert.rejects(restore('ospf'), /has a student ada/)
+    await assert.rejects(restore('..'), /not a valid name/)
+    await restore('old')
+    for (const name of ['ospf', 'old'])
+      assert.deepEqual(await new ResultFiles(classFolder(dir, name)).list('ada'), results)
+    assert.deepEqual(await add('bob', 'check'), { number: 1 })
+  }
 })
 
 test('a damaged result is named, and not skipped', async () => {

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { execFileSync } from 'node:child_process'
 import type { ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
-import { nextEviction, type TrashItem } from '#core/files/trash.ts'
+import { itemsToEvict, type TrashItem } from '#core/files/trash.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
 import { originOf, Trash } from '#daemon/files/trash.ts'
 import { needs, program } from '../abilities.ts'
@@ -50,7 +50,7 @@ test(
   needs('root', program('mount')),
   async (t) => {
     const dir = mkdtempSync(join(tmpdir(), 'violin-trash-'))
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=300m', 'tmpfs', dir])
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=470m', 'tmpfs', dir])
     const eventLog = new EventLog()
     const trash = new Trash({
       folder: join(dir, 'trash'),
@@ -66,7 +66,7 @@ test(
     const put = (name: string): Promise<void> =>
       trash.put({ folder: dir, name }, violin, { kind: 'edits', name })
     for (const name of ['old', 'new', 'live']) {
-      writeFileSync(join(dir, name), Buffer.alloc(10 * 2 ** 20))
+      writeFileSync(join(dir, name), Buffer.alloc(65 * 2 ** 20))
       if (name !== 'live') await put(name)
     }
     await until(
@@ -77,7 +77,7 @@ test(
     await trash.makeRoom(0)
     assert.equal(readdirSync(trash.folder).length, 1)
     await trash.delete(trash.all()[0] as TrashItem, 'test')
-    execFileSync('mount', ['-o', 'remount,size=10m', dir])
+    execFileSync('mount', ['-o', 'remount,size=65m', dir])
     await put('live')
     assert.deepEqual(readdirSync(dir, { recursive: true }), ['trash'])
     assert.match(eventLog.last?.text ?? '', /the disk is full/)
@@ -95,10 +95,24 @@ test('the oldest item gives way to growing machines, and to a write that can fit
     bytes: 100 * mib
   }))
   const evicted = (freeMiB: number, neededMiB: number): number | undefined =>
-    nextEviction(items, { freeBytes: freeMiB * mib, totalBytes: 1_000 * mib }, neededMiB * mib)?.at
+    itemsToEvict(items, { freeBytes: freeMiB * mib, totalBytes: 1_000 * mib }, neededMiB * mib)[0]?.at
   assert.deepEqual([evicted(306, 0), evicted(305, 0)], [undefined, 1])
   assert.deepEqual(
     [100, 101, 300, 301].map((needed) => evicted(356, needed)),
     [undefined, 1, 1, undefined]
   )
+})
+
+test('small items stay on a nearly full disk until their space is needed', () => {
+  const mib = 2 ** 20
+  const items = [10, 100, 20].map((size, at) => ({ at, bytes: size * mib }))
+  const evicted = (freeMiB: number, neededMiB: number, among = items): number[] =>
+    itemsToEvict(among, { freeBytes: freeMiB * mib, totalBytes: 100_000 * mib }, neededMiB * mib).map(
+      ({ at }) => at
+    )
+  assert.deepEqual(
+    [evicted(300, 0), evicted(50, 0), evicted(300, 150), evicted(300, 500)],
+    [[1], [1], [1, 0], [1]]
+  )
+  assert.deepEqual(evicted(0, 0, items.slice(0, 1)), [0])
 })

@@ -76,6 +76,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     rollback: ({ api }) => api.rollback({ violin, name: 'saved', timeoutMs }),
     deleteCheckpoint: ({ api }) => api.deleteCheckpoint({ violin, name: 'saved' }),
     trash: async ({ api }) => denyUnless((await api.trash({ which: name })).items.length > 0),
+    forecastTrash: ({ api }) => api.forecastTrash({ violin }),
     readTrash: async (scene) => all(scene.api.readTrash({ id: await trashedItem(scene, 'shared') })),
     restoreTrash: async (scene) =>
       all(scene.api.restoreTrash({ id: await trashedItem(scene, 'kept'), timeoutMs })),

@@ -7,6 +7,7 @@ import {
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { findOtherLab, type PlanRequest, prepareApply } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { deletionNotice } from '#core/plan/plan.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
 import { driverTraits, isMachine } from '#core/spec/drivers.ts'
@@ -160,7 +161,7 @@ async function confirmOtherLab({ service }: Context, request: PlanRequest): Prom
   if (deleted.length > 0)
     throw new ViolinError(
       'refused',
-      `${text}, and the kept files of ${listFirst(deleted, maxNamed)} would go to the trash`,
+      `${text}, and the kept files of ${listFirst(deleted, maxNamed)} would ${plan.steps.some(({ why }) => why.includes(deletionNotice)) ? 'be deleted' : 'go to the trash'}`,
       remedy
     )
   const sharesEntity = plan.steps.some(

@@ -3,6 +3,7 @@ import type { CheckpointRow } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
+import { warnOfFullTrash } from '#client/base/trash-notice.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from '../base/flags.ts'
@@ -61,6 +62,8 @@ export const checkpoint: Command<Context> = buildCommand<CheckpointFlags, Argume
         `use one of them, such as violin checkpoint ${violin} --list`
       )
     if (list) return printList(violin, await this.service.checkpoints({ violin }), json)
+    if ((deletes || replace) && name !== undefined)
+      await warnOfFullTrash(this.service, { violin, only: { kind: 'checkpoint', name } })
     if (deletes && name !== undefined) {
       await confirm(`delete the checkpoint ${name} of ${violin}?`, yes)
       return showProgress(this.service.deleteCheckpoint({ violin, name }), json, `deleting ${name}`)
@@ -87,11 +90,13 @@ export const rollback: Command<Context> = buildCommand<Flags, Arguments, Context
     const rows = await this.service.checkpoints({ violin })
     const chosen = rows.findLast((row) => given === undefined || row.name === given)
     // Without such a checkpoint, the daemon refuses.
-    if (chosen !== undefined)
+    if (chosen !== undefined) {
+      await warnOfFullTrash(this.service, { violin, only: { kind: 'kept' } })
       await confirm(
         `return ${violin} to ${chosen.name}? Its machines lose all changes since ${timeOf(chosen)}, and those without \`keep:\` or \`driver: qemu\` all their files.`,
         yes
       )
+    }
     const name = chosen?.name ?? given
     const request = { violin, ...(name === undefined ? {} : { name }), timeoutMs: timeout }
     await showProgress(await lifecycleOf(this).rollback(request), json, `rolling back ${violin}`)

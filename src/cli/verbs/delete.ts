@@ -1,4 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
+import { warnOfFullTrash } from '#client/base/trash-notice.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import {
@@ -24,6 +25,7 @@ export const deleteVerb: Command<Context> = buildCommand<Flags, [name: string], 
     positional: { kind: 'tuple', parameters: [violinArgument] }
   },
   async func({ yes = false, 'no-trash': noTrash, timeout, json = false }, name) {
+    if (noTrash !== true) await warnOfFullTrash(this.service, { violin: name })
     await confirm(`delete ${name} and all files in its entities?`, yes)
     await showProgress(
       await lifecycleOf(this).delete({ name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) }),

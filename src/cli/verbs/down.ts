@@ -1,6 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { warnOfFullTrash } from '#client/base/trash-notice.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
@@ -67,9 +68,10 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
       target === null ? await onlyViolin(this) : await resolveViolin(this.service, target, new Map(set))
     const keepers = await machinesWithKeptFiles(this, name)
     const hasCheckpoints = keepers.length === 0 && (await checkpointsOf(this, name)).length > 0
+    const isTrashFull = noTrash !== true && (await warnOfFullTrash(this.service, { violin: name }))
     if (keepers.length > 0) await confirmKeptFiles(name, keepers, yes)
     else if (hasCheckpoints) await confirmLoss(`${name} has checkpoints`, 'delete them with --yes', yes)
-    else if (target === null) await confirm(`remove ${name}?`, yes)
+    else if (target === null || isTrashFull) await confirm(`remove ${name}?`, yes)
     const remedy = 'correct the cause above, or delete them with --yes'
     const deleting = await lifecycleOf(this).delete(
       { name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) },

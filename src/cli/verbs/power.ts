@@ -3,6 +3,7 @@ import { Lifecycle, type PowerRequest } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { line, printJson, printLine } from '#terminal/print.ts'
+import { warnOfFullTrash } from '#client/base/trash-notice.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { ownMachines, resolvePart, resolveViolinOrEntity, type Target } from '#client/input/names.ts'
 import {
@@ -43,6 +44,11 @@ export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target
   },
   async func({ yes = false, 'no-trash': noTrash, ...others }, text) {
     const target = await resolvePart(this.service, text)
+    if (noTrash !== true)
+      await warnOfFullTrash(this.service, {
+        violin: target.violin,
+        only: { kind: 'kept', name: target.entity }
+      })
     await confirm(`delete all changed files of ${target.violin}/${target.entity}?`, yes)
     await switchEntity(
       this,

@@ -1,19 +1,31 @@
-/** Reports the trash for commands that change many VIOLINs, and do not print the progress of each. */
+/** Reports the trash before a command asks, and after one that does not print the progress of each VIOLIN. */
 import type { Service } from '#api/contract.ts'
+import type { Request } from '#api/methods.ts'
+import type { TrashRow } from '#api/trash.ts'
 import { trashDays } from '#core/files/trash.ts'
 import { reportLine } from '#terminal/print.ts'
 
-/** Runs a change, and prints one line if it has added to the trash. */
+/** Prints the files that the trash could not keep, and returns whether there are any. The change itself reports errors. */
+export async function warnOfFullTrash(service: Service, request: Request<'forecastTrash'>): Promise<boolean> {
+  const { warnings } = await service.forecastTrash(request).catch(() => ({ warnings: [] }))
+  for (const warning of warnings) reportLine(`warning: ${warning}`)
+  return warnings.length > 0
+}
+
+/** Runs a change, and prints what it has added to the trash. */
 export async function withTrashNotice<T>(service: Service, change: () => Promise<T>): Promise<T> {
   // A trash that cannot be listed must not fail the change.
-  const ids = (): Promise<string[]> =>
+  const list = (): Promise<readonly TrashRow[]> =>
     service.trash({}).then(
-      ({ items }) => items.map(({ id }) => id),
+      ({ items }) => items,
       () => []
     )
-  const before = new Set(await ids())
+  const before = new Set((await list()).map(({ id }) => id))
   const result = await change()
-  if ((await ids()).some((id) => !before.has(id)))
+  const added = (await list()).filter(({ id }) => !before.has(id))
+  if (added.some(({ kind }) => kind !== 'class'))
     reportLine(`the files stay in the trash for up to ${trashDays} days; see \`violin trash\``)
+  for (const { id } of added.filter(({ kind }) => kind === 'class'))
+    reportLine(`the results are in the trash; to get them back: violin trash restore ${id}`)
   return result
 }

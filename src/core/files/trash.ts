@@ -12,6 +12,8 @@ const trashMs = 7 * 86_400_000
 export const trashDays: number = trashMs / 86_400_000
 /** Free space beyond the reserve that the trash leaves for growing machines: a share of the disk, with an upper limit. */
 const headroom = { share: 0.05, maxMiB: 2_048 } as const
+/** The smallest items, up to this size together, do not yield to the headroom. */
+const smallItemsMiB = 64
 
 /** The settings of a machine on which its kept files depend. */
 export interface FilesFormat {
@@ -21,9 +23,9 @@ export interface FilesFormat {
   readonly disk: string | null
 }
 
-/** `name` is that of the machine or the checkpoint, or the path of the shared folder. */
+/** `name` is that of the machine, the checkpoint or the class, or the path of the shared folder. */
 export type TrashContent = { readonly name: string } & (
-  | { readonly kind: 'shared' | 'edits' }
+  | { readonly kind: 'shared' | 'edits' | 'class' }
   /** Without `format`, the daemon restarted between the change of the record and the removal. */
   | { readonly kind: 'kept'; readonly since: number; readonly format?: FilesFormat }
   | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint }
@@ -45,11 +47,18 @@ export type TrashItem = TrashContent & {
   /** By the clock of its host, ms since 1970. */
   readonly at: number
   readonly bytes: number
+  /** Only in the report of a change: its host has already deleted it for space. */
+  readonly isDeleted?: true
 }
 
-export function describeItem({ kind, name, violin }: TrashItem): string {
+export function describeItem({
+  kind,
+  name,
+  violin
+}: Pick<TrashItem, 'kind' | 'name'> & { readonly violin: Pick<TrashOrigin, 'name'> }): string {
   return {
     kept: `the kept files of ${violin.name}/${name}`,
+    class: `the results of the class ${name}`,
     edits: `the replaced edits of ${violin.name}/${name}`,
     shared: `the shared folder ${name} of ${violin.name}`,
     checkpoint: `the checkpoint ${name} of ${violin.name}`
@@ -60,7 +69,7 @@ export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
 }
 
-interface Disk {
+export interface Disk {
   readonly freeBytes: number
   readonly totalBytes: number
 }
@@ -71,18 +80,37 @@ export function hasRoomForTrash({ freeBytes, totalBytes }: Disk): boolean {
   )
 }
 
-/** Returns the next item to delete for space, the oldest; undefined: none. `neededBytes`: a write that is about to begin. */
-export function nextEviction(
-  items: readonly TrashItem[],
-  disk: Disk,
-  neededBytes: number
-): TrashItem | undefined {
-  const spare = disk.freeBytes - reservedDiskMiB * 2 ** 20
-  // A write that fails anyway must not empty the trash.
-  const canFit = items.reduce((sum, { bytes }) => sum + bytes, spare) >= neededBytes
-  return hasRoomForTrash(disk) && spare >= (canFit ? neededBytes : 0)
-    ? undefined
-    : items.toSorted((a, b) => a.at - b.at)[0]
+type Sized = Pick<TrashItem, 'at' | 'bytes'>
+
+/**
+ * Returns the items to delete for space, in order: the oldest first, and small ones last. Small items yield only if that
+ * lets a write of `neededBytes` leave the reserve free.
+ */
+export function itemsToEvict<T extends Sized>(items: readonly T[], disk: Disk, neededBytes: number): T[] {
+  const mostFreeBytes = items.reduce((sum, { bytes }) => sum + bytes, disk.freeBytes)
+  const wantedBytes = neededBytes + reservedDiskMiB * 2 ** 20
+  // The daemon itself needs the last space of a full disk.
+  const small = smallestItems(items, Math.min(smallItemsMiB * 2 ** 20, mostFreeBytes / 2))
+  const evicted: T[] = []
+  let { freeBytes } = disk
+  for (const item of items.toSorted((a, b) => Number(small.has(a)) - Number(small.has(b)) || a.at - b.at)) {
+    // A write that fails anyway must not empty the trash.
+    const isNeeded = freeBytes < wantedBytes && wantedBytes <= mostFreeBytes
+    if (!isNeeded && (small.has(item) || hasRoomForTrash({ ...disk, freeBytes }))) break
+    evicted.push(item)
+    freeBytes += item.bytes
+  }
+  return evicted
+}
+
+function smallestItems(items: readonly Sized[], maxBytes: number): Set<Sized> {
+  const small = new Set<Sized>()
+  let sum = 0
+  for (const item of items.toSorted((a, b) => a.bytes - b.bytes || b.at - a.at)) {
+    sum += item.bytes
+    if (sum <= maxBytes) small.add(item)
+  }
+  return small
 }
 
 /** Returns whether a member owns a VIOLIN. Without the record, its last known owners count. */
@@ -146,6 +174,16 @@ export function filesToReclaim(
     )
     .filter((item) => missingSetting(item.format, format) === null)
     .toSorted((a, b) => b.at - a.at)[0]
+}
+
+/** Returns the machines that a change of an existing VIOLIN starts with their first kept files. */
+export function newlyKept(before: Spec, after: Spec): string[] {
+  const kept = new Set(before.entities.filter((one) => one.keptSince !== undefined).map(({ name }) => name))
+  return after.entities
+    .filter(
+      ({ name, keptSince, keptAs }) => keptSince !== undefined && keptAs === undefined && !kept.has(name)
+    )
+    .map(({ name }) => name)
 }
 
 /** Returns whether the hosts of a VIOLIN may store files of it. Only its file sets name its shared folders. */

@@ -30,6 +30,7 @@ export type Keeper = 'member' | 'older' | 'gone'
 
 /** Part of the reason of a change whose host has no trash. */
 export const deletionNotice = 'its kept files are deleted'
+const trashNotice = 'its kept files go to the trash'
 
 /** Paths that a change names. */
 const maxNamed = 3
@@ -90,6 +91,15 @@ export function planChanges(
   return changes
 }
 
+/** Corrects the changes of the machines whose kept files the trash cannot keep. */
+export function withoutTrash(changes: readonly Change[], machines: readonly string[]): Change[] {
+  return changes.map((change) =>
+    machines.includes(change.name)
+      ? { ...change, why: change.why.replace(trashNotice, deletionNotice) }
+      : change
+  )
+}
+
 /** Adds what a change does to kept files. */
 function withKeptFiles(
   change: Change,
@@ -98,7 +108,7 @@ function withKeptFiles(
   keeperOf: (entity: SpecEntity) => Keeper
 ): Change {
   if (before.keptSince === undefined || (change.kind !== 'restart' && change.kind !== 'remove')) return change
-  const fate = keeperOf(before) === 'member' ? 'its kept files go to the trash' : deletionNotice
+  const fate = keeperOf(before) === 'member' ? trashNotice : deletionNotice
   if (after?.keptSince !== before.keptSince)
     return { ...change, why: `${change.why}; ${fate}`, keptFiles: 'deleted' }
   if (keeperOf(before) === 'gone')

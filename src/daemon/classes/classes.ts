@@ -8,23 +8,21 @@ import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { handInReserveBytes, maxClassesBytes, maxStudentBytes } from '#core/class/results.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
-import {
-  classesFolder,
-  classFolder,
-  listClasses,
-  readClass,
-  removeClass,
-  writeClass
-} from '#store/classes/class-file.ts'
+import { classesFolder, classFolder, listClasses, readClass, writeClass } from '#store/classes/class-file.ts'
 import { machineRecordsFile } from '#store/classes/machine-records.ts'
 import { numberedFiles, numberOf } from '#store/classes/packed.ts'
 import { filesOfResult, resultsFolder } from '#store/classes/result-files.ts'
 import { versionFile } from '#store/classes/version-files.ts'
+import { gatherEnded, withEnded } from './ended.ts'
 import { countedBytes, filesBelow, restoreClasses, type SavedClasses, storedBytes } from './saved.ts'
+
+/** Moves a folder with the results of a class to the trash. */
+export type Discard = (folder: string, name: string) => Promise<void>
 
 /** Its methods throw ViolinError, and the errors of the disk. */
 export class Classes {
   readonly #dir: string
+  readonly #discard: Discard
   readonly #changed: () => Promise<void>
   readonly #queue = new SerialQueue()
   /** Null: they must be measured. */
@@ -41,8 +39,9 @@ export class Classes {
   }
 
   /** `changed` is called after classes may have been removed or taken over. */
-  constructor(dir: string, changed: () => Promise<void> = async () => undefined) {
+  constructor(dir: string, discard: Discard, changed: () => Promise<void> = async () => undefined) {
     this.#dir = dir
+    this.#discard = discard
     this.#changed = changed
   }
 
@@ -56,11 +55,25 @@ export class Classes {
       .finally(this.#changed)
   }
 
+  /** Adds the students and results of a discarded folder to a class, which can be new. */
+  restore(folder: string, name: string): Promise<void> {
+    return this.#queue.run(async () => {
+      const { content, files } = await withEnded(this.#dir, name, folder)
+      await this.#removeRemains(name)
+      await this.#write(files, 0)
+      await writeClass(this.#dir, content)
+    })
+  }
+
+  /** A new class must not inherit what an interrupted change has left. */
+  async #removeRemains(name: string): Promise<void> {
+    if (!(await listClasses(this.#dir)).includes(name))
+      await rm(classFolder(this.#dir, name), { recursive: true, force: true })
+  }
+
   async #put({ content, version, machines }: Request<'putClass'>): Promise<void> {
     const folder = classFolder(this.#dir, content.name)
-    // A new class must not inherit what an interrupted removal has left.
-    if (!(await listClasses(this.#dir)).includes(content.name))
-      await rm(folder, { recursive: true, force: true })
+    await this.#removeRemains(content.name)
     if (version !== undefined)
       await this.#write([[versionFile(folder, version.number), version.data]], handInReserveBytes)
     if (machines !== undefined)
@@ -93,7 +106,10 @@ export class Classes {
     const content = await readClass(this.#dir, name)
     const left = content.students.filter(({ id }) => !students.includes(id))
     this.#usedBytes = null
-    if (left.length === 0) return removeClass(this.#dir, name)
+    if (left.length === 0) return this.#discard(classFolder(this.#dir, name), name)
+    const ended = content.students.filter(({ id }) => students.includes(id))
+    if (ended.length > 0)
+      await this.#discard(await gatherEnded(this.#dir, { ...content, students: ended }), name)
     // First, because a later student can get the same id.
     for (const id of students)
       for (const pathOf of [resultsFolder, machineRecordsFile])

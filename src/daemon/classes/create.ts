@@ -2,12 +2,13 @@
 import type { ClassService } from '#api/classes/service.ts'
 import type { Service } from '#api/contract.ts'
 import type { Log } from '#core/base/log.ts'
-import { Classes } from './classes.ts'
+import { Classes, type Discard } from './classes.ts'
 import { ClassPages } from './pages.ts'
 
 interface Needs {
   readonly dir: string
   readonly log: Log
+  readonly discard: Discard
 }
 
 export interface Teaching {
@@ -17,9 +18,9 @@ export interface Teaching {
 }
 
 /** Creates the parts; `cleanup` closes them. */
-export function createTeaching({ dir, log }: Needs, cleanup: AsyncDisposableStack): Teaching {
+export function createTeaching({ dir, log, discard }: Needs, cleanup: AsyncDisposableStack): Teaching {
   const pages = cleanup.adopt(new ClassPages(dir, log), (one) => one.close())
-  const classes = new Classes(dir, () => pages.update())
+  const classes = new Classes(dir, discard, () => pages.update())
   return {
     classes,
     pages,

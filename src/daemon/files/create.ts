@@ -19,6 +19,7 @@ import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 import { ReplacedEdits } from './replaced-edits.ts'
 import { Trash } from './trash.ts'
+import { TrashForecast } from './trash-forecast.ts'
 import { TrashRequests } from './trash-requests.ts'
 
 interface Needs extends HostParts<
@@ -52,6 +53,8 @@ export interface Files {
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
   readonly replacedEdits: ReplacedEdits
+  readonly trash: Trash
+  readonly trashForecast: TrashForecast
   readonly trashRequests: TrashRequests
 }
 
@@ -101,12 +104,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     store,
     hasLeft: (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
   }
-  const checkpoints = new CheckpointStore({
-    ...keeping,
-    keptFolder,
-    images: imageFolder(dir),
-    folder: join(dir, 'checkpoints')
-  })
+  const [images, checkpointsFolder] = [imageFolder(dir), join(dir, 'checkpoints')]
+  const checkpoints = new CheckpointStore({ ...keeping, keptFolder, images, folder: checkpointsFolder })
   const keptFiles: KeptFiles = new KeptFiles({
     ...keeping,
     handover: new KeptHandover({
@@ -119,6 +118,10 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
   const stores = { keptFiles, sharedFiles, checkpoints, replacedEdits: new ReplacedEdits(common) }
-  const trashRequests = new TrashRequests({ ...common, ...stores })
-  return { ...stores, movedFiles, frozenMachines, sentFiles, checkpointSteps, trashRequests }
+  const trashParts = {
+    trash: common.trash,
+    trashForecast: new TrashForecast({ ...common, keptFolder, checkpointsFolder }),
+    trashRequests: new TrashRequests({ ...common, ...stores })
+  }
+  return { ...stores, ...trashParts, movedFiles, frozenMachines, sentFiles, checkpointSteps }
 }

@@ -33,6 +33,8 @@ export interface TrashQuestion {
   readonly which?: string
   /** Only the items that a VIOLIN gave up after this version. The host first waits for them. */
   readonly after?: { readonly violin: ViolinId; readonly version: number }
+  /** For `list`: also the items that the host could not keep. */
+  readonly withDeleted?: true
   /** For `restore`: the machine or the checkpoint whose record expects the item. */
   readonly to?: { readonly violin: ViolinId; readonly name: string }
 }
@@ -42,6 +44,7 @@ const question: z.ZodType<TrashQuestion> = z.strictObject({
   action: z.enum(['list', 'delete', 'restore']),
   which: z.string().max(256).exactOptional(),
   after: z.strictObject({ violin: violinId, version: z.int() }).exactOptional(),
+  withDeleted: z.literal(true).exactOptional(),
   to: z.strictObject({ violin: violinId, name: z.string().max(128) }).exactOptional()
 })
 const protocol = jsonProtocol('trash', question, z.array(trashItem).max(maxListedItems))
@@ -98,7 +101,10 @@ export class TrashRequests {
     return trash.folder
   }
 
-  async #answer({ action, which, after, to }: TrashQuestion, from: HostId): Promise<TrashItem[]> {
+  async #answer(
+    { action, which, after, withDeleted, to }: TrashQuestion,
+    from: HostId
+  ): Promise<TrashItem[]> {
     const { trash, nameOf } = this.#parts
     if (action === 'restore') return [await this.#restore(this.#find(which, from), to, from)]
     if (after !== undefined) {
@@ -107,7 +113,8 @@ export class TrashRequests {
         ? Promise.race([settled, sleep(settleMs, undefined, { ref: false })])
         : settled)
     }
-    const items = this.#itemsOf(from)
+    if (withDeleted) await trash.makeRoom(0)
+    const items = this.#itemsOf(from, withDeleted ? trash.evicted() : [])
       .filter(({ id, violin }) => which === undefined || which === id || which === violin.name)
       .filter(
         ({ violin }) => after === undefined || (violin.id === after.violin && violin.version > after.version)
@@ -151,9 +158,11 @@ export class TrashRequests {
     return item
   }
 
-  #itemsOf(host: HostId): TrashItem[] {
+  #itemsOf(host: HostId, deleted: readonly TrashItem[] = []): TrashItem[] {
     const { self, records, trash } = this.#parts
-    return trash.all().filter(({ violin }) => host === self || ownsViolin(records.view, host, violin))
+    return [...deleted, ...trash.all()].filter(
+      ({ violin }) => host === self || ownsViolin(records.view, host, violin)
+    )
   }
 }
 

@@ -8,7 +8,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { chown, stat, statfs } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { codeOf, errorData, ViolinError } from '#core/base/errors.ts'
@@ -18,8 +18,9 @@ import { grantedRole } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import {
   describeItem,
+  type Disk,
   expiryOf,
-  nextEviction,
+  itemsToEvict,
   type TrashContent,
   trashDays,
   type TrashItem,
@@ -39,6 +40,7 @@ import { type KeptEntry, removeEntry, treeFormat } from './kept-formats.ts'
 
 /** Interval at which the free space is read while the trash has items. */
 const sweepMs = 1_000
+const maxEvictedItems = 1_000
 const itemName = 'item.json'
 
 const text = z.string().max(4_096)
@@ -57,6 +59,7 @@ export const checkpointManifest = z.object({
 }) as unknown as z.ZodType<Checkpoint>
 const common = {
   ...{ id: trashId, name: text, at: time, bytes: count },
+  isDeleted: z.literal(true).exactOptional(),
   violin: z.object({
     id: z.string().regex(hex256),
     name: text,
@@ -67,7 +70,7 @@ const common = {
 }
 const format = z.object({ driver: text, users: z.boolean(), disk: text.nullable() })
 export const trashItem = z.union([
-  z.object({ ...common, kind: z.enum(['shared', 'edits']) }),
+  z.object({ ...common, kind: z.enum(['shared', 'edits', 'class']) }),
   z.object({
     ...common,
     kind: z.literal('kept'),
@@ -103,6 +106,7 @@ export class Trash {
   /** Items that are being read or restored. */
   readonly #inUse = new Set<string>()
   readonly #sweeps = new SerialQueue()
+  #evicted: readonly TrashItem[] = []
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
 
@@ -131,6 +135,22 @@ export class Trash {
     return [...this.#items.values()].toSorted((a, b) => a.at - b.at)
   }
 
+  /** Returns the last items that were deleted for space. */
+  evicted(): readonly TrashItem[] {
+    return this.#evicted
+  }
+
+  async disk(): Promise<Disk> {
+    const { bavail, blocks, bsize } = await statfs(dirname(this.folder))
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
+  }
+
+  /** Moves the folder of a class into the trash. It belongs to no VIOLIN, so no other host can list it. */
+  putClass(folder: string, name: string): Promise<void> {
+    const origin = { ...originOf('0'.repeat(64) as ViolinId, undefined), name }
+    return this.put({ folder: dirname(folder), name: basename(folder) }, origin, { kind: 'class', name })
+  }
+
   /** Moves an entry into the trash. Deletes it if the disk is too full even for that. Throws the system's errors. */
   async put(source: KeptEntry, violin: TrashOrigin, content: TrashContent): Promise<void> {
     const { bytes } = await measureGuestFiles(source.folder, source.name).catch(() => ({ bytes: 0 }))
@@ -148,6 +168,7 @@ export class Trash {
       await this.#erase(item.id)
       if (errorData(error).code !== 'disk-full') throw error
       await removeContent(source)
+      this.#noteEviction(item)
       return this.#logDeletion(item, 'the disk is full')
     }
     this.#items.set(item.id, item)
@@ -164,9 +185,14 @@ export class Trash {
   }
 
   /** Moves the files of an item to an entry that does not exist. */
-  async restore(item: TrashItem, target: KeptEntry): Promise<void> {
+  restore(item: TrashItem, target: KeptEntry): Promise<void> {
+    return this.restoreWith(item, (entry) => this.#move(item, entry, target))
+  }
+
+  /** Removes an item after `take` has moved or copied its files. */
+  async restoreWith(item: TrashItem, take: (entry: KeptEntry) => Promise<void>): Promise<void> {
     using entry = this.open(item)
-    await this.#move(item, entry, target)
+    await take(entry)
     await this.#erase(item.id)
     this.#parts.eventLog.add('trash-restored', item.violin, `restored ${describeItem(item)} (${item.id})`)
   }
@@ -215,15 +241,16 @@ export class Trash {
       if (expiryOf(item) <= Date.now() && !this.#parts.records.clockIsWrong)
         await this.delete(item, `${trashDays} days have passed`)
     while (this.#items.size > 0) {
-      const { bavail, blocks, bsize } = await statfs(dirname(this.folder))
-      const item = nextEviction(
-        unused(),
-        { freeBytes: bavail * bsize, totalBytes: blocks * bsize },
-        neededBytes
-      )
+      const disk = await this.disk()
+      const [item] = itemsToEvict(unused(), disk, neededBytes)
       if (item === undefined) return
       await this.delete(item, 'the space is needed')
+      this.#noteEviction(item)
     }
+  }
+
+  #noteEviction(item: TrashItem): void {
+    this.#evicted = [...this.#evicted, { ...item, isDeleted: true as const }].slice(-maxEvictedItems)
   }
 
   #sweepSoon(): void {

@@ -18,7 +18,7 @@ interface Needs extends HostParts<
   readonly images: Images
 }
 
-export interface Runtime extends Pick<Files, 'keptFiles' | 'trashRequests'> {
+export interface Runtime extends Pick<Files, 'keptFiles' | 'trash' | 'trashForecast' | 'trashRequests'> {
   readonly reconciler: Reconciler
   readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
@@ -72,6 +72,8 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
     keptFiles: files.keptFiles,
+    trash: files.trash,
+    trashForecast: files.trashForecast,
     trashRequests: files.trashRequests,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })
   }

@@ -25,7 +25,7 @@ interface Needs
   extends
     HostParts<'host' | 'records' | 'store' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting' | 'pointers'>,
-    Pick<Files, 'keptFiles' | 'trashRequests'> {
+    Pick<Files, 'keptFiles' | 'trashForecast' | 'trashRequests'> {
   readonly doors: Doors
   readonly images: Images
   readonly loads: Loads
@@ -74,6 +74,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     session: (request) =>
       'capture' in request ? capture(sessionParts, request) : session(sessionParts, request),
     trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
+    forecastTrash: (request) => trash.forecast(request),
     emptyTrash: (request) => trash.onAllHosts({ ...request, action: 'delete' }),
     restoreTrash: (request) => trash.restore(request),
     readTrash: ({ id }) => trash.read(id)

@@ -5,13 +5,14 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
-import { replacesAll, startedBy } from '#core/plan/plan.ts'
+import { replacesAll, startedBy, withoutTrash } from '#core/plan/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Check } from '#core/spec/check.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import { asText } from '#store/codecs.ts'
 import { Table } from '#store/table.ts'
+import { givenUpBy, type TrashForecast } from '../files/trash-forecast.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
@@ -34,6 +35,7 @@ const maxDeletionHolders = 3
 
 interface Parts extends PlannerParts, HostParts<'store' | 'eventLog'> {
   readonly waiting: StateWaiter
+  readonly trashForecast: TrashForecast
 }
 
 export class Topologies {
@@ -244,10 +246,18 @@ export class Topologies {
     })
   }
 
-  #resolve(opened: OpenedTopology, update: boolean): Promise<Planned> {
+  async #resolve(opened: OpenedTopology, update: boolean): Promise<Planned> {
     const existing = this.#planner.findExisting(opened.topology.name)
     this.#editor.assertOwnerValid(existing)
-    return this.#planner.resolve(opened, existing, update)
+    const planned = await this.#planner.resolve(opened, existing, update)
+    if (existing === null) return planned
+    const { deleted, warnings } = await this.#parts.trashForecast.of(existing, givenUpBy(planned.loaded))
+    const machines = deleted.filter(({ kind }) => kind === 'kept').map(({ name }) => name)
+    return {
+      ...planned,
+      changes: withoutTrash(planned.changes, machines),
+      warnings: [...planned.warnings, ...warnings]
+    }
   }
 
   /**

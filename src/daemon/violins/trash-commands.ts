@@ -16,12 +16,14 @@ import {
   assertFits,
   describeItem,
   expiryOf,
+  newlyKept,
   storesFiles,
   trashDays,
   type TrashItem
 } from '#core/files/trash.ts'
 import type { Checkpoint } from '#core/spec/spec.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
+import type { TrashForecast } from '../files/trash-forecast.ts'
 import { type TrashQuestion, type TrashRequests, wrongKindError } from '../files/trash-requests.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -34,6 +36,7 @@ const maxAskedHosts = 256
 const maxNamed = 3
 
 type Steps = AsyncGenerator<Progress, void, void>
+type Notice = { readonly kind: 'step' | 'warning'; readonly text: string }
 type Found = TrashItem & { readonly host: HostId }
 
 interface Answers {
@@ -49,6 +52,7 @@ interface Parts {
   readonly changes: ViolinEditor
   readonly entityChanges: EntityChanges
   readonly keptFiles: KeptFiles
+  readonly trashForecast: TrashForecast
   readonly trashRequests: TrashRequests
 }
 
@@ -69,6 +73,15 @@ export class TrashCommands {
       expiresAt: new Date(expiryOf(item)).toISOString()
     }))
     return { items: rows, unreachable }
+  }
+
+  async forecast({ violin: name, only }: Request<'forecastTrash'>): ReturnType<Service['forecastTrash']> {
+    const { violins, trashForecast } = this.#parts
+    const { warnings } = await trashForecast.of(
+      violins.findOwned(name),
+      (files) => only === undefined || (files.kind === only.kind && files.name === (only.name ?? files.name))
+    )
+    return { warnings }
   }
 
   async *read(id: string): AsyncGenerator<{ readonly data: string }> {
@@ -93,7 +106,10 @@ export class TrashCommands {
   /** Runs a change of a VIOLIN, and reports what it has put into the trash. Unless `keeps`, deletes that instead. */
   async *reporting(name: string, change: AsyncIterable<Progress>, keeps: boolean = true): Steps {
     const before = this.#current(name)
-    yield* withReport(change, () => this.#report(before, keeps))
+    yield* withReport(change, async () => [
+      ...(await this.#report(before, keeps)),
+      ...(await this.#formerFiles(before))
+    ])
   }
 
   /** Runs a change of this host, and reports what it has put into the trash here. */
@@ -101,7 +117,9 @@ export class TrashCommands {
     const { self, trashRequests } = this.#parts
     const since = Date.now()
     return withReport(change, async () =>
-      noticeOf((await trashRequests.ask(self, { action: 'list' })).filter(({ at }) => at >= since))
+      noticeOf(
+        (await trashRequests.ask(self, { action: 'list', withDeleted: true })).filter(({ at }) => at >= since)
+      )
     )
   }
 
@@ -134,14 +152,15 @@ export class TrashCommands {
     }
   }
 
-  async #report(
-    before: ViolinView | null,
-    keeps: boolean
-  ): Promise<{ kind: 'step' | 'warning'; text: string }[]> {
+  async #report(before: ViolinView | null, keeps: boolean): Promise<Notice[]> {
     const { peers } = this.#parts
     if (before?.spec == null || !storesFiles(before.spec)) return []
     const { items, unreachable } = await this.#ask(
-      { action: keeps ? 'list' : 'delete', after: { violin: before.id, version: before.version } },
+      {
+        action: keeps ? 'list' : 'delete',
+        after: { violin: before.id, version: before.version },
+        ...(keeps && { withDeleted: true })
+      },
       namedHosts(before.spec).filter((host) => !keeps || peers.isConnected(host))
     )
     if (!keeps)
@@ -150,6 +169,24 @@ export class TrashCommands {
         text: `${host} did not answer, so its files go to its trash; later run: violin trash empty ${before.name}`
       }))
     return noticeOf(items)
+  }
+
+  /** Names the last files in the trash of each machine that a change has added again, as after a rename and its undoing. */
+  async #formerFiles(before: ViolinView | null): Promise<Notice[]> {
+    const { records, peers } = this.#parts
+    const after = before && records.view.violins.get(before.id)?.spec
+    if (before?.spec == null || after == null) return []
+    const added = newlyKept(before.spec, after)
+    if (added.length === 0) return []
+    const hosts = [...records.view.members.keys()].filter((host) => peers.isConnected(host))
+    const { items } = await this.#ask({ action: 'list', which: before.name }, hosts)
+    const kept = items.filter(({ kind, violin }) => kind === 'kept' && violin.id === before.id)
+    return added
+      .flatMap((machine) => kept.findLast(({ name }) => name === machine) ?? [])
+      .map(({ name, id }) => ({
+        kind: 'warning',
+        text: `${name} starts without its former files; get them back with \`violin trash restore ${id}\``
+      }))
   }
 
   async *#restoreFiles(
@@ -263,10 +300,17 @@ async function* withReport(change: AsyncIterable<Progress>, report: () => Promis
   yield* last
 }
 
-function noticeOf(items: readonly TrashItem[]): { kind: 'step'; text: string }[] {
-  if (items.length === 0) return []
-  const what = listFirst([...new Set(items.map(describeItem))], maxNamed)
-  return [
-    { kind: 'step', text: `moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\`` }
-  ]
+function noticeOf(items: readonly TrashItem[]): Notice[] {
+  return Array.from(
+    Map.groupBy(items, ({ isDeleted }) => isDeleted),
+    ([isDeleted, group]) => {
+      const what = listFirst([...new Set(group.map(describeItem))], maxNamed)
+      return isDeleted
+        ? { kind: 'warning', text: `deleted ${what} for good: the disk is too full for the trash` }
+        : {
+            kind: 'step',
+            text: `moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\``
+          }
+    }
+  )
 }

@@ -1,6 +1,6 @@
-/** Stores each class in `classes/NAME/class.json` of the host's folder. The end of a class removes its whole folder. */
+/** Stores each class in `classes/NAME/class.json` of the host's folder. The end of a class moves its whole folder to the trash. */
 import { existsSync } from 'node:fs'
-import { readdir, readFile, rm } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
@@ -9,7 +9,7 @@ import { isName } from '#core/base/name.ts'
 import { someOf } from '#core/base/suggest.ts'
 import type { Class } from '#core/class/class.ts'
 import { machineDrivers } from '#core/spec/drivers.ts'
-import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
+import { makeFolder, replaceFile } from '#process/durable.ts'
 
 export const classFileName = 'class.json'
 
@@ -89,10 +89,4 @@ export async function readClass(dir: string, name: string): Promise<Class> {
 export async function writeClass(dir: string, content: Class): Promise<void> {
   await makeFolder(classFolder(dir, content.name), 0o700)
   await replaceFile(classFile(dir, content.name), `${JSON.stringify(content, null, 2)}\n`, 0o600)
-}
-
-/** Removes a class with all that its folder contains. */
-export async function removeClass(dir: string, name: string): Promise<void> {
-  await removeFile(classFile(dir, name))
-  await rm(classFolder(dir, name), { recursive: true, force: true })
 }

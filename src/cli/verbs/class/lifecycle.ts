@@ -5,7 +5,7 @@ import { Lifecycle, type PowerRequest } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { confirm, type Context } from '../../base/context.ts'
-import { withTrashNotice } from '#client/base/trash-notice.ts'
+import { warnOfFullTrash, withTrashNotice } from '#client/base/trash-notice.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { ownMachines } from '#client/input/names.ts'
 import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
@@ -61,6 +61,8 @@ export const reset: Command<Context> = classCommand(
     const students = chooseStudents(stored, ids)
     // A mistake in the file must not cost the students their work.
     const current = await readCurrentVersion(context, stored)
+    for (const { violin } of students)
+      if (violin !== null) await warnOfFullTrash(service, { violin, only: { kind: 'kept' } })
     await confirmLoss(stored, students, yes)
     await current.store()
     return await forEachCopy(students, `resetting ${name}`, async (student, warn) => {
@@ -73,7 +75,7 @@ export const reset: Command<Context> = classCommand(
 )
 
 export const end: Command<Context> = classCommand(
-  'Delete the copies, and the class with its results',
+  'Delete the copies, and move their files and results to the trash',
   'deleted',
   async ({ service, dir }, { stored: { name } }, { timeout, yes = false, student: ids }) => {
     await using _lock = await lockClasses(dir)
@@ -81,6 +83,7 @@ export const end: Command<Context> = classCommand(
     const students = chooseStudents(stored, ids)
     const files = new ResultFiles(classFolder(dir, name))
     const handIns = await Promise.all(students.map(({ id }) => files.countHandIns(id)))
+    for (const { violin } of students) if (violin !== null) await warnOfFullTrash(service, { violin })
     await confirmLoss(
       stored,
       students,

@@ -1,0 +1,125 @@
+/** Asks the hosts of a VIOLIN which of its files their trash could not keep, before a change gives these up. */
+import { join } from 'node:path'
+import * as z from 'zod'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { describeItem, hasRoomForTrash, itemsToEvict, ownsViolin } from '#core/files/trash.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { namedHosts } from '#core/run/reconcile.ts'
+import { keptName, type Spec } from '#core/spec/spec.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { measureGuestFiles } from '#process/trees/guest-files.ts'
+import { sharedName } from '#slice/shared-name.ts'
+import { jsonProtocol } from '../local/wire.ts'
+import type { HostParts } from '../peers/host-parts.ts'
+import { keptFilesFolder } from '../slices/kept-folder.ts'
+import type { Trash } from './trash.ts'
+
+const askTimeoutMs = 5_000
+const maxNamed = 3
+
+const entryName = z.string().regex(/^[^./\0][^/\0]{0,254}$/)
+const question = z.strictObject({
+  violin: z.string().regex(hex256),
+  files: z.array(z.strictObject({ kind: z.enum(['kept', 'shared', 'checkpoint']), entry: entryName }))
+})
+const protocol = jsonProtocol('trash-forecast', question, z.array(entryName))
+
+export interface StoredFiles {
+  readonly kind: 'kept' | 'shared' | 'checkpoint'
+  /** As in the trash. */
+  readonly name: string
+  /** Their name on the disk of a host. */
+  readonly entry: string
+}
+
+interface Forecast {
+  /** The files that would be deleted at once. */
+  readonly deleted: StoredFiles[]
+  /** One for each of their hosts. */
+  readonly warnings: string[]
+}
+
+type Entries = readonly Omit<StoredFiles, 'name'>[]
+
+interface Parts extends HostParts<'records' | 'mesh'> {
+  readonly self: HostId
+  readonly trash: Trash
+  readonly keptFolder: string
+  readonly checkpointsFolder: string
+  /** Returns the specification with the files of its entities. */
+  readonly specOf: (violin: ViolinView) => Spec | null
+  readonly nameOf: (host: HostId) => string
+  readonly isConnected: (host: HostId) => boolean
+}
+
+export class TrashForecast {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    protocol.serve(parts.mesh, async ({ violin, files }, from) => {
+      const id = violin as ViolinId
+      return ownsViolin(parts.records.view, from, { id, keys: [], hosts: [] }) ? this.#evicted(id, files) : []
+    })
+  }
+
+  /** Omits the files of hosts that do not answer, or lack the protocol. */
+  async of(violin: ViolinView, isGivenUp: (files: StoredFiles) => boolean): Promise<Forecast> {
+    const { self, mesh, specOf, nameOf, isConnected } = this.#parts
+    const forecast: Forecast = { deleted: [], warnings: [] }
+    const spec = specOf(violin)
+    const givenUp = spec === null ? [] : storedFilesOf(spec).filter(isGivenUp)
+    if (spec === null || givenUp.length === 0) return forecast
+    const files = givenUp.map(({ kind, entry }) => ({ kind, entry }))
+    const ask = async (host: HostId): Promise<void> => {
+      const entries = await (host === self
+        ? this.#evicted(violin.id, files)
+        : protocol.ask(mesh, host, { violin: violin.id, files }, answerTimeout(askTimeoutMs)))
+      const deleted = givenUp.filter(({ entry }) => entries.includes(entry))
+      if (deleted.length === 0) return
+      const what = listFirst(
+        deleted.map((one) => describeItem({ ...one, violin })),
+        maxNamed
+      )
+      forecast.deleted.push(...deleted)
+      forecast.warnings.push(
+        `${what} will be deleted for good: the disk of ${nameOf(host)} is too full for the trash`
+      )
+    }
+    const hosts = [...new Set(namedHosts(spec))].filter((host) => host === self || isConnected(host))
+    await Promise.allSettled(hosts.map(ask))
+    return forecast
+  }
+
+  async #evicted(violin: ViolinId, files: Entries): Promise<string[]> {
+    const { trash, keptFolder, checkpointsFolder } = this.#parts
+    const disk = await trash.disk()
+    if (hasRoomForTrash(disk)) return []
+    const added: { readonly entry: string; readonly at: number; readonly bytes: number }[] = []
+    for (const [entry, kind] of new Map(files.map((one) => [one.entry, one.kind]))) {
+      const folder =
+        kind === 'checkpoint' ? join(checkpointsFolder, violin) : keptFilesFolder(keptFolder, violin)
+      const { bytes } = await measureGuestFiles(folder, entry).catch(() => ({ bytes: 0 }))
+      if (bytes > 0) added.push({ entry, bytes, at: Date.now() })
+    }
+    const evicted = itemsToEvict([...trash.all(), ...added], disk, 0)
+    return added.filter((one) => evicted.includes(one)).map(({ entry }) => entry)
+  }
+}
+
+/** Returns a function that finds the files which a new spec no longer names. Checkpoints outlive a new topology. */
+export function givenUpBy(next: Spec): (files: StoredFiles) => boolean {
+  const renamed = next.entities.flatMap(({ keptAs = [] }) => keptAs)
+  const named = new Set([...storedFilesOf(next).map(({ entry }) => entry), ...renamed])
+  return ({ kind, entry }) => kind !== 'checkpoint' && !named.has(entry)
+}
+
+function storedFilesOf({ entities, checkpoints = [] }: Spec): StoredFiles[] {
+  const files: StoredFiles[] = checkpoints.map(({ name, id }) => ({ kind: 'checkpoint', name, entry: id }))
+  for (const { name, keptSince, shared = [] } of entities) {
+    if (keptSince !== undefined) files.push({ kind: 'kept', name, entry: keptName(name, keptSince) })
+    for (const folder of shared) files.push({ kind: 'shared', name: folder.path, entry: sharedName(folder) })
+  }
+  return [...new Map(files.map((one) => [one.entry, one])).values()]
+}
