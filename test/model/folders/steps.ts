@@ -1,0 +1,86 @@
+/** Runs one operation while programs write and the user edits, and checks the files afterwards. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { LabHost } from '#lab/host.ts'
+import type { Lab } from '#lab/lab.ts'
+import type { Random } from '../../../sim/random.ts'
+import { exec, show, succeeded, until } from '../../e2e/world.ts'
+import { type BoundLab, node } from './bound-lab.ts'
+import { type Course, studentMachine } from './course.ts'
+
+/** Before and after an operation, so that passes in the background run, too. */
+const maxPauseMs = 4_000
+
+export interface Scene {
+  readonly mesh: Lab
+  readonly host: LabHost
+  readonly bound: BoundLab
+  readonly course: Course
+}
+
+/** `noteRows` adds the rows that were acknowledged to the model. */
+type Operation = (scene: Scene, noteRows: () => Promise<void>) => Promise<unknown>
+
+/** A save names the files that it skips because the user has changed them at the same moment. */
+const concurrentEdit = /changed\s+meanwhile/
+
+/** If a command fails for such a file, the user stops editing and repeats the command. */
+async function runUntilSaved({ host, bound }: Scene, ...args: readonly string[]): Promise<void> {
+  const outcome = await host.runViolin(args)
+  if (outcome.status === 0 || !concurrentEdit.test(outcome.stderr)) return void succeeded(outcome)
+  bound.user.isWaiting = true
+  await host.violin(...args)
+  bound.user.isWaiting = false
+}
+
+const labOperations: Readonly<Record<string, Operation>> = {
+  save: (scene) => runUntilSaved(scene, 'save', 'bound'),
+  restart: ({ host }) => host.violin('restart', node),
+  async stop({ host, bound }, noteRows) {
+    const { stderr } = succeeded(await host.runViolin(['stop', node]))
+    await noteRows()
+    if (!concurrentEdit.test(stderr)) bound.checkMirror()
+    await host.violin('start', node)
+  },
+  async move({ host }) {
+    const from = (await show(host, 'bound')).entities.find(({ name }) => name === 'n1')?.host
+    await host.violin('migrate', node, '--to', from === 'h1' ? 'h2' : 'h1')
+  },
+  async reboot({ mesh, host, course }) {
+    await Promise.all(mesh.hosts.map((one) => one.killAll()))
+    await Promise.all(mesh.hosts.map((one) => one.startDaemon()))
+    await mesh.waitUntilConverged()
+    for (const target of [node, studentMachine])
+      await until(
+        `the start of ${target}`,
+        () => exec(host, target, 'true'),
+        ({ status }) => status === 0,
+        120_000
+      )
+    if (course.writers.rowCount > 0) await course.check()
+  },
+  async down(scene, noteRows) {
+    const { bound } = scene
+    await runUntilSaved(scene, 'down', 'bound')
+    await noteRows()
+    bound.checkMirror()
+    await bound.up()
+  }
+}
+
+export const operationNames: readonly string[] = [...Object.keys(labOperations), 'update']
+
+export async function playStep(scene: Scene, name: string, random: Random): Promise<void> {
+  const { bound, course } = scene
+  const operation = labOperations[name]
+  const subject = operation === undefined ? course : bound
+  const [beforeMs, afterMs] = [random.below(maxPauseMs), random.below(maxPauseMs / 2)]
+  const noteRows = await subject.writers.start()
+  {
+    using _user = subject === bound ? bound.user.work(random) : null
+    await sleep(beforeMs)
+    await (operation === undefined ? course.update(random) : operation(scene, noteRows))
+    await sleep(afterMs)
+  }
+  await noteRows()
+  await subject.check()
+}

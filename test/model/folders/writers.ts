@@ -1,0 +1,105 @@
+/** The programs that write inside a machine during an operation, and the rows that they have acknowledged. */
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { text } from 'node:stream/consumers'
+import type { LabHost } from '#lab/host.ts'
+import { checkDatabase, type Database, startWriter } from '../../e2e/tree-tool.ts'
+import { clientOf, inside } from '../../e2e/world.ts'
+
+/** The host on which the user types, and the user's folder. */
+export interface Desk {
+  readonly host: LabHost
+  readonly folder: string
+  readonly driver: string
+}
+
+/** Like the writer of a database, it outlives its session, and has its file open all the time. */
+const logScript = `trap '' PIPE; exec 3>>$0; : >/run/logging-$1; n=0
+while [ -e /run/logging-$1 ]; do n=$((n + 1)); echo $1-$n >&3 && $2 && echo $1-$n; sleep $3; done`
+
+export function isDatabase(path: string): boolean {
+  return path.endsWith('.db')
+}
+
+export function rowsOfLog(content: string): Database {
+  return { integrity: 'ok', keys: new Set(content.split('\n')) }
+}
+
+export class Writers {
+  readonly #desk: Desk
+  readonly #target: string
+  /** By the path of a database or a log. */
+  readonly #rows: ReadonlyMap<string, string[]>
+
+  constructor(desk: Desk, target: string, paths: readonly string[]) {
+    this.#desk = desk
+    this.#target = target
+    this.#rows = new Map(paths.map((path) => [path, []]))
+  }
+
+  get rowCount(): number {
+    return [...this.#rows.values()].flat().length
+  }
+
+  /** Starts the writers. Returns a function that closes their sessions, and notes the acknowledged rows. */
+  async start(): Promise<() => Promise<void>> {
+    const sessions = new Map<string[], () => Promise<string[]>>()
+    for (const [path, rows] of this.#rows)
+      sessions.set(
+        rows,
+        await (isDatabase(path) ? startWriter(this.#desk.host, this.#target, path) : this.#startLog(path))
+      )
+    return async () => {
+      for (const [rows, close] of sessions) rows.push(...(await close()))
+      sessions.clear()
+    }
+  }
+
+  /** Ends the writers, and checks the files of the machine. */
+  async checkMachine(): Promise<void> {
+    const { host } = this.#desk
+    const found = new Map<string, Database>()
+    for (const path of this.#rows.keys())
+      found.set(
+        path,
+        isDatabase(path)
+          ? await checkDatabase(host, this.#target, path)
+          : rowsOfLog(await inside(host, this.#target, 'sh', '-c', 'rm -f /run/logging-*; cat $0', path))
+      )
+    this.check(this.#target, (path) => found.get(path) as Database)
+  }
+
+  /** Throws unless each file is intact, and has its acknowledged rows. */
+  check(place: string, read: (path: string) => Database): void {
+    const problems = [...this.#rows].flatMap(([path, rows]) => {
+      const { integrity, keys } = read(path)
+      const lost = rows.filter((row) => !keys.has(row))
+      return [
+        ...(integrity === 'ok' ? [] : [`${path} is damaged (${integrity.slice(0, 80)})`]),
+        ...(lost.length === 0
+          ? []
+          : [
+              `${path} lacks ${lost.length} of ${rows.length} acknowledged rows, first row ${rows.indexOf(lost[0] ?? '') + 1}`
+            ])
+      ]
+    })
+    assert.ok(problems.length === 0, `in ${place}: ${problems.join('; ')}`)
+  }
+
+  async #startLog(path: string): Promise<() => Promise<string[]>> {
+    const { host, driver } = this.#desk
+    const [violin = '', entity = ''] = this.#target.split('/')
+    // A `netns` machine shares the cache of its host, which no simulated reboot loses. In others, each process is expensive.
+    const flushAndPause = driver === 'netns' ? [':', '0.2'] : ['sync', '1']
+    const args = [logScript, path, randomUUID().slice(0, 8), ...flushAndPause]
+    const writer = await clientOf(host)
+      .violin(violin)
+      .spawn(entity, ['sh', '-c', 'setsid sh -c "$@" & wait', 'sh', ...args])
+    const first = await writer.waitForLine('')
+    const others = text(writer.stdout)
+    return async () => {
+      await writer.stop()
+      return [first, ...(await others).split('\n').slice(0, -1)]
+    }
+  }
+}
