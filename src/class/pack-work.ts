@@ -1,6 +1,6 @@
 /** Packs the files of a student's machine, inside that machine. */
 import { Writable } from 'node:stream'
-import { stateFiles } from '#core/class/settings.ts'
+import { ipv6Heading, stateFiles } from '#core/class/settings.ts'
 import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -35,7 +35,8 @@ save ${stateFiles.interfaces} sh -c 'ip -d link || { cd /sys/class/net && for n 
 done; }'
 save ${stateFiles.queues} tc qdisc
 save ${stateFiles.addresses} ip addr
-save ${stateFiles.routes} sh -c 'ip route; ip -6 route; ip route show table all | grep " table " | grep -v " table local"'
+save ${stateFiles.routes} sh -c 'list() { ip $1 route; ip $1 route show table all | grep " table " | grep -v " table local"; }
+  list -4; list -6 | sed "1i ${ipv6Heading}"'
 save ${stateFiles.rules} sh -c 'for f in -4 -6; do ip $f rule | sed "s/^/$f /"; done'
 save ${stateFiles.iptables} sh -c 'iptables -V | grep -qv nf_tables && for s in iptables-save ip6tables-save; do
   $s || for t in filter nat mangle raw; do $s -t $t; done # A namespace may not list its tables.

@@ -7,6 +7,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { printable } from '#core/base/printable.ts'
+import { isCorrection } from '#core/files/corrections.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
 import { afterFailure, restartDelayMs } from '#core/run/restarts.ts'
@@ -302,7 +303,7 @@ export class Entities {
     }
     if (run !== null || desired === null || entry.retryTimer !== null || entry.failedVersion !== null)
       return false
-    if (this.#waits(entry, desired)) return false
+    if (this.#waits(entry, desired) || this.#waitsForSharers(entry, desired)) return false
     const isHeld = this.hold.delaysStart(entry, desired)
     if (isHeld || this.#countBooting() >= maxBoots) {
       this.#setState(entry, 'pending', isHeld ? heldNotice : bootQueueReason)
@@ -330,6 +331,16 @@ export class Entities {
       if (this.#entries.get(entry.name) === entry) void this.#reconcile(entry)
     }, waitSeconds * 1_000).unref()
     return true
+  }
+
+  /** A machine of a class must not correct a shared folder while the programs of another one are still ending. */
+  #waitsForSharers(entry: EntityEntry, { files, shared }: SliceEntity): boolean {
+    if (shared === undefined || !files.some(isCorrection)) return false
+    const stopping = [...this.#entries.values()].find(
+      ({ state, run }) => state === 'stopped' && run?.spec.shared !== undefined
+    )
+    if (stopping !== undefined) this.#setState(entry, 'pending', `waits until ${stopping.name} has stopped`)
+    return stopping !== undefined
   }
 
   async #startMachine(entry: EntityEntry, spec: SliceEntity): Promise<void> {

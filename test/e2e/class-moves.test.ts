@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { inside, meshOf, refused, show, succeeded } from './world.ts'
+import { inside, meshOf, show, succeeded } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3')
 after(() => lab[Symbol.asyncDispose]())
@@ -75,13 +75,8 @@ test('a new machine gets the folder of its host, and folders on one host are joi
   await update(`c: ${far}, added: ${near}, mate: ${near}`)
   await sh('added', 'cp /shared/own /shared/seen')
   assert.equal(await sh('mate', 'cat /shared/seen'), 'mate')
-  writeExercise(`c: ${near}, mate: ${near}`)
-  const outcome = await teacher.runViolin(['class', 'update', 'ex', '--yes'])
-  refused(outcome, /not updated: ada/)
-  assert.match(outcome.stderr, /student's \/shared\/own differs/)
-  await sh('c', 'mv /shared/own /shared/second')
   await update(`c: ${near}, mate: ${near}`)
-  await sh('c', 'cat /shared/own /shared/second >/shared/both')
+  await sh('c', 'cat /shared/own /shared/from-c/own >/shared/both')
   assert.equal(await sh('mate', 'cat /shared/both'), 'mate\nc')
 })
 
@@ -108,10 +103,6 @@ test('machines that swap their sources keep their own work, with the modes of it
   await update(hosts('y', 'x'))
   assert.equal(await sh('mate', 'ls /s'), 'task')
   assert.equal(await sh('c', 'cd /s; stat -c %a keys all*; ls keys'), '700\n1777\nmine')
-  await sh('mate', 'ln -s task /s/keys')
-  writeExercise(hosts('y', 'y'))
-  assert.match((await teacher.runViolin(['class', 'update', 'ex', '--yes'])).stderr, /keys is in the way/)
-  await sh('mate', 'rm /s/keys')
   await update('mate: { lan: l, shared: { /s: y } }')
   await sh('mate', 'ls /s/keys/mine')
 })

@@ -100,7 +100,10 @@ export const groups: Readonly<Record<string, Group>> = {
       'topology/ importer/ core/routing/ core/spec/ core/checks/ daemon/checks/ client/input/ client/lab-folder/'
     ),
     tests: [
-      ...tests('e2e', 'checks import lab-edits lab-mirror lab-tools multicast multicast6 ring routing services'),
+      ...tests(
+        'e2e',
+        'checks import lab-edits lab-mirror lab-tools multicast multicast6 ring routing services'
+      ),
       ...tests('topology', 'hostile import/hostile ordinary'),
       'cli/import.test.ts'
     ]
@@ -115,7 +118,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'class class-moves class-update class-work term examples input library lifecycle ospf-tutorial readme run timed-examples up'
+        'class class-files class-moves class-update class-work term examples input library lifecycle ospf-tutorial readme run timed-examples up'
       ),
       ...tests('cli', 'changes full-disk habits output'),
       'ui/',

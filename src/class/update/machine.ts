@@ -5,6 +5,7 @@ import { busyboxFirst } from '#client/lab-folder/guest-folder.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
+import type { Topology } from '#core/spec/spec.ts'
 import { maxCollectedBytes } from '../pack-work.ts'
 import { machineTimeoutMs } from '../work.ts'
 
@@ -12,6 +13,23 @@ export interface Machine {
   readonly service: Service
   readonly violin: string
   readonly entity: string
+}
+
+/** A copy before its correction. */
+export interface Correcting {
+  readonly service: Service
+  readonly copy: Show
+  /** Its version of the exercise, and the same with the steps of earlier updates. */
+  readonly former: Topology
+  readonly applied: Topology
+  /** The machines whose own files outlive the update. */
+  readonly staying: ReadonlySet<string>
+  /** Its machines may not have run the steps of the last update. */
+  readonly isUnfinished: boolean
+}
+
+export function machineOf({ service, copy }: Pick<Correcting, 'service' | 'copy'>, entity: string): Machine {
+  return { service, violin: copy.id, entity }
 }
 
 /** Returns the output of a script that reads `lines`. `purpose` completes "cannot …". Throws ViolinError. */

@@ -1,61 +1,88 @@
-/** Reads what a student has at the paths that a correction touches in one machine. */
+/** Plans the correction of the files in one machine. */
 import { hashOf } from '#client/lab-folder/entries.ts'
-import { ViolinError } from '#core/base/errors.ts'
-import { collision, correctedSuffix } from '#core/class/merge-files.ts'
-import { firstStartPath, stampsFolder } from '#core/files/kept-files.ts'
-import { frrDaemonsPath, hostsPath, resolvPath, vtyshPath } from '#core/routing/config-paths.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { quote } from '#core/base/shell.ts'
+import { type CorrectedFile, correctedFiles } from '#core/class/corrected-files.ts'
+import { isCorrection } from '#core/files/corrections.ts'
+import { frrDaemonsPath, frrPath, hostsPath, resolvPath, vtyshPath } from '#core/routing/config-paths.ts'
 import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
-import { maxCollectedBytes } from '../pack-work.ts'
 import { startOf } from '../starts.ts'
-import { type Machine, runScript } from './machine.ts'
+import { type Conflict, forecastConflicts } from './forecast.ts'
+import { type Correcting, isReadable, machineOf } from './machine.ts'
+import { workInTopology } from './release-0.4/updated-copies.ts'
+import { formerFrrPath } from './shell-functions.ts'
+import { argumentsOf, ownPlace, stampOf, stepName, stepOf, type Steps, stepsIn } from './steps.ts'
 
-/**
- * Prints a line for each path. A file is `given` if the host wrote it, or if it is older than the machine and so belongs to
- * the image. Machines of release 0.3.0 have no age, so the files of their image count as the student's.
- */
-const describeFiles = `while IFS= read -r path; do
-  if [ -d "$path" ]; then echo folder; continue; elif [ ! -f "$path" ]; then echo none; continue; fi
-  origin=written
-  [ ! -e ${firstStartPath} ] || [ "$path" -nt ${firstStartPath} ] || origin=given
-  ! grep -qsxF "$path" ${stampsFolder}/* || origin=given
-  echo $origin $(stat -L -c '%a %s' "$path") $(sha256sum <"$path")
-done`
 const writtenAtStart = [hostsPath, '/etc/hostname', resolvPath, frrDaemonsPath, vtyshPath]
 
-/** Returns the files of `applied`, with the student's at these paths. The others stay in the machine anyway. Throws ViolinError. */
-export async function readOwnFiles(
-  machine: Machine,
-  applied: TopologyEntity,
-  corrected: readonly string[]
-): Promise<EntityFile[]> {
-  const files = new Map(applied.files.map((file) => [file.path, file]))
-  const paths = corrected.flatMap((path) => [path, path + correctedSuffix])
-  const lines = (await runScript(machine, 'list its files', describeFiles, paths)).toString().split('\n')
-  const start = await startOf(machine.service, machine.violin, applied)
-  const ofStart = new Set([
-    ...writtenAtStart,
-    ...start.lines.flatMap((line) => line.match(/(?<=> ?)\/[^\s;]+/g) ?? [])
-  ])
-  let room = maxCollectedBytes
-  for (const [at, path] of paths.entries()) {
-    const [kind, mode = '', bytes, hash] = lines[at]?.split(' ') ?? []
-    const given = files.get(path)
-    if (kind === 'folder' && !applied.files.some((file) => file.path.startsWith(`${path}/`)))
-      throw collision(path)
-    if (kind === 'folder' || kind === 'none') files.delete(path)
-    else if (given === undefined ? kind !== 'given' && !ofStart.has(path) : hash !== hashOf(given)) {
-      if (!((room -= Number(bytes)) >= 0)) throw tooLarge(machine, path)
-      const data = await runScript(machine, `read ${path}`, 'IFS= read -r path; cat "$path"', [path])
-      files.set(path, { path, mode: Number.parseInt(mode, 8) & 0o777, data })
-    }
-  }
-  return [...files.values()]
+export interface OwnUpdate {
+  readonly files: readonly EntityFile[]
+  readonly steps: Steps
+  /** The lines for `protectEdits`. */
+  readonly protection: readonly string[]
+  /** The corrected frr.conf replaces one that the student has saved. */
+  readonly savesFrr: boolean
+  readonly notes: readonly string[]
 }
 
-function tooLarge({ entity }: Machine, path: string): ViolinError {
-  return new ViolinError(
-    'too-large',
-    `the student's versions of the corrected files in ${entity} exceed ${maxCollectedBytes / 2 ** 20} MiB`,
-    `rename ${path} there, and update again`
-  )
+/** Throws ViolinError. */
+export async function planOwnFiles(parts: Correcting, next: TopologyEntity): Promise<OwnUpdate> {
+  const { name, formerName = name } = next
+  const applied = findByName(parts.applied.entities, formerName)
+  const plain = { files: next.files, steps: [], protection: [], savesFrr: false, notes: [] }
+  if (applied === undefined || !parts.staying.has(formerName)) return plain
+  const former = findByName(parts.former.entities, formerName) ?? applied
+  const [formerFiles, appliedFiles] = [exerciseFiles(former), exerciseFiles(applied)]
+  const earlier = stepsIn(applied, ownPlace)
+  const changed = correctedFiles(formerFiles, next.files, hashOf)
+  if (changed.length === 0) return { ...plain, files: appliedFiles, steps: earlier }
+  const corrected = await withPossibleWork(parts, [former, next], changed)
+  const files = new Map(next.files.map((file) => [file.path, file]))
+  const takeOver = ({ path }: { readonly path: string }): string =>
+    `take_over ${quote(path)} ${stampOf(files.get(path))}`
+  const calls = corrected.map((one) => `${argumentsOf(one)} ${stampOf(one.next)}`)
+  const work = workInTopology(appliedFiles, formerFiles)
+  // If the step fails half-way, the host must not replace the remaining files.
+  const taken = [...work, ...corrected.filter((one) => one.former !== undefined)]
+  const lines = [...taken.map(takeOver), ...calls.map((call) => `correct ${call}`)]
+  const step = stepOf(stepName(parts.copy.version), lines, corrected)
+  if (!isReadable(parts.copy, formerName)) {
+    for (const file of work) files.set(file.path, file)
+    const notes = [`${formerName} does not run, so this plan cannot name its edited files`]
+    return { ...plain, files: [...files.values()], steps: [...earlier, ...step], notes }
+  }
+  const conflicts = await forecastConflicts(machineOf(parts, formerName), ownPlace, corrected)
+  return {
+    files: next.files,
+    steps: parts.isUnfinished ? [...earlier, ...step] : step,
+    protection: [...work.map(takeOver), ...calls.map((call) => `protect ${call}`)],
+    savesFrr: conflicts.some(({ path }) => path === frrPath),
+    notes: conflicts.map((conflict) => describe(name, conflict))
+  }
+}
+
+function exerciseFiles({ files }: TopologyEntity): EntityFile[] {
+  return files.filter((file) => !isCorrection(file))
+}
+
+/** Omits the new files that each start has written so far, and those that a shared folder hides. The host replaces them. */
+async function withPossibleWork(
+  { service, copy }: Correcting,
+  [former, { shared = [] }]: readonly [TopologyEntity, TopologyEntity],
+  changed: readonly CorrectedFile[]
+): Promise<CorrectedFile[]> {
+  const { lines } = await startOf(service, copy.id, former)
+  const ofStart = new Set([
+    ...writtenAtStart,
+    ...lines.flatMap((line) => line.match(/(?<=> ?)\/[^\s;]+/g) ?? [])
+  ])
+  return changed
+    .filter((one) => one.former !== undefined || !ofStart.has(one.path))
+    .filter(({ path }) => !shared.some((folder) => path.startsWith(`${folder.path}/`)))
+}
+
+function describe(name: string, { path, aside }: Conflict): string {
+  return path === frrPath
+    ? `${name} gets the corrected ${path} with the student's lines; the student's file is ${formerFrrPath}`
+    : `${name} keeps the student's ${path}; the corrected file is ${aside}`
 }

@@ -1,28 +1,26 @@
-/** Plans another version of the exercise for a copy. The student's files become part of its topology, so one `apply` brings both. */
+/** Plans another version of the exercise for a copy. It changes nothing. */
 import type { Service } from '#api/contract.ts'
 import type { Plan, Show } from '#api/results.ts'
-import { hashOf } from '#client/lab-folder/entries.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import { listFirst } from '#core/base/list-first.ts'
 import type { Student } from '#core/class/class.ts'
 import type { Mount } from '#core/class/folder-origins.ts'
-import { correctedPaths, mergeFiles } from '#core/class/merge-files.ts'
+import type { PendingWork } from '#core/class/carry.ts'
 import { findRenames } from '#core/class/renames.ts'
 import { deletionNotice } from '#core/plan/plan.ts'
-import { frrPath } from '#core/routing/config-paths.ts'
-import type { EntityFile, Topology, TopologyEntity } from '#core/spec/spec.ts'
+import { correctionsFolder } from '#core/files/corrections.ts'
+import { shortened } from '#core/plan/value-changes.ts'
+import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { readPendingWork } from '#store/classes/machine-records.ts'
 import { getCopy } from '../copies.ts'
 import { gradable } from '../measure.ts'
 import type { CopyVersions, CurrentVersion } from '../versions.ts'
-import { isReadable, isRunning } from './machine.ts'
-import { readOwnFiles } from './own-files.ts'
-import { type Merging, SharedWork } from './shared.ts'
+import { type Correcting, isRunning } from './machine.ts'
+import { type OwnUpdate, planOwnFiles } from './own-files.ts'
+import { SharedUpdate } from './shared.ts'
+import { ownPlace, withSteps } from './steps.ts'
 
-const maxNamed = 3
-const maxPlans = 3
-const formerFrrPath = `${frrPath}.before-update`
+type PlanStep = Plan['steps'][number]
 
 export interface UpdateParts {
   readonly service: Service
@@ -41,18 +39,15 @@ export interface CopyPlan {
 
 export interface CopyUpdate extends CopyPlan {
   readonly copy: Show
-  /** The corrected exercise with the student's files. */
+  /** The corrected exercise with its steps. */
   readonly topology: Topology
   readonly machines: readonly MachineUpdate[]
-  readonly leftovers: SharedWork['leftovers']
+  readonly shared: SharedUpdate
 }
 
-export interface MachineUpdate {
+export interface MachineUpdate extends OwnUpdate {
   readonly entity: TopologyEntity
   readonly formerName: string
-  /** The corrected frr.conf replaces one that the student has saved. */
-  readonly savesFrr: boolean
-  readonly notes: readonly string[]
 }
 
 /** Throws Error. */
@@ -60,7 +55,8 @@ export async function planUpdate(
   { service, current, versions, folder }: UpdateParts,
   student: Student
 ): Promise<CopyUpdate> {
-  const copy = gradable(await getCopy(service, student), true)
+  const pending = await readPendingWork(folder, student)
+  const copy = gradable(withRestarts(await getCopy(service, student), pending), true)
   const [former, next] = [await versions.topologyOf(student), current.copyOf(student)]
   const applied = await service.topology({ name: copy.id })
   const renames = findRenames(former.entities, next.entities)
@@ -71,51 +67,85 @@ export async function planUpdate(
       .filter((one) => one.keep && findByName(copy.entities, formerName(one))?.keep)
       .map(formerName)
   )
-  const merging = { service, copy, former, applied, staying }
-  const machines: MachineUpdate[] = []
-  for (const entity of next.entities) machines.push(await mergeMachine(merging, entity, formerName(entity)))
-  const entities = machines.map(({ entity }) => entity)
-  const { topology, plan, sharedWork } = await planWithSharedWork(merging, { ...next, entities })
-  const losses = lossesOf(plan, copy, staying)
-  // The daemon adds the fate of files to its reasons, but does not know that the new files are the student's own.
-  const steps = plan.steps.map((step) => ({ ...step, why: step.why.replace(/; .*/, '') }))
-  const returns = [...(await readPendingWork(folder, student)).keys()].map(
-    (name) => `${name} gets its stored work back`
+  const parts = { service, copy, former, applied, staying, isUnfinished: student.unfinished !== undefined }
+  const entities = next.entities.map((one) =>
+    formerName(one) === one.name ? one : { ...one, formerName: formerName(one) }
   )
-  const notes = [
-    ...new Set([...returns, ...machines.flatMap((one) => one.notes), ...sharedWork.notes, ...losses])
-  ]
-  const { leftovers } = sharedWork
-  return { copy, versions: [former, next], topology, plan: { ...plan, steps }, notes, machines, leftovers }
+  // Each host has its own shared folders, and only a plan shows the hosts.
+  const hasShared = entities.some((one) => one.shared !== undefined)
+  const mounts = hasShared ? nextMounts(entities, copy, await planOf(service, { ...next, entities })) : []
+  const shared = new SharedUpdate(parts)
+  await shared.plan(mounts)
+  const machines: MachineUpdate[] = []
+  for (const entity of entities) machines.push(await planMachine(parts, entity, mounts, shared))
+  const topology = { ...next, entities: machines.map(({ entity }) => entity) }
+  const planned = await planOf(service, topology)
+  const steps = planned.steps.map((step) => withStop(step, shared))
+  const notes = new Set([
+    ...Array.from(pending.keys(), (name) => `${name} gets its stored work back`),
+    ...machines.flatMap((one) => one.notes),
+    ...shared.notes,
+    ...lossesOf({ ...planned, steps }, copy, staying)
+  ])
+  const plan = { ...planned, steps: steps.map((step) => asInExercise(step, [former, next])) }
+  return { copy, versions: [former, next], topology, plan, notes: [...notes], machines, shared }
 }
 
-/** The files of a shared folder depend on the hosts of its machines, and only a plan shows these. Throws Error. */
-async function planWithSharedWork(
-  merging: Merging,
-  next: Topology
-): Promise<{ topology: Topology; plan: Plan; sharedWork: SharedWork }> {
-  const { service, copy } = merging
-  let mounts = nextMounts(next, copy, [])
-  for (let attempt = 0; attempt < maxPlans; attempt++) {
-    const sharedWork = new SharedWork(merging)
-    const merged = Map.groupBy(await sharedWork.merge(mounts), ({ machine }) => machine)
-    const entities = next.entities.map((entity) => {
-      const shared = merged.get(entity.formerName ?? entity.name)?.map(({ folder }) => folder)
-      return { ...entity, ...(shared && { shared }) }
-    })
-    const topology = { ...next, entities }
-    const plan = await service.plan({ topology })
-    if (plan.refused !== undefined)
-      throw new ViolinError('refused', plan.refused.message, plan.refused.remedy)
-    const planned = nextMounts(next, copy, plan.steps)
-    if (mounts.every(({ host }, at) => host === planned[at]?.host)) return { topology, plan, sharedWork }
-    mounts = planned
-  }
-  throw new ViolinError('refused', 'the hosts of its machines changed during the plan', 'update again')
+/** An update first restarts the machines that an interrupted one has stopped. */
+function withRestarts(copy: Show, pending: ReadonlyMap<string, PendingWork>): Show {
+  const entities = copy.entities.map((one) =>
+    one.state === 'stopped' && pending.get(one.name)?.isStopped === true
+      ? { ...one, state: 'pending' as const }
+      : one
+  )
+  return { ...copy, entities }
 }
 
-/** Without steps, no machine moves, and new ones have the host of the first. */
-function nextMounts({ entities }: Topology, copy: Show, steps: Plan['steps']): Mount[] {
+async function planOf(service: Service, topology: Topology): Promise<Plan> {
+  const plan = await service.plan({ topology })
+  if (plan.refused === undefined) return plan
+  throw new ViolinError('refused', plan.refused.message, plan.refused.remedy)
+}
+
+async function planMachine(
+  parts: Correcting,
+  next: TopologyEntity,
+  mounts: readonly Mount[],
+  { folders }: SharedUpdate
+): Promise<MachineUpdate> {
+  const { name, formerName = name } = next
+  const own = await planOwnFiles(parts, next)
+  const shared = mounts
+    .filter(({ machine }) => machine === formerName)
+    .flatMap((one) => folders.get(one) ?? [])
+  const entity = withSteps(
+    { ...next, files: own.files, ...(next.shared && { shared: shared.map(({ folder }) => folder) }) },
+    new Map([[ownPlace, own.steps], ...shared.map(({ folder, steps }) => [folder.path, steps] as const)])
+  )
+  const notes = name === formerName ? own.notes : [`${name} gets the work of ${formerName}`, ...own.notes]
+  return { ...own, entity, formerName, notes }
+}
+
+function withStop(step: PlanStep, { stopping }: SharedUpdate): PlanStep {
+  const keepsRunning = step.what === 'entity' && (step.kind === 'keep' || step.kind === 'change')
+  return keepsRunning && stopping.has(step.name)
+    ? { ...step, kind: 'restart', why: 'its shared folder is copied' }
+    : step
+}
+
+/** Hides the files and the command that bring the correction. The daemon's text on the fate of files does not know them. */
+function asInExercise(step: PlanStep, versions: CopyPlan['versions']): PlanStep {
+  const [former, next] = versions.map(({ entities }) => findByName(entities, step.name)?.run)
+  const values = (step.values ?? []).flatMap((value) => {
+    if (value.of !== `${step.name} run`) return value.of.includes(correctionsFolder) ? [] : value
+    const [from = null, to = null] = [former, next].map((run) => run && shortened(run).text)
+    return former === next ? [] : { ...value, from, to }
+  })
+  const why = step.why.replace(/; .*/, '')
+  return { ...step, values, why: former === next ? why.replace(/, run\b|\brun, /, '') : why }
+}
+
+function nextMounts(entities: Topology['entities'], copy: Show, { steps }: Plan): Mount[] {
   const starts = steps.filter(({ kind, what }) => what === 'entity' && (kind === 'restart' || kind === 'add'))
   return entities.flatMap(({ name, formerName: machine = name, shared = [] }) => {
     const present = (findByName(copy.entities, machine) ?? copy.entities[0])?.host ?? null
@@ -134,50 +164,6 @@ function lossesOf({ steps }: Plan, copy: Show, staying: ReadonlySet<string>): st
       ? `the files of ${name} ${why.includes(deletionNotice) ? 'are deleted' : 'go to the trash'}`
       : `${name} has no \`keep:\`, and loses the files that students have written`
   })
-}
-
-async function mergeMachine(
-  merging: Merging,
-  next: TopologyEntity,
-  formerName: string
-): Promise<MachineUpdate> {
-  const { service, copy } = merging
-  const { name } = next
-  const applied = findByName(merging.applied.entities, formerName)
-  const former = (applied && findByName(merging.former.entities, formerName)?.files) ?? []
-  const notes = name === formerName ? [] : [`${name} gets the work of ${formerName}`]
-  const paths = correctedPaths(former, next.files, hashOf)
-  let present = applied?.files ?? []
-  if (applied?.keep && paths.length > 0) {
-    if (isReadable(copy, formerName))
-      present = await readOwnFiles({ service, violin: copy.id, entity: formerName }, applied, paths)
-    else notes.push(`${formerName} does not run, so edits of ${listFirst(paths, maxNamed)} go to the trash`)
-  }
-  const { files, conflicts } = mergeFiles({ former, next: next.files, present }, hashOf)
-  for (const { path, aside } of conflicts)
-    notes.push(
-      path === frrPath
-        ? `${name} gets the corrected ${path} with the student's lines; the student's file is ${formerFrrPath}`
-        : `${name} keeps the student's ${path}; the corrected file is ${aside}`
-    )
-  const frr = conflicts.find(({ path }) => path === frrPath)
-  const entity = {
-    ...next,
-    ...(name !== formerName && { formerName }),
-    files: frr ? withCorrectedFrr(files, frr.aside) : files
-  }
-  return { entity, formerName, savesFrr: frr !== undefined, notes }
-}
-
-/** FRR rewrites the lines that it loads, so only FRR itself can merge two configurations. */
-function withCorrectedFrr(files: readonly EntityFile[], aside: string): EntityFile[] {
-  const places = new Map([
-    [frrPath, formerFrrPath],
-    [aside, frrPath]
-  ])
-  return files.flatMap((file) =>
-    file.path === formerFrrPath ? [] : { ...file, path: places.get(file.path) ?? file.path }
-  )
 }
 
 export function changesNetwork({ steps }: Plan): boolean {

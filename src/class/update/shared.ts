@@ -1,209 +1,161 @@
 /**
- * Keeps a student's work in shared folders. A corrected or moved folder begins again with the files of the topology, so these
- * become the merged ones. Entries that no topology can contain wait in the kept files of a machine.
+ * Plans the correction of shared folders. A host knows a folder by its source and its first files. So the topology keeps
+ * these, and steps bring the corrections, also to a host on which the folder begins again.
  */
-import type { Service } from '#api/contract.ts'
-import type { Show } from '#api/results.ts'
-import { baseOf, folderVersion, hashOf, isCopied } from '#client/lab-folder/entries.ts'
-import { GuestFolder } from '#client/lab-folder/guest-folder.ts'
-import { listFirst } from '#core/base/list-first.ts'
-import { printable } from '#core/base/printable.ts'
+import { hashOf } from '#client/lab-folder/entries.ts'
 import { findByName } from '#core/base/find-by-name.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { quote } from '#core/base/shell.ts'
+import { type CorrectedFile, correctedFiles } from '#core/class/corrected-files.ts'
 import {
   findOrigins,
   type HostFolder,
   type Mount,
   type NextFolder,
-  renewedSource,
-  sourceOf
+  renewedSource
 } from '#core/class/folder-origins.ts'
-import { collision, correctedPaths, joinFiles, mergeFiles } from '#core/class/merge-files.ts'
-import type { EntityFile, Topology } from '#core/spec/spec.ts'
-import { parentFolders } from '#core/spec/stored-files.ts'
-import { isReadable, isRunning, type Machine, runScript } from './machine.ts'
+import type { EntityFile, SharedFolder } from '#core/spec/spec.ts'
+import { type Carriage, hasWrittenFiles } from './carry-folders.ts'
+import { forecastConflicts } from './forecast.ts'
+import { type Correcting, isReadable, isRunning, machineOf } from './machine.ts'
+import { joinFunctions } from './shell-functions.ts'
+import { archivePath, argumentsOf, stepName, stepOf, type Steps, stepsIn } from './steps.ts'
 
-const archive = '/var/lib/violin/shared.tar'
-const folderList = '/var/lib/violin/shared.folders'
-/** A host creates the folders of a topology with this mode. */
-const folderMode = 0o755
-const maxNamed = 3
+const maxNamed = 5
 
-export interface Merging {
-  readonly service: Service
-  readonly copy: Show
-  /** The exercise before the correction, and the same with the files of earlier updates. */
-  readonly former: Topology
-  readonly applied: Topology
-  /** The machines whose own files outlive the update. */
-  readonly staying: ReadonlySet<string>
-}
-
-/** Merges each folder once for all machines that will share it. */
-export class SharedWork {
-  /**
-   * The paths of links, pipes and `.git`, by the present name of a machine that has them. Those that end with a slash are
-   * folders that are empty or have a mode of their own.
-   */
-  readonly leftovers: Map<string, string[]> = new Map()
+/** Machines have their names before the correction. */
+export class SharedUpdate {
+  /** What the topology gets for each mount of the corrected exercise. */
+  readonly folders: Map<Mount, { readonly folder: SharedFolder; readonly steps: Steps }> = new Map()
+  /** The machines that must all stop before one of them starts. */
+  readonly stopping: Set<string> = new Set()
+  /** Those of them that write to a folder which is carried. */
+  readonly freezing: Set<string> = new Set()
+  readonly carriages: Carriage[] = []
   /** What happens to the work, where it does not simply stay. */
   readonly notes: string[] = []
-  readonly #parts: Merging
+  readonly #parts: Correcting
 
-  constructor(parts: Merging) {
+  constructor(parts: Correcting) {
     this.#parts = parts
   }
 
-  /** Returns the mounts of the corrected exercise with the student's files. Throws Error. */
-  async merge(next: readonly Mount[]): Promise<Mount[]> {
-    const { applied, copy } = this.#parts
+  /** Throws ViolinError. */
+  async plan(next: readonly Mount[]): Promise<void> {
+    const { applied, former, copy } = this.#parts
     const present = applied.entities.flatMap(({ name, shared = [] }) =>
-      shared.map((folder) => ({ machine: name, host: findByName(copy.entities, name)?.host ?? null, folder }))
+      shared.map((stored) => ({
+        machine: name,
+        host: findByName(copy.entities, name)?.host ?? null,
+        folder: findByName(former.entities, name)?.shared?.find(({ path }) => path === stored.path) ?? stored,
+        stored
+      }))
     )
-    const { folders, dropped } = findOrigins(present, next, ({ files }) =>
-      JSON.stringify(files.map((file) => [file.path, file.mode, hashOf(file)]))
-    )
+    const { folders, dropped } = findOrigins(present, next)
     for (const { machine, folder } of dropped)
       this.notes.push(
         `${machine} loses ${folder.path}, which goes to the trash unless another machine has it`
       )
-    const merged = new Map<Mount, Mount>()
-    for (const folder of folders) {
-      const [[first], origin] = [folder.mounts, folder.origins[0]?.[0]]
-      const stays = origin !== undefined && folder.origins.length === 1 && this.#isUnchanged(origin, first)
-      const { source, files } = stays
-        ? origin.folder
-        : { source: renewedSource(first.folder, copy.version), files: await this.#filesOf(folder) }
-      for (const mount of folder.mounts)
-        merged.set(mount, { ...mount, folder: { ...mount.folder, source, files } })
+    for (const folder of folders) await this.#planFolder(folder)
+  }
+
+  async #planFolder({ mounts, origins, continued }: NextFolder): Promise<void> {
+    const { applied, copy } = this.#parts
+    const [{ folder: next }] = mounts
+    const added: EntityFile[] = []
+    const corrected = continued === undefined ? [] : await this.#compare(continued, next)
+    if (corrected.length > 0)
+      added.push(...stepOf(stepName(copy.version), correctLines(corrected), corrected))
+    for (const origin of origins)
+      if (origin !== continued) added.push(...(await this.#join(origin, mounts, false)))
+    for (const mount of mounts) {
+      const hidden = await this.#hiddenBy(mount)
+      if (hidden !== null) added.push(...(await this.#join([hidden], mounts, true)))
     }
-    return next.flatMap((mount) => merged.get(mount) ?? [])
+    if (added.length > 0)
+      for (const { machine } of [...mounts, ...(continued ?? [])]) this.stopping.add(machine)
+    const first = continued?.[0]
+    const earlier = first ? stepsIn(findByName(applied.entities, first.machine), first.folder.path) : []
+    const { source, files } = first?.stored ?? { ...next, source: renewedSource(next, copy.version) }
+    for (const mount of mounts)
+      this.folders.set(mount, { folder: { ...mount.folder, source, files }, steps: [...earlier, ...added] })
   }
 
-  async #filesOf({ mounts, origins }: NextFolder): Promise<readonly EntityFile[]> {
-    const [next] = mounts
-    const { copy } = this.#parts
-    const { path: root, files: corrected } = next.folder
-    const versions: (readonly EntityFile[])[] = []
-    const leftovers = new Map<HostFolder, string[]>()
-    for (const origin of origins) {
-      const mount = origin.find(({ machine }) => isRunning(copy, machine)) ?? origin[0]
-      const read = isReadable(copy, mount.machine) ? await this.#read(mount) : null
-      if (read === null)
-        this.notes.push(
-          `${mount.machine} does not run, so the work in ${mount.folder.path} goes to the trash`
-        )
-      const present = read?.present ?? mount.folder.files
-      const { files, conflicts } = mergeFiles(
-        { former: this.#formerFiles(mount), next: corrected, present },
-        hashOf
-      )
-      for (const { path, aside } of conflicts)
-        this.notes.push(`the student's ${root + path} stays; the corrected file is ${root + aside}`)
-      versions.push(files)
-      leftovers.set(origin, read?.others ?? [])
-    }
-    const files = joinFiles(next.folder, versions, hashOf)
-    assertNoCollision(root, files, [...leftovers.values()].flat())
-    this.#carry(leftovers, mounts)
-    return files
+  /** Returns the corrections of a present folder, and notes their conflicts. */
+  async #compare(origin: HostFolder, next: SharedFolder): Promise<CorrectedFile[]> {
+    const corrected = correctedFiles(origin[0].folder.files, next.files, hashOf)
+    const paths = corrected.map(({ path }) => next.path + path)
+    if (paths.length > 0) this.notes.push(`changed shared files: ${listFirst(paths, maxNamed)}`)
+    const [reader] = this.#ablest(origin)
+    const conflicts =
+      reader &&
+      (await forecastConflicts(machineOf(this.#parts, reader.machine), reader.folder.path, corrected))
+    for (const { path, aside } of conflicts ?? [])
+      this.notes.push(`the student's ${path} stays; the corrected file is ${aside}`)
+    return corrected
   }
 
-  #isUnchanged(present: Mount, { host, folder }: Mount): boolean {
-    return (
-      present.host === host &&
-      sourceOf(present.folder) === sourceOf(folder) &&
-      correctedPaths(this.#formerFiles(present), folder.files, hashOf).length === 0
-    )
-  }
-
-  #formerFiles({ folder }: Mount): readonly EntityFile[] {
-    const all = this.#parts.former.entities.flatMap(({ shared = [] }) => shared)
-    return (
-      (all.find((one) => sourceOf(one) === sourceOf(folder)) ?? all.find(({ path }) => path === folder.path))
-        ?.files ?? []
-    )
-  }
-
-  /** Gives the leftovers of each origin to a machine that has the next folder at the same path. Of equal paths, the first counts. */
-  #carry(leftovers: ReadonlyMap<HostFolder, readonly string[]>, mounts: HostFolder): void {
+  /** Returns the step that adds the files of `origin` to the folder of `mounts`; none if no machine can carry them. */
+  async #join(origin: HostFolder, mounts: HostFolder, isHidden: boolean): Promise<Steps> {
     const { copy, staying } = this.#parts
-    const canCarry = ({ machine, folder }: Mount): boolean =>
-      staying.has(machine) &&
-      isRunning(copy, machine) &&
-      mounts.some((one) => one.machine === machine && one.folder.path === folder.path)
-    const carried = new Set<string>()
-    for (const [origin, all] of leftovers) {
-      const carrier = origin.find(canCarry)
-      const paths = all.filter((path) => carrier !== undefined && !carried.has(path))
-      const lost = all.filter((path) => carrier === undefined || (carried.has(path) && !path.endsWith('/')))
-      if (lost.length > 0) this.#noteLoss(origin[0], lost)
-      if (carrier === undefined || paths.length === 0) continue
-      for (const path of paths) carried.add(path)
-      const { machine, folder } = carrier
-      this.leftovers.set(machine, [
-        ...(this.leftovers.get(machine) ?? []),
-        ...paths.map((path) => folder.path + path)
-      ])
+    const [{ machine: from, folder: { path } } = origin[0]] = this.#ablest(origin)
+    const [{ machine: heir, folder: next }] = mounts
+    const keepers = mounts.filter(({ machine }) => staying.has(machine) && isReadable(copy, machine))
+    if (!isReadable(copy, from) || keepers.length === 0) {
+      this.notes.push(
+        `${heir} starts without the work in ${path} of ${from}, because no running machine with \`keep:\` can carry it`
+      )
+      return []
     }
-  }
-
-  #noteLoss({ machine, folder }: Mount, paths: readonly string[]): void {
-    const names = paths.map(
-      (path) => `${path.endsWith('/') ? 'the mode of ' : ''}${printable(folder.path + path)}`
-    )
-    this.notes.push(`${machine} loses ${listFirst(names, maxNamed)}; the former folder goes to the trash`)
-  }
-
-  async #read({ machine, folder }: Mount): Promise<{ present: EntityFile[]; others: string[] }> {
-    const { service, copy } = this.#parts
-    const guest = new GuestFolder(service, { violin: copy.id, entity: machine, path: folder.path }, 'class')
-    const { entries, contents, skipped, unread } = await guest.read(baseOf(folder.files))
-    const files = Array.from(contents, ([path, data]) => ({
-      path,
-      data,
-      mode: (entries.get(path)?.mode ?? 0) & 0o777
-    }))
-    const filled = new Set([...entries.keys()].flatMap(parentFolders))
-    const folders = [...entries].flatMap(([path, { version, mode }]) =>
-      version === folderVersion && (!filled.has(path) || (mode & 0o7777) !== folderMode) ? `${path}/` : []
-    )
-    return {
-      present: [...folder.files.filter(({ path }) => !isCopied(path)), ...files],
-      others: [...skipped, ...unread, ...folders]
+    const name = stepName(copy.version, this.carriages.length)
+    for (const { machine: to, folder } of this.#ablest(keepers))
+      this.carriages.push({ from, path, isHidden, to, archive: archivePath(folder.path, name) })
+    for (const { machine } of origin) {
+      this.freezing.add(machine)
+      this.stopping.add(machine)
     }
+    this.notes.push(
+      `the shared ${next.path} of ${heir} gets the files in ${path} of ${from}; those whose names are taken go to ${next.path}/from-${from}`
+    )
+    const corrected = await this.#compare(origin, next)
+    const lines = [
+      joinFunctions,
+      `deletes=${!isHidden}`,
+      'unpack',
+      ...correctLines(corrected),
+      ...next.files.map((file) => `choose ${quote(file.path)} ${hashOf(file)} ${file.mode.toString(8)}`),
+      `join ${quote(`from-${from}`)}`
+    ]
+    return stepOf(name, lines, corrected)
+  }
+
+  /** Returns the machine's own folder that a new mount hides, with the exercise's files there; null: it has no work. */
+  async #hiddenBy({ machine, host, folder: { path } }: Mount): Promise<Mount | null> {
+    const { applied, former, copy, staying } = this.#parts
+    const isMounted = findByName(applied.entities, machine)?.shared?.some((one) => one.path === path)
+    if (isMounted === true || !staying.has(machine)) return null
+    if (!isRunning(copy, machine)) {
+      this.notes.push(`${machine} does not run, so the shared ${path} hides the files that it has there`)
+      return null
+    }
+    if (!(await hasWrittenFiles(machineOf(this.#parts, machine), path))) return null
+    const files = (findByName(former.entities, machine)?.files ?? []).flatMap((file) =>
+      file.path.startsWith(`${path}/`) ? { ...file, path: file.path.slice(path.length) } : []
+    )
+    return { machine, host, folder: { path, source: '', files } }
+  }
+
+  /** Returns the mounts of running machines. If some of these can read and set the owners of shared files, only those. */
+  #ablest(mounts: readonly Mount[]): Mount[] {
+    const running = mounts.filter(({ machine }) => isRunning(this.#parts.copy, machine))
+    const withOwners = running.filter(({ machine }) => {
+      const entity = findByName(this.#parts.applied.entities, machine)
+      return entity?.driver === 'netns' && entity.users === true
+    })
+    return withOwners.length > 0 ? withOwners : running
   }
 }
 
-/** Throws ViolinError if a leftover needs the place of a file, or a folder that of a leftover. */
-function assertNoCollision(root: string, files: readonly EntityFile[], leftovers: readonly string[]): void {
-  const plain = new Set(files.map(({ path }) => path))
-  const folders = new Set([...plain, ...leftovers].flatMap(parentFolders))
-  for (const path of plain) if (folders.has(path)) throw collision(root + path)
-  for (const path of leftovers)
-    if (isCopied(path) && (plain.has(path) || folders.has(path))) throw collision(root + path)
-}
-
-/** Stores entries of shared folders among the kept files of a machine. Throws ViolinError. */
-export async function storeLeftovers(machine: Machine, paths: readonly string[]): Promise<void> {
-  const script = `cd /; while IFS= read -r path; do
-      case $path in */) stat -c '%a %n' "$path";; *) set -- "$@" "$path";; esac
-    done >${folderList}
-    tar -cf ${archive}.new .${folderList} "$@"; sync ${archive}.new; mv ${archive}.new ${archive}`
-  await runScript(
-    machine,
-    'store its shared folders',
-    script,
-    paths.map((path) => `.${path}`)
-  )
-}
-
-/** Returns them to their folders, unless that is done. Throws ViolinError. */
-export async function returnLeftovers(machine: Machine): Promise<void> {
-  await runScript(
-    machine,
-    `unpack ${archive}`,
-    `[ -e ${archive} ] || exit 0; cd /; tar -xf ${archive}
-    while read -r mode path; do mkdir -p "$path"; chmod $mode "$path"; done <${folderList}
-    rm ${archive} ${folderList}`
-  )
+function correctLines(corrected: readonly CorrectedFile[]): string[] {
+  return corrected.map((one) => `correct ${argumentsOf(one)}`)
 }

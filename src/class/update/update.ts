@@ -1,17 +1,21 @@
 /**
- * Gives a copy another version of the exercise, and returns the student's work to it. That work is stored first, so the next
- * update finishes one that failed or was interrupted.
+ * Gives a copy another version of the exercise: grades it, stores its settings, restarts its machines, and makes the settings
+ * again. The machines correct their files during that start (steps.ts). The next update finishes one that was interrupted.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { printable } from '#core/base/printable.ts'
 import { changesOf, common, stillDeleted, without } from '#core/class/carry.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { isWorse, pointsText } from '#core/class/results.ts'
 import type { Setting } from '#core/class/settings.ts'
 import { sourcesIn } from '#core/class/sources.ts'
+import { correctorPath } from '#core/files/corrections.ts'
+import { startedBy } from '#core/plan/plan.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { sharedLossNotice } from '#core/status/reasons.ts'
 import { type MachineRecords, readMachineRecords } from '#store/classes/machine-records.ts'
@@ -19,12 +23,15 @@ import { getCopy, type Warn } from '../copies.ts'
 import { applyCopy } from '../exercise.ts'
 import { type Measured, measureCopy } from '../measure.ts'
 import { startOf } from '../starts.ts'
-import { isRunning } from './machine.ts'
+import { isRunning, machineOf, runScript } from './machine.ts'
 import { type CopyUpdate, planUpdate, type UpdateParts } from './plan.ts'
 import { readSettings, returnSettings } from './return-settings.ts'
-import { returnLeftovers, storeLeftovers } from './shared.ts'
+import { returnLeftovers } from './release-0.4/updated-copies.ts'
+import { restartStopped, stopMachines } from './stop-machines.ts'
 
 const maxNamed = 5
+const bootPollMs = 250
+const maxErrorLength = 200
 
 export interface Updating extends UpdateParts {
   readonly stored: Class
@@ -35,6 +42,7 @@ export interface Updating extends UpdateParts {
 export async function updateCopy(parts: Updating, student: Student, warn: Warn): Promise<void> {
   const { service, current, timeoutMs } = parts
   const records = await readMachineRecords(parts.folder, student.id)
+  await restartStopped(parts, student, records)
   const missing = await returnWork(parts, student, records, null, warn)
   const before = await measure(parts, student, true)
   // The student may have worked since the plan was shown.
@@ -42,14 +50,18 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
   await saveWork(service, update, records)
   let latest: Student = { ...student, unfinished: current.number }
   await current.put(latest, records)
-  const onSigned = (): Promise<void> => current.put((latest = { ...latest, version: current.number }))
-  // The plan has named the shared folders that really lose files.
-  const onWarning: Warn = (text) => void (text.includes(`started ${sharedLossNotice}`) || warn(text))
-  const failure = await applyCopy(service, update.topology, timeoutMs, onWarning, onSigned).then(
-    () => null,
-    errorData
-  )
+  const onSigned = (): Promise<void> => {
+    for (const [name, { baseline, pending }] of records)
+      if (pending !== undefined) records.set(name, { baseline, pending: { ...pending, isStopped: false } })
+    return current.put((latest = { ...latest, version: current.number }), records)
+  }
+  const onWarning: Warn = (text) => void (isFalseLoss(text, update) || warn(text))
+  const failure = await stopMachines(parts, update)
+    .then(() => applyCopy(service, update.topology, timeoutMs, onWarning, onSigned))
+    .then(() => null, errorData)
+  if (failure !== null) await restartStopped(parts, latest, records)
   // If one machine fails, the others still need their work.
+  if (failure?.code === 'boot-failed') await waitForBoots(parts, latest)
   missing.push(...(await returnWork(parts, latest, records, update, warn)))
   const lack = `the copy lacks ${listFirst(missing, maxNamed)}`
   const waiting = [...records].flatMap(([name, { pending }]) => (pending === undefined ? [] : name))
@@ -63,12 +75,53 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
       'correct that and update again; the typed settings are stored'
     )
   }
+  await assertCorrected(service, update)
   await current.assign(student, update.copy.id, records)
   const [was, now] = [before.result.report, (await measure(parts, latest, false)).result.report]
   if (isWorse(now, was))
     warn(`${pointsText(now)} right after the update; the ${pointsText(was)} from before are stored`)
   if (missing.length > 0)
     throw new ViolinError('refused', lack, 'type the settings again; the earlier points are stored')
+}
+
+/**
+ * A host reports each shared folder that begins again, and cannot know that a machine has brought its files. It repeats that
+ * warning for as long as the machine runs.
+ */
+function isFalseLoss(warning: string, { plan, shared }: CopyUpdate): boolean {
+  const [machine = '', places] = warning.split(`: it started ${sharedLossNotice} `)
+  if (places === undefined) return false
+  const isCarried = (place: string): boolean =>
+    shared.carriages.some(({ path }) => `${place} `.startsWith(`${path} `))
+  return !startedBy(plan.steps).has(machine) || places.split(', ').every(isCarried)
+}
+
+/** Returns when no machine boots, or after the time limit. */
+async function waitForBoots({ service, timeoutMs }: Updating, student: Student): Promise<void> {
+  const deadline = AbortSignal.timeout(timeoutMs)
+  while (!deadline.aborted) {
+    const { entities } = await getCopy(service, student)
+    if (!entities.some(({ state }) => state === 'booting')) return
+    await sleep(bootPollMs)
+  }
+}
+
+/** Throws ViolinError if a step has failed. */
+async function assertCorrected(service: Service, { copy, topology }: CopyUpdate): Promise<void> {
+  for (const { name, files } of topology.entities) {
+    if (!files.some(({ path }) => path === correctorPath)) continue
+    const errors = await runScript(
+      machineOf({ service, copy }, name),
+      'check its files',
+      `sh ${correctorPath} errors`
+    )
+    if (errors.length > 0)
+      throw new ViolinError(
+        'refused',
+        `${name} could not correct its files: ${printable(errors.toString().trim(), maxErrorLength)}`,
+        `remove the cause, run \`violin restart ${copy.name}/${name}\`, and update again`
+      )
+  }
 }
 
 /** Runs the checks, and stores their result. */
@@ -89,19 +142,18 @@ async function measure(
   return measured
 }
 
-/** Adds the pending work of each machine that the update changes, under its new name. */
+/** Adds the pending work of each machine that the update changes. A stopped one needs it even if the `apply` fails. */
 async function saveWork(service: Service, update: CopyUpdate, records: MachineRecords): Promise<void> {
-  const { copy, versions, plan, machines, leftovers } = update
+  const { copy, versions, plan, machines, shared } = update
   const changed = new Set(
     plan.steps.flatMap(({ kind, what, name }) => (what === 'entity' && kind !== 'keep' ? name : []))
   )
-  for (const { entity, formerName, savesFrr } of machines) {
-    if (!isMachine(entity) || !changed.has(entity.name)) continue
+  for (const formerName of new Set([...machines.map((one) => one.formerName), ...shared.stopping])) {
+    const { entity, savesFrr = false } = machines.find((one) => one.formerName === formerName) ?? {}
+    if (entity !== undefined && (!isMachine(entity) || !changed.has(entity.name))) continue
     const machine = { service, violin: copy.id, entity: formerName }
     const former = findByName(versions[0].entities, formerName)
     const { baseline, pending } = records.get(formerName) ?? {}
-    const paths = leftovers.get(formerName)
-    if (paths !== undefined) await storeLeftovers(machine, paths)
     const changes =
       former !== undefined && isRunning(copy, formerName)
         ? changesOf(
@@ -109,9 +161,11 @@ async function saveWork(service: Service, update: CopyUpdate, records: MachineRe
             baseline
           )
         : { typed: [], deleted: [], rules: { former: [], own: [] } }
-    const fresh = { ...changes, savesFrr, hasLeftovers: paths !== undefined }
+    const isStopped = shared.stopping.has(formerName)
     // A machine that has not run since an earlier update still waits for the work of that one.
-    records.set(entity.name, { baseline, pending: { ...fresh, ...pending } })
+    const record = { baseline, pending: { ...changes, savesFrr, ...pending, isStopped } }
+    if (entity !== undefined) records.set(entity.name, record)
+    if (isStopped) records.set(formerName, record)
   }
 }
 

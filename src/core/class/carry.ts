@@ -26,8 +26,10 @@ export interface Changes {
 export interface PendingWork extends Changes {
   /** The student had saved the configuration of FRR, which the correction replaces. */
   readonly savesFrr: boolean
-  /** It has stored entries of shared folders. */
-  readonly hasLeftovers: boolean
+  /** The update may have stopped or frozen the machine, and has not applied the version that starts it. */
+  readonly isStopped?: boolean
+  /** Release 0.4.0 has stored entries of shared folders in it. */
+  readonly hasLeftovers?: boolean
 }
 
 export interface MachineRecord {

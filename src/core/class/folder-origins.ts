@@ -1,11 +1,15 @@
 /** Finds the present shared folders whose work each folder of a corrected exercise continues. Pure. */
+import { sharedIdentity } from '../run/shared-folders.ts'
 import { renewalMark, type SharedFolder } from '../spec/spec.ts'
 
 /** A shared folder in one machine. `machine` is the name before the correction. */
 export interface Mount {
   readonly machine: string
   readonly host: string | null
+  /** As in the exercise. */
   readonly folder: SharedFolder
+  /** For a present mount: the folder as its host knows it. */
+  readonly stored?: SharedFolder
 }
 
 /** The mounts that show the same files. */
@@ -15,6 +19,8 @@ export interface NextFolder {
   readonly mounts: HostFolder
   /** Several, if the correction joins folders. */
   readonly origins: readonly HostFolder[]
+  /** The origin that stays in its place and becomes this folder. The others must be copied. */
+  readonly continued: HostFolder | undefined
 }
 
 export interface FolderOrigins {
@@ -29,22 +35,17 @@ export function renewedSource({ source, path }: SharedFolder, version: number): 
 }
 
 /** Identifies a folder of the exercise. One without a source is known by its path. */
-export function sourceOf(folder: SharedFolder): string {
+function sourceOf(folder: SharedFolder): string {
   const [source] = folder.source.split(renewalMark)
   return JSON.stringify([source, source === '' ? folder.path : ''])
 }
 
-/** Machines share a folder if host, source and first files are equal. `filesOf` returns a digest of these files. */
-export function findOrigins(
-  present: readonly Mount[],
-  next: readonly Mount[],
-  filesOf: (folder: SharedFolder) => string
-): FolderOrigins {
-  const all = hostFolders(present, filesOf)
+export function findOrigins(present: readonly Mount[], next: readonly Mount[]): FolderOrigins {
+  const all = hostFolders(present)
   const formerOf = new Map(next.map((mount) => [mount, formerMount(mount, present, next)]))
   const continued = new Set(formerOf.values())
   const abandoned = all.filter((mounts) => !mounts.some((one) => continued.has(one)))
-  const folders = hostFolders(next, () => '').map((mounts) => {
+  const folders = hostFolders(next).map((mounts) => {
     const own = all.filter((origin) =>
       origin.some((one) => mounts.some((mount) => formerOf.get(mount) === one))
     )
@@ -55,13 +56,31 @@ export function findOrigins(
     const atPath = abandoned.filter(([{ folder }]) => folder.path === first.folder.path)
     return { mounts, origins: [...near, ...alike, ...atPath].slice(0, 1) }
   })
-  return { folders, dropped: present.filter((one) => !continued.has(one)) }
+  return { folders: withContinued(folders), dropped: present.filter((one) => !continued.has(one)) }
 }
 
-function hostFolders(mounts: readonly Mount[], filesOf: (folder: SharedFolder) => string): HostFolder[] {
+/** If the correction splits a folder, it stays with the machines that keep its source. */
+function withContinued(folders: readonly Omit<NextFolder, 'continued'>[]): NextFolder[] {
+  const chosen = new Map<HostFolder, HostFolder>()
+  for (const fits of [hasSameSource, () => true])
+    for (const { mounts, origins } of folders) {
+      const free = origins.filter((origin) => ![...chosen.values()].includes(origin))
+      const origin = free.find(([one]) => canBecome(one, mounts) && fits(one, mounts[0]))
+      if (origin !== undefined && !chosen.has(mounts)) chosen.set(mounts, origin)
+    }
+  return folders.map((folder) => ({ ...folder, continued: chosen.get(folder.mounts) }))
+}
+
+function canBecome({ host, stored }: Mount, mounts: HostFolder): boolean {
+  return mounts.every(
+    (one) => one.host === host && (stored?.source !== '' || stored.path === one.folder.path)
+  )
+}
+
+function hostFolders(mounts: readonly Mount[]): HostFolder[] {
   const groups = Map.groupBy(
     mounts,
-    ({ host, folder }) => `${host} ${folder.source} ${sourceOf(folder)} ${filesOf(folder)}`
+    ({ host, folder, stored }) => `${host} ${stored ? sharedIdentity(stored) : sourceOf(folder)}`
   )
   return [...groups.values()] as [Mount, ...Mount[]][]
 }

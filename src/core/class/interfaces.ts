@@ -5,6 +5,7 @@ type Added = { readonly name: string } & Readonly<Record<'words' | 'add' | 'remo
 
 /** The command for a setting that is known only in part. An update then names it as missing. */
 const cannotAdd = ['false']
+const ethernetMtu = 1_500
 const tunnel = /\b(?:id|remote|local|group|dev|dstport|ttl|[io]key) (?!any|inherit|auto)\S+/g
 /** The options that `ip link add` needs, by the type of an interface. */
 const optionsByType: ReadonlyMap<string, RegExp | null> = new Map([
@@ -32,6 +33,32 @@ export function interfacesIn(text: string): Added[] {
       ...shutdown(name, block)
     ])
   ]
+}
+
+export function canAdd({ add }: Added): boolean {
+  return add !== cannotAdd
+}
+
+/** Names the MTUs and MAC addresses in the output of `ip link` that neither the topology nor a line of `scripts` has set. */
+export function typedLinkValues(
+  text: string,
+  nics: readonly { readonly name: string; readonly mac: string; readonly mtu: number | undefined }[],
+  scripts: readonly string[]
+): string[] {
+  const blocks = text.split(/^\d+: /m)
+  const scripted = new Set(scripts.flatMap((line) => line.toLowerCase().split(/[^\w:]+/)))
+  return nics.flatMap(({ name, mac, mtu = ethernetMtu }) => {
+    const block = blocks.find((one) => one.split(/[:@]/, 1)[0] === name) ?? ''
+    // The port of a bond gets the address of the bond.
+    const address = /[<,]SLAVE[,>]/.test(block) ? mac : /link\/ether ([\da-f:]{17})/.exec(block)?.[1]
+    const values = [
+      ['MTU', / mtu (\d{1,6})/.exec(block)?.[1], String(mtu)],
+      ['MAC address', address, mac]
+    ]
+    return values.flatMap(([what, value, given]) =>
+      value === undefined || value === given || scripted.has(value) ? [] : `the ${what} ${value} of ${name}`
+    )
+  })
 }
 
 function addedInterface(name: string, parent: string, block: string): Added[] {

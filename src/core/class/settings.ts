@@ -15,6 +15,9 @@ export const stateFiles = {
   firewall: 'running-nftables.conf'
 } as const
 
+/** Precedes the routes of IPv6 in their file. A default route without a gateway does not show its family. */
+export const ipv6Heading = '# IPv6'
+
 export interface Setting {
   readonly kind: keyof typeof stateFiles
   /** Identifies it, as in `the address 10.1.0.10/24 of eth0`. */
@@ -29,11 +32,13 @@ export interface Setting {
 
 /** Returns the settings of a machine in the order in which they can be made. `read` returns one of {@link stateFiles}. */
 export function settingsOf(read: (file: string) => string): Setting[] {
+  const [ipv4Routes = '', ipv6Routes = ''] = read(stateFiles.routes).split(ipv6Heading)
   return [
     ...interfacesIn(read(stateFiles.interfaces)).map((one) => ({ ...one, kind: 'interfaces' as const })),
     ...queuesIn(read(stateFiles.queues)).map((one) => ({ ...one, kind: 'queues' as const })),
     ...addressesIn(read(stateFiles.addresses)),
-    ...routesIn(read(stateFiles.routes)),
+    ...routesIn(ipv4Routes, '-4'),
+    ...routesIn(ipv6Routes, '-6'),
     ...rulesIn(read(stateFiles.rules)),
     ...iptablesIn(read(stateFiles.iptables)),
     ...forwardingIn(read(stateFiles.forwarding)),
@@ -63,7 +68,7 @@ function* addressesIn(text: string): Generator<Setting> {
 const learnedRoute =
   /proto (?!boot|static)|proto static .*metric 20\b|expires|^\S+ dev \S+ (?:scope link src|metric 256)|^(?:multicast|local|anycast) /
 
-function routesIn(text: string): Setting[] {
+function routesIn(text: string, family: '-4' | '-6'): Setting[] {
   const lines = text.split(/\n(?![ \t])/).map((line) => line.trim().replaceAll(/\s+/g, ' '))
   const routes = lines
     .filter((line) => line !== '' && !learnedRoute.test(line))
@@ -72,7 +77,7 @@ function routesIn(text: string): Setting[] {
   return routes
     .toSorted((a, b) => Number(a.includes(' via ')) - Number(b.includes(' via ')))
     .map((route) => {
-      const [ip, rest] = [['ip', route.includes(':') ? '-6' : '-4', 'route'], route.split(' ')]
+      const [ip, rest] = [['ip', family, 'route'], route.split(' ')]
       const words = rest.filter((word) => /^default$|^[\da-f]*[.:]/.test(word))
       const [add, remove] = [
         [...ip, 'replace', ...rest],

@@ -157,7 +157,7 @@ export function restartWarnings(before: Spec, after: Spec): string[] {
 }
 
 /** Returns the entities that get a new machine. */
-export function startedBy(changes: readonly Change[]): ReadonlySet<string> {
+export function startedBy(changes: readonly Pick<Change, 'kind' | 'what' | 'name'>[]): ReadonlySet<string> {
   return new Set(
     changes.flatMap(({ kind, what, name }) =>
       what === 'entity' && (kind === 'add' || kind === 'restart') ? [name] : []

@@ -16,7 +16,7 @@ export interface ValueChange {
   readonly to: string | null
 }
 
-interface Value {
+export interface Value {
   readonly text: string
   /** The value to compare, if the text is not complete. */
   readonly whole?: unknown
@@ -129,7 +129,7 @@ function texts(values: Readonly<Record<string, string | undefined>>): Values {
   )
 }
 
-function shortened(text: string): Value {
+export function shortened(text: string): Value {
   return text.length <= maxText ? { text } : { text: `${text.slice(0, maxText)}…`, whole: text }
 }
 

@@ -92,7 +92,7 @@ export interface SharedFolder {
   readonly files: readonly EntityFile[]
 }
 
-/** Follows the source of a folder that begins with the work of a student (class/folder-origins.ts). */
+/** Follows the source of a folder that an update of a class has added or moved (class/folder-origins.ts). */
 export const renewalMark = '//update '
 
 export interface TopologyNic {

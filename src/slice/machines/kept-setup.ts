@@ -2,14 +2,15 @@
  * Puts the topology's files into a machine with `keep:`, for all drivers. The user's edits of such a file stay until the
  * topology changes or removes that file. Files that the host generates are written at every start.
  */
-import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { quote } from '#core/base/shell.ts'
+import { correctionCommands, correctionsFolder, isCorrection, isInstalled } from '#core/files/corrections.ts'
 import { firstStartPath, stampsFolder } from '#core/files/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
+import { fileStamp } from '#process/file-stamp.ts'
 import { contentsMount } from './stored-files.ts'
 
 /** Folder with the edits that each start has replaced, until the daemon has them in its trash (daemon/files/replaced-edits.ts). */
@@ -20,7 +21,8 @@ const staging = '/run/violin/files'
 /**
  * Each file of the topology has a stamp, which is named by its digest and contains its path. A missing file with a stamp was
  * deleted by the user, unless its place is in memory, as /run is. A checksum shows whether the user has edited the file.
- * At the first start, all other files are those of the image.
+ * At the first start, all other files are those of the image. The corrections of a class empty the stamps of the files that
+ * they handle (class/update/shell-functions.ts). `retire` takes the start of the paths, and the stamps that stay.
  */
 const functions = String.raw`stamps=${stampsFolder}
 sums=/var/lib/violin/sums
@@ -40,6 +42,7 @@ retire() {
     case " $* " in *" $(basename "$stamp") "*) continue ;; esac
     [ -e "$stamp" ] || continue
     path=$(cat $stamp) sum=$sums/$(basename $stamp)
+    case $path in "$1"*) ;; *) continue ;; esac
     if [ -f "$path" ] && [ -f $sum ] && [ "$(md5sum <"$path")" = "$(cat $sum)" ]; then rm "$path"; else put_aside "$path"; fi
     rm -f $stamp $sum
   done
@@ -69,19 +72,31 @@ export function keptSetup(
   readonly script: string
 } {
   // The last file with a path counts, as in other machines.
-  const entries = [...new Map(files.map((file) => [file.path, file])).values()].map((file) => {
-    const isGenerated = generated.includes(file.path) && files.find(({ path }) => path === file.path) === file
-    const hash = createHash('sha256').update(`${file.path}\0`)
-    if (!isGenerated) hash.update(`${file.mode}\0`).update(stampedContent(file, contents))
-    return { file, isGenerated, digest: hash.digest('hex').slice(0, 16) }
-  })
-  const lines = [
-    functions,
-    `retire ${entries.map(({ digest }) => digest).join(' ')}`,
-    ...entries.map(({ file: { path, mode, stored }, isGenerated, digest }) => {
+  const entries = [...new Map(files.filter(isInstalled).map((file) => [file.path, file])).values()].map(
+    (file) => {
+      const isGenerated =
+        generated.includes(file.path) && files.find(({ path }) => path === file.path) === file
+      return {
+        file,
+        isGenerated,
+        digest: fileStamp(file, isGenerated ? null : stampedContent(file, contents))
+      }
+    }
+  )
+  const install = (prefix: string, some: typeof entries): string[] => [
+    `retire ${quote(prefix)} ${entries.map(({ digest }) => digest).join(' ')}`,
+    ...some.map(({ file: { path, mode, stored }, isGenerated, digest }) => {
       const source = stored === undefined ? '' : ` ${stored.hash} ${mode.toString(8)}`
       return `${isGenerated ? 'write' : 'offer'} ${digest} ${quote(path)}${source}`
-    }),
+    })
+  ]
+  const corrections = entries.filter(({ file }) => isCorrection(file))
+  const others = entries.filter(({ file }) => !isCorrection(file))
+  const lines = [
+    functions,
+    ...(corrections.length === 0 ? [] : install(`${correctionsFolder}/`, corrections)),
+    ...correctionCommands(files, 'own', contentsMount).map((command) => `[ -z "$has_run" ] || ${command}`),
+    ...install('', others),
     `rm -rf ${staging}`
   ]
   return {

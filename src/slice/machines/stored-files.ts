@@ -1,6 +1,7 @@
 /** Installs the files that a machine reads from the disk of its host, and mounts its shared folders, for all drivers. */
 import { dirname } from 'node:path'
 import { quote } from '#core/base/shell.ts'
+import { correctionCommands, isInstalled } from '#core/files/corrections.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { MachineSetup } from './contract.ts'
 
@@ -43,7 +44,10 @@ function hasStoredFiles({ files }: Pick<SpecEntity, 'files'>): boolean {
 export function storedFilesScript(entity: SpecEntity, written: SpecEntity['files'] = entity.files): string {
   const { shared = [] } = entity
   if (!hasStoredFiles(entity) && shared.length === 0) return ''
-  const files = entity.keptSince === undefined ? written.filter(({ stored }) => stored !== undefined) : []
+  const files =
+    entity.keptSince === undefined
+      ? written.filter((file) => file.stored !== undefined && isInstalled(file))
+      : []
   const paths = files.map(({ path }) => path)
   const lines = [
     'umask 022',
@@ -57,8 +61,9 @@ export function storedFilesScript(entity: SpecEntity, written: SpecEntity['files
         group.map(({ path }) => path)
       )
     ),
-    ...(hasStoredFiles(entity) ? [`umount ${contentsMount}`] : []),
     ...shared.map(({ path }, index) => `mount -o move ${mounts}/${index} ${quote(path)}`),
+    ...correctionCommands(entity.files, 'all', contentsMount),
+    ...(hasStoredFiles(entity) ? [`umount ${contentsMount}`] : []),
     `rmdir ${mounts}/* ${mounts}`,
     ...(files.length > 0 ? [untilNextSecond] : [])
   ]

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import { lockClasses } from '#class/lock.ts'
+import { endingSettings } from '#class/update/ending-settings.ts'
 import { changesNetwork, type CopyPlan, planUpdate } from '#class/update/plan.ts'
 import { updateCopy } from '#class/update/update.ts'
 import { CopyVersions, readCurrentVersion } from '#class/versions.ts'
@@ -79,9 +80,9 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
     }
     const updates = new Map<Student, CopyPlan>()
     const planned = await forEachCopy(outdated, `planning ${name}`, async (student) => {
-      // The files of all students need not fit the memory.
-      const { topology: _, machines: __, ...plan } = await planUpdate(parts, student)
-      updates.set(student, plan)
+      const one = await planUpdate(parts, student)
+      const notes = [...one.notes, ...(await endingSettings(parts, student, one))]
+      updates.set(student, { versions: one.versions, plan: one.plan, notes })
     })
     const students = outdated.filter((student) => updates.has(student))
     if (outdated.length === 0)

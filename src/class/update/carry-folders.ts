@@ -1,0 +1,82 @@
+/**
+ * Carries the files for a new, joined or moved shared folder. Only kept files travel between hosts, so the machines of that
+ * folder get an archive, and unpack it when they start.
+ */
+import { PassThrough } from 'node:stream'
+import { busyboxFirst, maxFetchMs } from '#client/lab-folder/guest-folder.ts'
+import { runSession } from '#client/streams/session.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { quote } from '#core/base/shell.ts'
+import { firstStartPath } from '#core/files/kept-files.ts'
+import { type Machine, runScript } from './machine.ts'
+
+/** Machines have their names before the correction. */
+export interface Carriage {
+  readonly from: string
+  readonly path: string
+  /** The folder is part of the machine's own files, and a new shared folder hides it. */
+  readonly isHidden: boolean
+  readonly to: string
+  readonly archive: string
+}
+
+/** Prints the files below the working directory that are older than the machine, or the others. */
+function filesByAge(comparison: '<' | '>='): string {
+  return `find . ! -type d -exec stat -c '%Z %n' {} + |
+    awk -v first="$(stat -c %Y ${firstStartPath})" '$1 ${comparison} first + 0 { sub(/^[^ ]* /, ""); print }'`
+}
+
+const packAll = 'exec tar -cf - .'
+/** Omits the files of the image, which the folder is meant to hide. The tar of busybox reads no list. */
+const packWritten = `[ -n "$(${filesByAge('<')})" ] || ${packAll}
+set -f; IFS='\n'
+tar --no-recursion -cf - $(find . -type d; ${filesByAge('>=')})`
+
+/** Spares this session, and the agent of a virtual machine, which alone is exempt from the OOM killer. */
+const freezeScript = String.raw`session_of() { read -r line </proc/$1/stat && set -- ${'$'}{line##*) } && session=$4; }
+session_of $$
+own=$session seen=" 1 $$ " found=yes
+while [ $found = yes ]; do
+  found=no
+  for pid in $(cd /proc; printf '%s\n' [0-9]* | sort -n); do
+    case $seen in *" $pid "*) continue ;; esac
+    session_of $pid && read -r score </proc/$pid/oom_score_adj || continue
+    [ $own = 0 ] || [ $session != $own ] || continue
+    [ $score != -1000 ] || [ ! -p /run/violin/out ] || continue
+    seen="$seen$pid " found=yes
+    kill -STOP $pid || :
+  done
+done`
+
+/** Stops the programs of a machine until its restart. Sessions still work. Throws ViolinError. */
+export async function freezePrograms(machine: Machine): Promise<void> {
+  await runScript(machine, 'stop its programs', freezeScript)
+}
+
+/** Returns whether a folder has files that are not those of the image. Throws ViolinError. */
+export async function hasWrittenFiles(machine: Machine, path: string): Promise<boolean> {
+  const script = `cd ${quote(path)} || exit 0; ${filesByAge('>=')} | head -n 1`
+  return (await runScript(machine, `list ${path}`, script)).length > 0
+}
+
+/** No program may write to the folder. Throws ViolinError. */
+export async function carryFolder(
+  { service, violin }: Omit<Machine, 'entity'>,
+  { from, path, isHidden, to, archive }: Carriage
+): Promise<void> {
+  const [pipe, failed] = [new PassThrough(), new AbortController()]
+  const signal = AbortSignal.any([failed.signal, AbortSignal.timeout(maxFetchMs)])
+  const run = async (entity: string, script: string, input: PassThrough | null): Promise<void> => {
+    const argv = ['sh', '-ec', `${busyboxFirst}; ${script}`]
+    const streams = input === null ? { input, output: pipe, signal } : { input, signal }
+    if ((await runSession(service, { violin, entity, argv }, streams)) === 0) return
+    const problem =
+      input === null ? `${from} cannot read all of ${path}` : `${to} cannot store a copy of ${path}`
+    throw new ViolinError('refused', problem, 'check its files and its free space, and update again')
+  }
+  const pack = isHidden ? packWritten : packAll
+  await Promise.all([
+    run(from, `cd ${quote(path)}; ${pack}`, null).then(() => pipe.end()),
+    run(to, `mkdir -p $(dirname ${archive}); umask 077; cat >${archive}; sync ${archive}`, pipe)
+  ]).finally(() => failed.abort())
+}

@@ -1,0 +1,128 @@
+/**
+ * A correction is a *step*: a script that a machine runs once, before its programs start. Steps are files of the copy's
+ * topology, so one `apply` commits them with the exercise. They contain only files of the exercise. Each *place*, which is a
+ * shared folder or a machine's own files, lists the steps that it has had.
+ */
+import { hash } from 'node:crypto'
+import { hashOf } from '#client/lab-folder/entries.ts'
+import { quote } from '#core/base/shell.ts'
+import type { CorrectedFile } from '#core/class/corrected-files.ts'
+import { correctionsFolder, correctorPath } from '#core/files/corrections.ts'
+import { servicePaths } from '#core/routing/config-paths.ts'
+import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
+import { smallFileBytes } from '#core/spec/stored-files.ts'
+import { fileStamp } from '#process/file-stamp.ts'
+import { correctedMark, withLateCorrection } from './release-0.4/older-slices.ts'
+import { correctFunctions } from './shell-functions.ts'
+
+/** The place of a machine's own files. The place of a shared folder is its path. */
+export const ownPlace = ''
+/** The scripts and contents of one place, with paths relative to their folder. */
+export type Steps = readonly EntityFile[]
+
+const archivesFolder = '/var/lib/violin/carried'
+/** Time for which a machine waits while another one corrects their folder. */
+const lockWaitSeconds = 45
+
+/**
+ * A failed step must not lock the student out, so the machine starts anyway, and `errors` prints the failure. A lock is named
+ * by the last step, because all machines of a folder stop for a new one. Only a machine with the archive runs a join.
+ */
+const corrector = String.raw`exec </dev/null
+part=$1 failed=
+export contents=$2 root archive
+is_due() {
+  name=${'$'}{step##*/}
+  archive=${archivesFolder}/$key-$name.tar log=/var/lib/violin/correction-$key-$name.log
+  case $name in *-join-*) [ -e $archive ] || return 1 ;; esac
+  ! grep -qsxF $name "$list"
+}
+take_lock() {
+  tries=0
+  until [ -z "$root" ] || ln -sn $machine "$lock" || [ "$(readlink "$lock")" = $machine ]; do
+    [ $((tries += 1)) -le ${lockWaitSeconds * 5} ] || return 1
+    sleep 0.2
+  done
+}
+run_step() {
+  take_lock || return
+  ! is_due || { sh -e $step && sync -f "${'$'}{list%/*}" && echo $name >>"$list"; }
+  status=$?
+  [ -z "$root" ] || rm -f "$lock"
+  return $status
+}
+place() {
+  key=$1 root=$2 list=${'$'}{2:-/var/lib/violin}/.violin-corrected
+  [ $part != own ] || [ -z "$root" ] || return 0
+  for step in ${correctionsFolder}/$key/*.step; do lock=$root/.violin-lock-${'$'}{step##*/}; done
+  for step in ${correctionsFolder}/$key/*.step; do
+    is_due || continue
+    if [ $part = errors ]; then tail -n 1 $log 2>/dev/null; return; fi
+    run_step >$log 2>&1 || { failed=1; return; }
+    rm $log
+  done
+}`
+
+/** Returns the name of a step. Steps run in the order of their names, and `version` is that of the copy's record. */
+export function stepName(version: number, join?: number): string {
+  return `${String(version).padStart(16, '0')}-${join === undefined ? 'correct' : `join-${join}`}.step`
+}
+
+/** Returns a step with these lines, and the contents that its corrections need. */
+export function stepOf(name: string, lines: readonly string[], corrected: readonly CorrectedFile[]): Steps {
+  const contents = corrected.flatMap(({ next }) => (next ? { ...next, path: hashOf(next), mode: 0o600 } : []))
+  return [scriptFile(name, [correctFunctions, ...lines]), ...contents]
+}
+
+/** Returns the arguments of `examine` and `correct`. */
+export function argumentsOf({ path, aside, former, next }: CorrectedFile): string {
+  const hashes = [former, next].map((file) => (file === undefined ? '-' : hashOf(file)))
+  const modes = [former ?? next, next].map((file) => (file?.mode ?? 0).toString(8))
+  return [quote(path), quote(aside), ...hashes, ...modes].join(' ')
+}
+
+/** Returns the stamp that a host gives a file of the exercise; empty for no file. */
+export function stampOf(file: EntityFile | undefined): string {
+  if (file === undefined) return ''
+  const isStored = file.data.length > smallFileBytes && !servicePaths.includes(file.path)
+  return fileStamp(file, isStored ? hashOf(file) : file.data)
+}
+
+export function archivePath(place: string, step: string): string {
+  return `${archivesFolder}/${keyOf(place)}-${step}.tar`
+}
+
+export function stepsIn(entity: TopologyEntity | undefined, place: string): Steps {
+  const folder = `${correctionsFolder}/${keyOf(place)}/`
+  return (entity?.files ?? []).flatMap((file) =>
+    file.path.startsWith(folder) ? { ...file, path: file.path.slice(folder.length) } : []
+  )
+}
+
+/** Returns a machine that runs the steps of these places. */
+export function withSteps(entity: TopologyEntity, places: ReadonlyMap<string, Steps>): TopologyEntity {
+  const used = [...places].filter(([, steps]) => steps.length > 0)
+  if (used.length === 0) return entity
+  const files = used.flatMap(([place, steps]) =>
+    Array.from(new Map(steps.map((file) => [file.path, file])), ([name, file]) => ({
+      ...file,
+      path: `${correctionsFolder}/${keyOf(place)}/${name}`
+    }))
+  )
+  const script = scriptFile(correctorPath, [
+    `machine=${quote(entity.name)}`,
+    corrector,
+    ...used.map(([place]) => `place ${keyOf(place)} ${quote(place)}`),
+    `[ $part$failed != all ] || rm -rf ${archivesFolder}`,
+    `[ $part != all ] || mkdir -p ${correctedMark}`
+  ])
+  return withLateCorrection({ ...entity, files: [...entity.files, ...files, script] })
+}
+
+function keyOf(place: string): string {
+  return place === ownPlace ? 'own' : hash('sha256', place).slice(0, 12)
+}
+
+function scriptFile(path: string, lines: readonly string[]): EntityFile {
+  return { path, mode: 0o644, data: new TextEncoder().encode(`${lines.join('\n')}\n`) }
+}
