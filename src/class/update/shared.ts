@@ -14,6 +14,7 @@ import {
   type NextFolder,
   renewedSource
 } from '#core/class/folder-origins.ts'
+import { sharedIdentity } from '#core/run/shared-folders.ts'
 import type { EntityFile, SharedFolder } from '#core/spec/spec.ts'
 import { type Carriage, hasWrittenFiles } from './carry-folders.ts'
 import { forecastConflicts } from './forecast.ts'
@@ -51,7 +52,7 @@ export class SharedUpdate {
         stored
       }))
     )
-    const { folders, dropped } = findOrigins(present, next)
+    const { folders, dropped } = findOrigins(present, next, sharedIdentity)
     for (const { machine, folder } of dropped)
       this.notes.push(
         `${machine} loses ${folder.path}, which goes to the trash unless another machine has it`

@@ -1,5 +1,4 @@
 /** Finds the present shared folders whose work each folder of a corrected exercise continues. Pure. */
-import { sharedIdentity } from '../run/shared-folders.ts'
 import { renewalMark, type SharedFolder } from '../spec/spec.ts'
 
 /** A shared folder in one machine. `machine` is the name before the correction. */
@@ -40,12 +39,19 @@ function sourceOf(folder: SharedFolder): string {
   return JSON.stringify([source, source === '' ? folder.path : ''])
 }
 
-export function findOrigins(present: readonly Mount[], next: readonly Mount[]): FolderOrigins {
-  const all = hostFolders(present)
+/** Returns a text that is equal for the folders that a host stores as one. */
+type Identity = (folder: SharedFolder) => string
+
+export function findOrigins(
+  present: readonly Mount[],
+  next: readonly Mount[],
+  identityOf: Identity
+): FolderOrigins {
+  const all = hostFolders(present, identityOf)
   const formerOf = new Map(next.map((mount) => [mount, formerMount(mount, present, next)]))
   const continued = new Set(formerOf.values())
   const abandoned = all.filter((mounts) => !mounts.some((one) => continued.has(one)))
-  const folders = hostFolders(next).map((mounts) => {
+  const folders = hostFolders(next, sourceOf).map((mounts) => {
     const own = all.filter((origin) =>
       origin.some((one) => mounts.some((mount) => formerOf.get(mount) === one))
     )
@@ -77,11 +83,8 @@ function canBecome({ host, stored }: Mount, mounts: HostFolder): boolean {
   )
 }
 
-function hostFolders(mounts: readonly Mount[]): HostFolder[] {
-  const groups = Map.groupBy(
-    mounts,
-    ({ host, folder, stored }) => `${host} ${stored ? sharedIdentity(stored) : sourceOf(folder)}`
-  )
+function hostFolders(mounts: readonly Mount[], identityOf: Identity): HostFolder[] {
+  const groups = Map.groupBy(mounts, ({ host, folder, stored }) => `${host} ${identityOf(stored ?? folder)}`)
   return [...groups.values()] as [Mount, ...Mount[]][]
 }
 
