@@ -36,6 +36,7 @@ export interface Protocols {
   image: 'a part of an image'
   'image-meaning': 'the images for which a name stands'
   'moved-files': 'the changed files of a running machine'
+  'moved-folder': 'its bind store, or a shared folder that only it uses'
   'move-state': 'whether the new host still starts the machine that is frozen for it'
   'machine-memory': 'its programs with their memory'
   'snapshot-history': 'the history of a stored copy'

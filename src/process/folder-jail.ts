@@ -11,21 +11,24 @@ import { run } from './spawn.ts'
 import { grantedIds, idMapOf } from './ids/subordinate-ids.ts'
 import { inheritedUsers, inNewUsers, inUsers } from './ids/user-namespace.ts'
 import { nextTurn } from './trees/tree.ts'
+import { libraryArguments } from './node-runtime.ts'
 
 const busybox = '/busybox'
 
 interface FolderOptions {
   /** The user id, if the caller is root; absent: the owner of the folder. */
   readonly user?: number
-  /** A static program of this host; absent: busybox. */
+  /** A program of this host; absent: busybox. */
   readonly program?: string
+  /** That program is not static. */
+  readonly needsLibraries?: true
 }
 
 /** Returns the program and the arguments that run a command in the folder. */
 export function inFolder(
   folder: string,
   command: readonly string[],
-  { user = statSync(folder).uid, program: own }: FolderOptions = {}
+  { user = statSync(folder).uid, program: own, needsLibraries }: FolderOptions = {}
 ): [program: string, args: string[]] {
   const isRoot = process.getuid?.() === 0
   const { enter, asRoot } = isRoot ? { enter: [], asRoot: [] } : rootOfMachines()
@@ -35,6 +38,7 @@ export function inFolder(
       ? // The shell starts a background command only with /dev/null.
         ['--proc', '/proc', '--dev-bind', '/dev/null', '/dev/null']
       : asRoot,
+    needsLibraries ? ['--dir', '/usr', ...libraryArguments()] : [],
     own === undefined ? [] : ['--ro-bind', own, '/program'],
     [
       '--ro-bind',

@@ -40,6 +40,7 @@ import { Hold } from './machines/hold.ts'
 import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
 import { sharedName } from './shared-name.ts'
 import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
+import { openBindStore } from './machines/binds/store.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
 const maxBoots = 4
@@ -364,9 +365,11 @@ export class Entities {
     )
     const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
     const saved = await this.hold.takeSaved(spec)
+    const binds = lacksIds ? null : await openBindStore(options.kept, spec, this.#keptMiB, saved)
     const run = this.#launch(entry, spec, saved, (setup) =>
-      start({ ...setup, ...places, keptMiB: this.#keptMiB })
+      start({ ...setup, ...places, bindStore: binds?.path, keptMiB: this.#keptMiB })
     )
+    run.hasBindStore = binds !== null
     const stop = (problem: string | null): void => {
       if (problem !== null && entry.run === run && (!entry.hasFailed || entry.canEnter))
         this.#handleFailure(entry, run, problem, 'never')
@@ -380,8 +383,9 @@ export class Entities {
       limitMiB: this.#keptMiB,
       atStartMiB: 0
     }
-    const watched = kept ?? (spec.driver === 'qemu' ? own : null)
-    if (watched !== null)
+    for (const watched of [kept ?? (spec.driver === 'qemu' ? own : null), binds].filter(
+      (one) => one !== null
+    ))
       void watchUsage(
         watched,
         () => entry.run === run,

@@ -16,6 +16,7 @@ interface Freeze {
 
 /** A machine, from its start to its end. */
 export interface MachineRun {
+  hasBindStore?: boolean
   spec: SliceEntity
   readonly machine: Machine
   readonly identity: EntityRun

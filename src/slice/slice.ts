@@ -409,6 +409,7 @@ export class Slice {
     return {
       contract: contractVersion,
       ...sliceFlags(this.#parts.start.kept !== undefined),
+      keepsBinds: this.#parts.start.kept !== undefined,
       pid: process.pid,
       version: this.#spec?.version ?? 0,
       port: boundPort(this.#parts.start.socket),

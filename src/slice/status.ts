@@ -208,6 +208,8 @@ export const sliceCounters = z.object({
 export type SliceStatus = Infer<typeof sliceStatus>
 export const sliceStatus = z.object({
   contract: count,
+  /** Its machines can have bind stores. Absent in release 0.4.0. */
+  keepsBinds: z.boolean().exactOptional(),
   /** Process id in the slice's own PID namespace. */
   pid: count,
   version: count,

@@ -1,11 +1,14 @@
 /** Chooses the files with which a machine starts in its bound folders (core/files/lab-binds.ts). */
 import { dirname } from 'node:path'
+import { randomBytes } from 'node:crypto'
 import { bindMark, isInBind, type MachineBind } from '#core/files/lab-binds.ts'
 import { labBindsOf, ownPrefix } from '#core/files/lab-paths.ts'
 import { filesMemory } from '#core/spec/memory.ts'
 import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { isEntityPath } from '#core/spec/stored-files.ts'
-import { folderVersion, isBlocked, isOwnFile } from './entries.ts'
+import { editsMarkPrefix } from '#core/files/kept-binds.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import { baseOf, folderVersion, isBlocked, isOwnFile, labIdOf } from './entries.ts'
 import { LocalFolder } from './local-folder.ts'
 
 /** Returns the files of a bound folder, with their paths in it. */
@@ -73,4 +76,38 @@ export function currentFiles(lab: string, entity: TopologyEntity, bind: MachineB
     ...emptyFolders(lab, bind),
     ...current
   ]
+}
+
+/**
+ * Marks the files of a bind as newer than its folder, so that the next start applies the edits among them. The machine must
+ * not run, because a pass would make these files outdated. Throws the system's errors.
+ */
+export function withEditsMark(
+  lab: string,
+  bind: MachineBind,
+  files: readonly EntityFile[]
+): readonly EntityFile[] {
+  if (bind.isReadOnly) return files
+  const { entries } = new LocalFolder(lab, bind.source, bind.path).read()
+  const versions = baseOf(files)
+  // A link or an unreadable file would look like a deleted or a changed one.
+  const exempt = [...new Set([...entries.keys(), ...versions.keys()])].filter(
+    (path) => !isOwnFile(path) && entries.get(path)?.version !== versions.get(path)
+  )
+  const mark = {
+    path: `${editsMarkPrefix}${labIdOf(lab)}-${randomBytes(4).toString('hex')}`,
+    mode: 0o644,
+    data: new TextEncoder().encode(exempt.map((path) => `${path}\n`).join(''))
+  }
+  return [...withoutEditsMark(files), mark]
+}
+
+export function areSameFiles(one: readonly EntityFile[], other: readonly EntityFile[]): boolean {
+  const listOf = (files: readonly EntityFile[]): string[] =>
+    Array.from(baseOf(withoutEditsMark(files)), String).toSorted()
+  return isDeepEqual(listOf(one), listOf(other))
+}
+
+function withoutEditsMark(files: readonly EntityFile[]): EntityFile[] {
+  return files.filter(({ path }) => !path.startsWith(editsMarkPrefix))
 }

@@ -1,5 +1,6 @@
 /** The state of one side of a shared folder: the lab's folder, or the copy of a host. Paths begin with `/`. */
 import { createHash } from 'node:crypto'
+import { hostname } from 'node:os'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { isEntityPath, maxFilesBytes, parentFolders } from '#core/spec/stored-files.ts'
 import { ownPrefix } from '#core/files/lab-paths.ts'
@@ -45,6 +46,11 @@ export function baseOf(files: readonly EntityFile[]): Base {
 
 export function isFileVersion(version: string | null | undefined): boolean {
   return version != null && version !== folderVersion
+}
+
+/** Returns the id by which a copy names the base of a lab's folder. Several owners can apply one VIOLIN. */
+export function labIdOf(lab: string): string {
+  return createHash('sha256').update(`${hostname()} ${lab}`).digest('hex').slice(0, 8)
 }
 
 export function isOwnFile(path: string): boolean {

@@ -1,7 +1,5 @@
 /** Mirrors a folder of machines in the lab's folder, and sends the user's edits to them. */
-import { createHash } from 'node:crypto'
 import { closeSync, constants, openSync } from 'node:fs'
-import { hostname } from 'node:os'
 import { setTimeout } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
@@ -10,7 +8,7 @@ import { rejectedEdits, withJournals } from '#core/files/edit-conflicts.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { tryLock } from '#process/file-lock.ts'
-import { type Base, baseOf, type Entry, folderVersion, isCopied, versionOf } from './entries.ts'
+import { type Base, baseOf, type Entry, folderVersion, isCopied, labIdOf, versionOf } from './entries.ts'
 import { Freezes } from './freezes.ts'
 import { GuestFolder, type GuestState, maxFetchMs, type Mount, type Update } from './guest-folder.ts'
 import { LocalFolder } from './local-folder.ts'
@@ -171,7 +169,7 @@ export class FolderSync {
 
   #guestOf(copy: Mount): GuestFolder {
     const key = JSON.stringify([copy.entity, copy.path, copy.bind])
-    const labId = createHash('sha256').update(`${hostname()} ${this.#lab}`).digest('hex').slice(0, 8)
+    const labId = labIdOf(this.#lab)
     const guest = this.#guests.get(key) ?? new GuestFolder(this.#service, copy, labId, this.freezes)
     this.#guests.set(key, guest)
     return guest

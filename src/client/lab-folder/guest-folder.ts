@@ -10,6 +10,7 @@ import { startedPath } from '#core/routing/config-paths.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
+import { firstVersionsPath } from '#core/files/kept-binds.ts'
 import { runSession } from '../streams/session.ts'
 import {
   type Base,
@@ -95,7 +96,7 @@ export interface GuestState {
   readonly base: Base
   /** False: this is the first pass of the copy. */
   readonly hasBase: boolean
-  /** At the first pass of a bind: when its machine started, in seconds since 1970. Otherwise -Infinity. */
+  /** At the first pass of a bind: when it was filled, in seconds since 1970. Otherwise -Infinity. */
   readonly filledAt: number
   readonly entries: Entries
   /** Also those that are no part of the copy. */
@@ -147,7 +148,8 @@ export class GuestFolder {
     // A folder without even a base may only be unmounted.
     const whole = stored ?? (listed.size === 0 ? new Map<string, string>() : first)
     const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
-    const filledAt = stored === null && this.#mount.bind !== undefined ? await this.#startTime() : -Infinity
+    const filledAt =
+      stored === null && this.#mount.bind !== undefined ? await this.#fillTime(listed) : -Infinity
     this.#ofImage = this.#findImageEntries(listed, stored, first, filledAt)
     const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !this.#ofImage.has(path)))
     const isFile = (path: string, { mode }: Entry): boolean =>
@@ -186,7 +188,10 @@ export class GuestFolder {
     }
   }
 
-  async #startTime(): Promise<number> {
+  /** A folder in a bind store can be older than the machine's last start. */
+  async #fillTime(listed: Entries): Promise<number> {
+    const first = listed.get(firstVersionsPath)
+    if (first !== undefined) return first.modified
     const [started] = await this.#run('stat -c %Y "$1"', [startedPath], readText)
     if (started === '') throw new Error(`${this.#mount.entity} has not started`)
     return Number(started)

@@ -18,7 +18,15 @@ import { withRunningNetwork } from '#importer/network/running-network.ts'
 import { spawn } from '#process/spawn.ts'
 import { appliedSourceOf, labBindsOf, labSourceOf } from '#core/files/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
-import { currentFiles, emptyFolders, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
+import {
+  areSameFiles,
+  currentFiles,
+  emptyFolders,
+  filesIn,
+  withBoundFiles,
+  withEditsMark,
+  withRunningFiles
+} from './bound-files.ts'
 import { FolderSync } from './folder-sync.ts'
 import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
 
@@ -40,6 +48,10 @@ function withMark(topology: Topology, lab: string): Topology {
     source: appliedSourceOf(source),
     files: [file, ...folder.files]
   }))
+}
+
+function isDown(machine: ShowEntity | undefined): boolean {
+  return machine?.state === 'stopped' || machine?.state === 'failed'
 }
 
 function markOf(lab: string): string {
@@ -128,9 +140,13 @@ export class RunningLab {
   async withFoldersInUse(next: Topology, plan: (topology: Topology) => Promise<Plan>): Promise<Topology> {
     const live = await this.foldersInUse()
     if (next.labFolder !== this.folder && !this.#hasMoved(next, live)) return next
-    const mounted = live.filter(({ bind }) => bind === undefined)
+    const machines = this.hasFolders ? await this.#machines() : new Map<string, ShowEntity>()
+    // After a reboot, the machines that still have to start keep their copies, too.
+    const mounted = this.#folders().filter(
+      ({ entity, bind }) => bind === undefined && !isDown(machines.get(entity))
+    )
     const bySource = new Map(mounted.map(({ source, folder }) => [source, folder]))
-    const fresh = withFolders(next, (folder, source) => ({
+    const fresh = withFolders(await this.#withEdits(next, machines), (folder, source) => ({
       ...(bySource.get(source) ?? folder),
       path: folder.path
     }))
@@ -149,13 +165,41 @@ export class RunningLab {
     return kept()
   }
 
+  /** Lets the machines that do not run begin with the user's edits. */
+  async #withEdits(next: Topology, machines: ReadonlyMap<string, ShowEntity>): Promise<Topology> {
+    if (machines.size === 0) return next
+    const mayChange = await this.#mayChangeFreely()
+    const entities = next.entities.map((entity) => {
+      const [machine, former] = [machines.get(entity.name), findByName(this.entities, entity.name)]
+      if (former === undefined || machine?.state === 'running') return entity
+      return withBoundFiles(entity, labBindsOf(entity), (bind) => {
+        const [files, before] = [filesIn(entity, bind), filesIn(former, bind)]
+        // A new mark would restart a machine that boots.
+        const needsMark = (mayChange && isDown(machine)) || !areSameFiles(files, before)
+        return needsMark ? withEditsMark(next.labFolder as string, bind, files) : before
+      })
+    })
+    return { ...next, entities }
+  }
+
+  /** Files that equal those of the record can still undo a machine's change. But a rollback needs the record of its checkpoint. */
+  async #mayChangeFreely(): Promise<boolean> {
+    return (await this.#service.checkpoints({ violin: this.#violin })).length === 0
+  }
+
   /** Returns the topology with the current files in the bound folders of these machines; null: they have none. Throws Error. */
-  withCurrentFiles(names: readonly string[]): Topology | null {
+  async withCurrentFiles(names: readonly string[]): Promise<Topology | null> {
     const [topology, lab] = [this.#topology, this.folder]
-    if (topology === null || lab === undefined) return null
+    if (topology === null || lab === undefined || !this.hasFolders) return null
+    const mayChange = await this.#mayChangeFreely()
     const entities = topology.entities.map((entity) =>
       names.includes(entity.name)
-        ? withBoundFiles(entity, this.#bindsOf(entity), (bind) => currentFiles(lab, entity, bind))
+        ? withBoundFiles(entity, this.#bindsOf(entity), (bind) => {
+            const files = currentFiles(lab, entity, bind)
+            return mayChange || !areSameFiles(files, filesIn(entity, bind))
+              ? withEditsMark(lab, bind, files)
+              : files
+          })
         : entity
     )
     return entities.every((one, index) => one === topology.entities[index]) ? null : { ...topology, entities }

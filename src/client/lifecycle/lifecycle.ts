@@ -71,7 +71,7 @@ export class Lifecycle {
 
   async #boundFiles(lab: RunningLab, names: readonly string[]): Promise<Pick<Request<'power'>, 'filesOf'>> {
     try {
-      const topology = lab.withCurrentFiles(names)
+      const topology = await lab.withCurrentFiles(names)
       return topology === null ? {} : { filesOf: await uploadFiles(this.#service, topology) }
     } catch (error: unknown) {
       this.#notify(`bound folders begin with their former files: ${reasonOf(error)}`)

@@ -22,6 +22,7 @@ export type HostProgram =
   | 'bwrap'
   | 'conntrack'
   | 'criu'
+  | 'debugfs'
   | 'depmod'
   | 'flock'
   | 'ip'
@@ -56,6 +57,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   bwrap: { name: 'bubblewrap' },
   conntrack: { name: 'conntrack-tools', 'apt-get': 'conntrack' },
   criu: { name: 'criu', apk: null },
+  debugfs: { name: 'e2fsprogs', apk: 'e2fsprogs-extra' },
   depmod: { name: 'kmod' },
   flock: { ...utilLinux, apk: 'flock' },
   ip: { name: 'iproute2', dnf: 'iproute' },

@@ -66,6 +66,8 @@ export interface CopyRequest {
   readonly movesTo?: string
   /** The largest overlay of a disk image that this host accepts. */
   readonly diskRoomMiB?: number
+  /** This host copies the machine's bind store, too. Otherwise the copy includes the binds. */
+  readonly hasBindStore?: true
 }
 
 /** The sessions that a slice serves. */

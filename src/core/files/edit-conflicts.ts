@@ -1,6 +1,6 @@
 /** Decides which edits in a lab's folder reach a machine. Paths begin with `/`. */
 
-const journalSuffixes = ['-wal', '-shm', '-journal']
+export const journalSuffixes: readonly string[] = ['-wal', '-shm', '-journal']
 
 /** Returns a file together with those that SQLite keeps beside it. One of them alone is no consistent database. */
 export function withJournals(path: string): string[] {

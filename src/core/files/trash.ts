@@ -7,6 +7,7 @@ import type { MeshView } from '../records/view.ts'
 import { hasAccepted } from '../records/sharing/consent.ts'
 import type { Checkpoint, Spec, SpecEntity } from '../spec/spec.ts'
 import { reservedDiskMiB } from './kept-files.ts'
+import { keptBindsOf } from './kept-binds.ts'
 
 const trashMs = 7 * 86_400_000
 export const trashDays: number = trashMs / 86_400_000
@@ -188,5 +189,8 @@ export function newlyKept(before: Spec, after: Spec): string[] {
 
 /** Returns whether the hosts of a VIOLIN may store files of it. Only its file sets name its shared folders. */
 export function storesFiles({ entities, checkpoints }: Spec): boolean {
-  return checkpoints !== undefined || entities.some((one) => (one.keptSince ?? one.fileSets) !== undefined)
+  return (
+    checkpoints !== undefined ||
+    entities.some((one) => (one.keptSince ?? one.fileSets) !== undefined || keptBindsOf(one).length > 0)
+  )
 }

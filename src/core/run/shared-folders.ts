@@ -10,9 +10,13 @@ export function sharedIdentity({ path, source, files }: SharedFolder): string {
   return JSON.stringify([source, source === '' ? path : '', contents])
 }
 
+export function isLabFolder({ files }: SharedFolder): boolean {
+  return files.some(({ path }) => path.startsWith(labMarkPrefix))
+}
+
 /** Returns the shared folders whose files exist only on the machine's host. A lab's folder fills each new copy again. */
 export function unsyncedFolders({ shared = [] }: Pick<SpecEntity, 'shared'>): SharedFolder[] {
-  return shared.filter(({ files }) => !files.some(({ path }) => path.startsWith(labMarkPrefix)))
+  return shared.filter((folder) => !isLabFolder(folder))
 }
 
 /** Returns the paths of the shared folders whose files a machine no longer has after a change. */

@@ -21,6 +21,7 @@ import { ReplacedEdits } from './replaced-edits.ts'
 import { Trash } from './trash.ts'
 import { TrashForecast } from './trash-forecast.ts'
 import { TrashRequests } from './trash-requests.ts'
+import { MovedFolders } from './moved-folders.ts'
 
 interface Needs extends HostParts<
   'dir' | 'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
@@ -94,7 +95,9 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const folder = join(dir, 'moved')
   const isAllowed = (): boolean => settings.moveMemory
   const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, freezeOf, folder })
-  const movedFiles: MovedFiles = new MovedFiles({ ...common, files, memory, snapshots, losses, folder })
+  const folders = new MovedFolders({ ...common, files, sharedFiles, keptFolder })
+  const sources = { files, folders, memory, snapshots }
+  const movedFiles: MovedFiles = new MovedFiles({ ...common, ...sources, losses, folder })
   const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
     !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))
   const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun })

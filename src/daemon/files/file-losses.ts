@@ -75,7 +75,7 @@ export interface FileLossesParts extends HostParts<'records' | 'eventLog' | 'log
   readonly nameOf: (host: HostId) => string
   /** See shared-files.ts. */
   readonly sharedFiles: {
-    started(violin: ViolinId, machine: SpecEntity, claim: number): string
+    started(violin: ViolinId, machine: SpecEntity, claim: number, hasMoved: boolean): string
     continued(violin: ViolinId, entity: string, claim: number): void
   }
   /** Folder with one file for each VIOLIN. */
@@ -177,7 +177,7 @@ export class FileLosses {
     const text = hasCopy ? `with the files that it had ${copy}` : loss
     if (text !== '')
       this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
-    const all = [text, this.#reportSharedLoss(violin, machine, claim)]
+    const all = [text, this.#reportSharedLoss(violin, machine, claim, isComplete)]
       .filter((one) => one !== '')
       .join(', and ')
     const own = {
@@ -190,8 +190,8 @@ export class FileLosses {
     this.#runs.set(violin.id, name, { own, host, claim })
   }
 
-  #reportSharedLoss(violin: ViolinView, machine: MachineSpec, claim: number): string {
-    const text = this.#parts.sharedFiles.started(violin.id, machine, claim)
+  #reportSharedLoss(violin: ViolinView, machine: MachineSpec, claim: number, hasMoved: boolean): string {
+    const text = this.#parts.sharedFiles.started(violin.id, machine, claim, hasMoved)
     if (text !== '') this.#parts.eventLog.add('files-lost', violin, `${machine.name} starts ${text}`)
     return text
   }

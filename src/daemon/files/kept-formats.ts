@@ -11,8 +11,7 @@ import { receiveTree, senderOf, startInFolder } from '#process/copy/program.ts'
 import { type CopySteps, copyTree } from '#process/copy/rounds.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
 import { idsProblem } from '#process/ids/subordinate-ids.ts'
-import { programPath } from '#process/programs.ts'
-import { run } from '#process/spawn.ts'
+import { formatDisk } from '#process/ext4.ts'
 import { discardGuestFiles, removeGuestFiles } from '#process/trees/guest-files.ts'
 import { idsForFiles } from '../slices/kept-folder.ts'
 
@@ -73,15 +72,18 @@ export function createEntry(entry: KeptEntry, kind: KeptKind, sizeMiB: number): 
   if (kind !== 'disk') return placeFolder(entry, () => Promise.resolve())
   return placeDisk(entry, async (disk, path) => {
     await disk.truncate(sizeMiB * 2 ** 20)
-    // The holes read as zeros, so the journal needs no initialisation.
-    await run(programPath('mke2fs'), ['-q', '-F', '-t', 'ext4', '-m', '0', '-E', 'lazy_journal_init=1', path])
+    await formatDisk(path)
   })
 }
 
 /** Removes an entry if it exists, and what an interrupted write of it has left. */
 export async function removeEntry(entry: KeptEntry): Promise<void> {
-  await discardGuestFiles(stagingPath(entry))
+  await removeStaging(entry)
   await removeGuestFiles(join(entry.folder, entry.name))
+}
+
+export function removeStaging(entry: KeptEntry): Promise<void> {
+  return discardGuestFiles(stagingPath(entry))
 }
 
 /** Throws ViolinError if a copy would lose the owners of a machine's files without an error. */

@@ -91,12 +91,14 @@ export class MachineFiles {
     from: HostId,
     violin: ViolinId,
     entity: SpecEntity,
-    diskRoomMiB: number | undefined
+    diskRoomMiB: number | undefined,
+    hasBindStore: boolean
   ): Promise<Duplex> {
     return openMachineStream(this.#parts.mesh, from, protocol, {
       violin,
       entity: entity.name,
       diskRoomMiB,
+      ...(hasBindStore && { hasBindStore }),
       tree: 'move'
     })
   }
@@ -133,7 +135,7 @@ export class MachineFiles {
   /** Starts to copy a machine for a host that may run it. */
   async #copy(request: MachineRequest, to: HostId): Promise<Duplex> {
     const { records, slices, specOf } = this.#parts
-    const { violin, entity: name, diskRoomMiB, tree } = request
+    const { violin, entity: name, diskRoomMiB, hasBindStore, tree } = request
     const view = records.view.violins.get(violin as ViolinId)
     const entity = findByName((view && specOf(view))?.entities ?? [], name)
     const slice = slices.get(violin as ViolinId)
@@ -142,6 +144,7 @@ export class MachineFiles {
     if (tree === undefined && !acceptsTreeUnasked(request, records.view.members.get(to)))
       throw olderFormatError('the receiver')
     const room = diskRoomMiB === undefined ? {} : { diskRoomMiB }
-    return slice.session({ violin, copyOf: name, ...(tree === 'move' ? { movesTo: to, ...room } : {}) })
+    const move = { movesTo: to, ...room, ...(hasBindStore && { hasBindStore }) }
+    return slice.session({ violin, copyOf: name, ...(tree === 'move' ? move : {}) })
   }
 }

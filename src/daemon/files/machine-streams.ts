@@ -33,6 +33,8 @@ export interface MachineRequest {
   readonly entity: string
   /** As in a slice's `CopyRequest`. Only hosts that run disk images get it. */
   readonly diskRoomMiB?: number
+  /** As in a slice's `CopyRequest`. Only a host that sends the store gets it. */
+  readonly hasBindStore?: true
   /** The purpose of the copy; absent: the receiver asks for an archive of cpio, which this release does not write. */
   readonly tree?: 'move' | 'snapshot'
   /** Release 0.4.0 sends this digest in every move. */
@@ -43,6 +45,7 @@ export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
   violin: z.string().regex(hex256),
   entity: z.string().max(128),
   diskRoomMiB: z.int().min(0).exactOptional(),
+  hasBindStore: z.literal(true).exactOptional(),
   tree: z.enum(['move', 'snapshot']).exactOptional(),
   startsWith: z.string().regex(hex256).exactOptional()
 })
@@ -139,20 +142,29 @@ async function assertWhole(path: string): Promise<void> {
 export async function receive(
   stream: Duplex,
   path: string,
-  { maxBytes, free }: Room = { maxBytes: minRoomBytes }
+  room: Room = { maxBytes: minRoomBytes }
 ): Promise<boolean> {
   await using file = await open(path, 'w', 0o644)
   try {
-    let freedBytes = 0
-    for await (const bytes of sessionOutput(stream, maxBytes)) {
-      if (freedBytes < bytes.length) await free?.((freedBytes = roomStepBytes))
-      freedBytes -= bytes.length
+    for await (const bytes of withRoom(sessionOutput(stream, room.maxBytes), room))
       await file.writeFile(bytes)
-    }
     return true
   } catch (error: unknown) {
     if (error instanceof ViolinError && error.code === 'not-running-here') return false
     throw error
+  }
+}
+
+/** Returns each chunk when the trash has made room for it. */
+export async function* withRoom(
+  chunks: AsyncIterable<Uint8Array>,
+  { free }: Room
+): AsyncGenerator<Uint8Array> {
+  let freedBytes = 0
+  for await (const bytes of chunks) {
+    if (freedBytes < bytes.length) await free?.((freedBytes = roomStepBytes))
+    freedBytes -= bytes.length
+    yield bytes
   }
 }
 

@@ -26,6 +26,7 @@ import type { MachineFiles } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
 import { olderFormatError, receiveArchive } from './machine-streams.ts'
 import type { Snapshots } from './snapshots.ts'
+import type { MovedFolders } from './moved-folders.ts'
 
 const retryMs = 5_000
 /** Files that no machine has started with after this time are fetched again, because the former machine may run again. */
@@ -36,6 +37,7 @@ const connectedCheckMs = 200
 export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'> {
   readonly self: HostId
   readonly files: MachineFiles
+  readonly folders: MovedFolders
   readonly memory: MachineMemory
   readonly snapshots: Snapshots
   readonly losses: FileLosses
@@ -138,6 +140,12 @@ export class MovedFiles {
     }
   }
 
+  /** Returns whether this host fetches the files of a machine, or has them for its start. */
+  isArriving(violin: ViolinId, entity: string): boolean {
+    const transfer = this.#transfers.get(`${violin} ${entity}`)
+    return transfer !== undefined && (transfer.reason !== '' || transfer.path !== null)
+  }
+
   /** Returns whether the last attempt to fetch the files of a machine has failed. */
   hasFailed(violin: ViolinId, entity: string): boolean {
     return this.#transfers.get(`${violin} ${entity}`)?.hasFailed === true
@@ -225,16 +233,22 @@ export class MovedFiles {
 
   /** Returns the path of the files of a machine on another host; null: it does not run there. */
   async #fetchFromMachine(from: HostId, violin: ViolinId, entity: SpecEntity): Promise<string | null> {
-    const { files, memory, folder, hasDiskImage } = this.#parts
+    const { files, folders, memory, folder, hasDiskImage } = this.#parts
     const path = join(folder, violin, entity.name)
-    // From here on the programs do not change their files.
-    await memory.fetch(from, violin, entity, memoryPath(path))
-    const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
-    const open = (): Promise<Duplex> => files.openForMove(from, violin, entity, roomMiB)
-    if (await receiveArchive(open, path, { room: await files.roomFor(entity), isTemporary: true }))
-      return path
-    rmSync(memoryPath(path), { force: true })
-    return null
+    const fetchRoot = async (hasBindStore: boolean): Promise<boolean> => {
+      // From here on the programs do not change their files.
+      await memory.fetch(from, violin, entity, memoryPath(path))
+      const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
+      const open = (): Promise<Duplex> => files.openForMove(from, violin, entity, roomMiB, hasBindStore)
+      return receiveArchive(open, path, { room: await files.roomFor(entity), isTemporary: true })
+    }
+    let isFetched = false
+    try {
+      isFetched = await folders.fetch({ from, violin, entity }, fetchRoot)
+      return isFetched ? path : null
+    } finally {
+      if (!isFetched) for (const one of [path, memoryPath(path)]) rmSync(one, { force: true })
+    }
   }
 
   /** Notes the loss of the files of a machine that no host could pack, unless it has never run. */

@@ -1,29 +1,38 @@
 /**
- * Moves this host's copies of shared folders to the trash, and finds the machines that start without their files. A copy stays while a
- * machine that may run here names it. It outlives its slice only if one of these machines has `keep:`.
+ * Moves this host's copies of shared folders and its bind stores to the trash, and finds the machines that start without their
+ * files. A copy stays while a machine that may run here names it. It outlives its slice only if it belongs to a lab, or if
+ * one of these machines has `keep:`.
  */
-import { randomBytes } from 'node:crypto'
 import { existsSync, lstatSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import * as z from 'zod'
-import { errorData } from '#core/base/errors.ts'
+import { errorData, ignoring } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
-import { unsyncedFolders } from '#core/run/shared-folders.ts'
+import { isLabFolder, unsyncedFolders } from '#core/run/shared-folders.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { sharedLossNotice } from '#core/status/reasons.ts'
 import type { TrashOrigin } from '#core/files/trash.ts'
 import { runInFolder } from '#process/folder-jail.ts'
-import { sharedName, sharedNamePattern, unwrittenFraction } from '#slice/shared-name.ts'
+import {
+  bindStoreName,
+  bindStorePrefix,
+  retiredName,
+  sharedName,
+  sharedNamePattern,
+  unwrittenFraction
+} from '#slice/shared-name.ts'
+import { keptBindsOf } from '#core/files/kept-binds.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import { LastRuns, storedViolins } from './last-runs.ts'
 import { hostIdText, type KeptStore } from './kept-store.ts'
 import { originOf, removeContent, type Trash } from './trash.ts'
+import { removeStaging } from './kept-formats.ts'
 
 /** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
 const findWrite = `/busybox find "$1" -exec /busybox stat -c %y {} + 2>&1 |
@@ -77,7 +86,10 @@ export class SharedFiles {
 
   constructor(parts: SharedFilesParts) {
     this.#parts = parts
-    for (const violin of storedViolins(parts.keptFolder)) this.#pruned.set(violin, null)
+    for (const violin of storedViolins(parts.keptFolder)) {
+      this.#pruned.set(violin, null)
+      this.#removals.runFor(violin, () => this.#removeInterrupted(violin)).catch(() => undefined)
+    }
     parts.records.onChange((changed) => {
       for (const record of changed) if (record.kind === 'runs') this.#noteOtherRuns(record.body.violin)
     })
@@ -85,23 +97,26 @@ export class SharedFiles {
 
   /** Prunes the VIOLINs whose record or slice has changed. All running slices must be adopted. */
   pruneChanged(): void {
-    const { slices, notes, log } = this.#parts
+    const { slices, notes } = this.#parts
     for (const violin of new Set([...this.#pruned.keys(), ...notes.violins()])) {
       const last = this.#pruned.get(violin)
       if (last?.hasSlice === (slices.get(violin) !== null) && last.spec === this.#specOf(violin)) continue
-      this.prune(violin).catch((error: unknown) =>
-        log.warn('shared folders not pruned', { violin, reason: errorData(error).message })
-      )
+      this.#pruneInBackground(violin)
     }
+  }
+
+  #pruneInBackground(violin: ViolinId): void {
+    this.prune(violin).catch((error: unknown) =>
+      this.#parts.log.warn('shared folders not pruned', { violin, reason: errorData(error).message })
+    )
   }
 
   /** Removes the copies that are no longer needed. They lose their names at once, so no machine starts with a part of one. */
   async prune(violin: ViolinId, keepsNone: boolean = false): Promise<void> {
     const { records, slices, notes, keptFolder } = this.#parts
     const view = records.view.violins.get(violin)
-    const former = (this.#pruned.get(violin)?.spec?.entities ?? []).flatMap(({ shared = [] }) => shared)
     const paths = [
-      ...former.map((one) => ({ name: sharedName(one), path: one.path })),
+      ...(this.#pruned.get(violin)?.spec?.entities ?? []).flatMap(copiesOf),
       ...[...notes.of(violin).values()].flatMap(({ copies }) => copies)
     ]
     const state = { spec: this.#specOf(violin), hasSlice: slices.get(violin) !== null }
@@ -111,12 +126,52 @@ export class SharedFiles {
     const isNeeded = this.#neededCopies(violin, state)
     for (const [entry, name = '', suffix] of entries)
       if (suffix === undefined ? keepsNone || !isNeeded(name) : suffix === '.new' && !state.hasSlice)
-        renameSync(join(folder, entry), join(folder, `${name}.old-${randomBytes(4).toString('hex')}`))
+        renameSync(join(folder, entry), join(folder, retiredName(name)))
     if (state.spec !== undefined || entries.length === 0)
       for (const entity of notes.of(violin).keys())
         if (!mayShare(findByName(state.spec?.entities ?? [], entity))) notes.set(violin, entity, null)
     const renamed = this.#entriesOf(violin)
     await this.#removals.runFor(violin, () => this.#removeOld(originOf(violin, view), paths, renamed))
+  }
+
+  /** Gives up a copy, if it exists. The next {@link prune} moves it to the trash. */
+  retire(violin: ViolinId, name: string): void {
+    const path = join(keptFilesFolder(this.#parts.keptFolder, violin), name)
+    ignoring(['ENOENT'], () => renameSync(path, retiredName(path)))
+  }
+
+  /**
+   * Gives up the unused bind stores of machines that have run on another host since. Returns whether there were any.
+   * Only an exempt machine may be added to the slice meanwhile.
+   */
+  async retireOutdated(violin: ViolinId, isExempt: (entity: string) => boolean): Promise<boolean> {
+    const { self, notes, slices } = this.#parts
+    const present = new Set(
+      this.#entriesOf(violin).flatMap(([entry]) => (entry.startsWith(bindStorePrefix) ? entry : []))
+    )
+    if (present.size === 0) return false
+    this.#noteOtherRuns(violin)
+    let hasRetired = false
+    for (const entity of this.#specOf(violin)?.entities ?? []) {
+      const store = bindStoreName(entity)
+      const isOutdated = (): boolean =>
+        (notes.of(violin).get(entity.name)?.host ?? self) !== self && !isExempt(entity.name)
+      if (store === null || !present.has(store) || !isOutdated()) continue
+      const status = await slices.get(violin)?.call('status', {})
+      if (findByName(status?.entities ?? [], entity.name) !== undefined || !isOutdated()) continue
+      this.retire(violin, store)
+      hasRetired = true
+    }
+    return hasRetired
+  }
+
+  /** Handles that a machine has stopped here, as after a move. Never rejects. */
+  async stopped(violin: ViolinId, isExempt: (entity: string) => boolean): Promise<void> {
+    try {
+      if (await this.retireOutdated(violin, isExempt)) await this.prune(violin)
+    } catch {
+      // The slice has ended. The start of the next one repeats this.
+    }
   }
 
   /** Resolves when the running removals of a VIOLIN have ended. */
@@ -149,24 +204,26 @@ export class SharedFiles {
   }
 
   /** Handles a new run of a machine. Returns the files that it lacks, as the end of "it started"; empty: none. */
-  started(violin: ViolinId, machine: SpecEntity, claim: number): string {
+  started(violin: ViolinId, machine: SpecEntity, claim: number, hasMoved: boolean): string {
     const { self, notes, nameOf } = this.#parts
-    const copies = unsyncedFolders(machine).map((one) => ({
-      name: sharedName(one),
-      path: one.path,
-      isLost: false
-    }))
+    const copies = copiesOf(machine).map((one) => ({ ...one, isLost: false }))
     if (copies.length === 0) return ''
     const last = notes.of(violin).get(machine.name)
     notes.set(violin, machine.name, { host: self, claim: Math.max(claim, last?.claim ?? 0), copies })
+    // The slice has retired the bind store that a rollback replaces.
+    if (machine.rollback !== undefined) this.#pruneInBackground(violin)
     // This host may have missed the runs of a former generation.
     const isOutdated = generationOf(last?.claim ?? 0) < machine.generation
     const host = (isOutdated ? machine.keptOn : undefined) ?? last?.host ?? self
-    const paths = copies
+    const paths = unsyncedFolders(machine)
       .map(({ path }) => path)
       .filter((path) => host !== self || last?.copies.some((one) => one.isLost && one.path === path))
     const where = host === self ? 'before that folder began again' : `on ${nameOf(host)}`
-    return paths.length === 0 ? '' : `${sharedLossNotice} ${paths.join(', ')} ${where}`
+    const refilled = hasMoved || (last?.host ?? self) === self ? [] : labPathsOf(machine)
+    return [
+      ...(paths.length === 0 ? [] : [`${sharedLossNotice} ${paths.join(', ')} ${where}`]),
+      ...(refilled.length === 0 ? [] : [`with ${refilled.join(', ')} refilled from the lab's folder`])
+    ].join(', and ')
   }
 
   /** Handles a new claim of a machine that keeps running here. */
@@ -195,12 +252,23 @@ export class SharedFiles {
     if (spec !== null && store.all().some((id) => id.violin === violin && id.since > version))
       return () => true
     if (spec === undefined) return () => hasSlice
-    const users = (spec?.entities ?? []).filter(
-      (one) => (one.hosts.includes(self) || one.keptOn === self) && (hasSlice || keeps(one))
-    )
+    const users = (spec?.entities ?? []).filter((one) => one.hosts.includes(self) || one.keptOn === self)
     // Only the file sets, which this host lacks, say which folders these machines name.
     if (users.some(({ fileSets }) => fileSets !== undefined)) return () => true
-    return (name) => users.some(({ shared = [] }) => shared.some((one) => sharedName(one) === name))
+    const needed = new Set(users.map(bindStoreName))
+    for (const user of users)
+      for (const folder of user.shared ?? [])
+        if (hasSlice || keeps(user) || isLabFolder(folder)) needed.add(sharedName(folder))
+    return (name) => needed.has(name)
+  }
+
+  /** Removes the parts of folders that an earlier daemon was fetching. */
+  async #removeInterrupted(violin: ViolinId): Promise<void> {
+    const { keptFolder } = this.#parts
+    for (const entry of readdirSync(join(keptFolder, violin))) {
+      const [, name] = sharedNamePattern.exec(entry) ?? []
+      if (name !== undefined) await removeStaging({ folder: keptFilesFolder(keptFolder, violin), name })
+    }
   }
 
   async #removeOld(
@@ -257,5 +325,22 @@ function keeps({ keptSince }: SpecEntity): boolean {
 }
 
 function mayShare(entity: SpecEntity | undefined): boolean {
-  return (entity?.shared ?? entity?.fileSets) !== undefined
+  if (entity === undefined) return false
+  return (entity.shared ?? entity.fileSets) !== undefined || bindStoreName(entity) !== null
+}
+
+/** Returns the copies of a machine, with the paths by which the trash lists them. */
+function copiesOf(entity: SpecEntity): { readonly name: string; readonly path: string }[] {
+  const copies = (entity.shared ?? []).map((one) => ({ name: sharedName(one), path: one.path }))
+  const name = bindStoreName(entity)
+  if (name === null) return copies
+  const [first, ...more] = keptBindsOf(entity)
+  return [
+    ...copies,
+    { name, path: `${entity.name}:${first?.path}${more.length === 0 ? '' : ` (+${more.length})`}` }
+  ]
+}
+
+function labPathsOf(entity: SpecEntity): string[] {
+  return [...keptBindsOf(entity), ...(entity.shared ?? []).filter(isLabFolder)].map(({ path }) => path)
 }

@@ -1,5 +1,5 @@
 /** Sends and answers the requests for the trash of a host. Its operator can use all items, and another member those of its VIOLINs. */
-import { createReadStream } from 'node:fs'
+import { createReadStream, lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
@@ -10,6 +10,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { outputOf } from '#process/jailed-tar.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
+import { packDisk } from '#process/ext4.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { CheckpointStore } from './checkpoints/store.ts'
@@ -146,6 +147,8 @@ export class TrashRequests {
     using entry = this.#parts.trash.open(item)
     if (item.kind === 'edits')
       yield* createReadStream(join(entry.folder, entry.name)) as AsyncIterable<Buffer>
+    else if (item.kind === 'shared' && lstatSync(join(entry.folder, entry.name)).isFile())
+      yield* packDisk(entry.folder, entry.name)
     else if (item.kind === 'shared')
       yield* outputOf(entry.folder, ['tar', '-c', '-f', '-', '-C', entry.name, '.'])
     else throw wrongKindError(item)

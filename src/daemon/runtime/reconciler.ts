@@ -327,6 +327,11 @@ export class Reconciler {
       this.startFailures.forget(violin)
       this.#handleRunning(violin, entity)
     }
+    if (entity.state === 'stopped' && entity.reason === '')
+      void this.#parts.sharedFiles.stopped(
+        violin,
+        (name) => name !== entity.name || this.#parts.claims.entities(violin).has(name)
+      )
     // Fetch the other host's records, because it may have given up that claim meanwhile.
     if (supersededBy !== null)
       void this.#parts.records.sync.runInBackground(supersededBy).then(() => this.reconcile())
@@ -479,6 +484,9 @@ export class Reconciler {
       this.violins.changed(violin)
       return
     }
+    await this.#parts.sharedFiles.retireOutdated(violin, (name) =>
+      this.#parts.movedFiles.isArriving(violin, name)
+    )
     await this.#parts.sharedFiles.prune(violin)
     const slice = await this.#ensureSlice(violin, part)
     this.#publisher.signClaims(violin, part.entities)

@@ -27,7 +27,7 @@ import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { usrViewArguments } from './views.ts'
 
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
-const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
+const hostPrograms = ['bwrap', 'criu', 'mke2fs', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
 export const nodeFlags: readonly string[] = [
   '--max-semi-space-size=1',

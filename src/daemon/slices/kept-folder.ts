@@ -7,6 +7,7 @@
  *       ids                     the subordinate ids of these files, if the daemon is not root
  *       files/ENTITY.SINCE      for the slice: a folder (`netns`) or a disk (`uml`, `qemu`)
  *       files/_shared-DIGEST    for the slice: a folder of `shared:` (files/shared-files.ts)
+ *       files/_binds-DIGEST     for the slice: a machine's bind store (slice/machines/binds/store.ts)
  */
 import {
   chownSync,

@@ -25,6 +25,7 @@ import type { EntityEntry, MachineRun } from '../entity-state.ts'
 import type { Layer } from '../machines/contract.ts'
 import type { Hold } from '../machines/hold.ts'
 import { encodeHeader } from './archive.ts'
+import { copyToRootScript } from '../machines/binds/script.ts'
 
 /** So much of the last round can wait in memory, so that a slow network does not prolong a freeze. */
 const maxBufferedBytes = 32 * 2 ** 20
@@ -139,7 +140,11 @@ export class OutgoingCopies {
     }
     const pack = async (): Promise<void> => {
       let thaw: (() => void) | undefined
-      const freeze = async (): Promise<void> => void (thaw = await this.#freeze(copy))
+      const freeze = async (): Promise<void> => {
+        thaw = await this.#freeze(copy)
+        if (run.hasBindStore === true && request.hasBindStore !== true)
+          await layer.run?.(copyToRootScript(run.spec))
+      }
       for await (const chunk of copyTree(sender, { freeze })) {
         timer.refresh()
         const hasRoom =

@@ -43,6 +43,8 @@ export interface MachineSetup {
   readonly movedMemory: string | null
   /** The folder (`netns`) or disk (`uml`, `qemu`) for its changed files; absent: they are in memory. */
   readonly kept?: string | undefined
+  /** The folder (`netns`) or disk for its writable binds; absent: they are in memory. A machine with `kept` has none. */
+  readonly bindStore?: string | undefined
   /** The host's limit for the files of one machine on its disk; absent: the default. */
   readonly keptMiB?: number
   /**
@@ -96,6 +98,8 @@ export interface Layer {
   send(roomMiB?: number): TreeSender | Promise<TreeSender>
   /** Stops everything that writes to it. Needs a `thaw` even if it fails. */
   freeze(): Promise<void>
+  /** Runs a script (`sh -e`, with busybox), also during a freeze. Absent: it is the overlay of a disk image. */
+  run?(script: string): Promise<void>
   thaw(): void | Promise<void>
 }
 

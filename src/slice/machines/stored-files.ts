@@ -9,6 +9,7 @@ import type { MachineSetup } from './contract.ts'
 const mounts = '/dev/violin'
 /** The contents, named by their hashes. */
 export const contentsMount: string = `${mounts}/contents`
+export const bindStoreMount: string = `${mounts}/binds`
 /** Paths in one command. Each command takes 10 ms in a virtual machine. */
 const pathsPerCommand = 200
 
@@ -25,9 +26,12 @@ export interface HostFolder {
   readonly isWritable: boolean
 }
 
-export function hostFolders({ entity, contents, shared = [] }: MachineSetup): HostFolder[] {
+export function hostFolders({ entity, contents, shared = [], bindStore }: MachineSetup): HostFolder[] {
   const own = contents !== undefined && hasStoredFiles(entity) ? [contents] : []
+  // A virtual machine has its bind store as a disk.
+  const binds = bindStore !== undefined && entity.driver === 'netns' ? [bindStore] : []
   return [
+    ...binds.map((source) => ({ source, target: bindStoreMount, isWritable: true })),
     ...own.map((source) => ({ source, target: contentsMount, isWritable: false })),
     ...shared.map((source, index) => ({ source, target: `${mounts}/${index}`, isWritable: true }))
   ]
@@ -41,25 +45,24 @@ function hasStoredFiles({ files }: Pick<SpecEntity, 'files'>): boolean {
  * Returns the script (`sh -e`, with busybox) that runs after the other files are written; empty: there is nothing to do. With
  * `keep:`, kept-setup.ts has installed the files.
  */
-export function storedFilesScript(entity: SpecEntity, written: SpecEntity['files'] = entity.files): string {
+export function storedFilesScript(
+  entity: SpecEntity,
+  written: SpecEntity['files'],
+  bindCommands: readonly string[] = []
+): string {
   const { shared = [] } = entity
-  if (!hasStoredFiles(entity) && shared.length === 0) return ''
+  if (!hasStoredFiles(entity) && shared.length + bindCommands.length === 0) return ''
   const files =
     entity.keptSince === undefined
       ? written.filter((file) => file.stored !== undefined && isInstalled(file))
       : []
-  const paths = files.map(({ path }) => path)
   const lines = [
     'umask 022',
-    ...commands('mkdir -p', [...new Set([...paths.map(dirname), ...shared.map(({ path }) => path)])]),
-    // `cp` would write to the target of a link.
-    ...commands('rm -f', paths),
-    ...files.map(({ path, stored }) => `cp ${contentsMount}/${stored?.hash} ${quote(path)}`),
-    ...[...Map.groupBy(files, ({ mode }) => mode)].flatMap(([mode, group]) =>
-      commands(
-        `chmod ${mode.toString(8)}`,
-        group.map(({ path }) => path)
-      )
+    ...copyCommands(files),
+    ...bindCommands,
+    ...commands(
+      'mkdir -p',
+      shared.map(({ path }) => path)
     ),
     ...shared.map(({ path }, index) => `mount -o move ${mounts}/${index} ${quote(path)}`),
     ...correctionCommands(entity.files, 'all', contentsMount),
@@ -68,6 +71,23 @@ export function storedFilesScript(entity: SpecEntity, written: SpecEntity['files
     ...(files.length > 0 ? [untilNextSecond] : [])
   ]
   return `${lines.join('\n')}\n`
+}
+
+/** Returns the commands that copy stored files to their paths. */
+export function copyCommands(files: SpecEntity['files']): string[] {
+  const paths = files.map(({ path }) => path)
+  return [
+    ...commands('mkdir -p', [...new Set(paths.map(dirname))]),
+    // `cp` would write to the target of a link.
+    ...commands('rm -f', paths),
+    ...files.map(({ path, stored }) => `cp ${contentsMount}/${stored?.hash} ${quote(path)}`),
+    ...[...Map.groupBy(files, ({ mode }) => mode)].flatMap(([mode, group]) =>
+      commands(
+        `chmod ${mode.toString(8)}`,
+        group.map(({ path }) => path)
+      )
+    )
+  ]
 }
 
 function commands(command: string, paths: readonly string[]): string[] {

@@ -43,6 +43,14 @@ export class JailLayer implements Layer {
     if (input.length > 0) await runInside(this.#jail, [`${tools}/sh`, '-e'], options)
   }
 
+  async run(script: string): Promise<void> {
+    const { tools } = this.#jail
+    await runInside(this.#jail, [`${tools}/sh`, '-ec', script], {
+      env: { PATH: tools },
+      timeoutMs: stepTimeoutMs
+    })
+  }
+
   send(): TreeSender {
     return senderOf(this.#start([], ['send', '/', ...skipped]))
   }

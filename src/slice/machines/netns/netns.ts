@@ -43,9 +43,10 @@ import { changeScript, environmentOf, networkScript, runScriptOf } from '../gues
 import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
-import { hostFolders, storedFilesScript } from '../stored-files.ts'
+import { hostFolders } from '../stored-files.ts'
 import { commandCheck, programScript, programStopMs } from '../program-script.ts'
 import { installScripts } from '../unpack-scripts.ts'
+import { filesAndBindsScript } from '../binds/script.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
@@ -296,7 +297,7 @@ class NetnsMachine implements Machine {
     const { files } = copy ?? entity
     const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents)
     for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
-    const input = Buffer.from(own.script + storedFilesScript(entity, files))
+    const input = Buffer.from(own.script + filesAndBindsScript(this.#setup))
     if (input.length > 0)
       await runInside(jail, [`${jail.tools}/sh`, '-e'], {
         env: { PATH: jail.tools },

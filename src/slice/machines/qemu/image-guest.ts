@@ -39,7 +39,8 @@ const foldersExport = '/export/folders'
 
 /** Writes the initrd of a machine. Throws ViolinError. */
 export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> {
-  const { folder, images, movedFiles, kept } = setup
+  const { folder, images, movedFiles } = setup
+  const disk = setup.kept ?? setup.bindStore
   const system = join(images, 'tiny', tinyNames.current)
   check(setup, system)
   const [program, folders] = [imageProgram(setup), hostFolders(setup)]
@@ -60,13 +61,13 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
   ]
   await writeInitrd(images, Buffer.concat(archives), join(folder, 'initrd.img'))
   const readOnly = (source: string, target: string): HostFolder => ({ source, target, isWritable: false })
-  const haltMs = haltTimeoutMs + stopMsOf(setup.entity, program) + (kept === undefined ? 0 : diskSyncMs)
+  const haltMs = haltTimeoutMs + stopMsOf(setup.entity, program) + (disk === undefined ? 0 : diskSyncMs)
   return {
     mounts: [
       readOnly(join(system, pcFiles.kernel), '/kernel'),
       readOnly(join(folder, 'initrd.img'), '/initrd'),
       ...folders.map((one) => ({ ...one, target: foldersExport + one.target })),
-      ...(kept === undefined ? [] : [{ source: kept, target: '/kept', isWritable: true }])
+      ...(disk === undefined ? [] : [{ source: disk, target: '/kept', isWritable: true }])
     ],
     // QEMU changes the modes of files through /proc/self/fd.
     jailOptions: folders.some(({ isWritable }) => isWritable)
@@ -89,8 +90,8 @@ function check({ entity }: MachineSetup, system: string): void {
     )
 }
 
-function hardware({ entity, kept }: MachineSetup, hasFolders: boolean): string[] {
-  const hasDisk = kept !== undefined
+function hardware({ entity, kept, bindStore }: MachineSetup, hasFolders: boolean): string[] {
+  const hasDisk = (kept ?? bindStore) !== undefined
   const image = {
     'node-name': 'image',
     driver: 'nbd',

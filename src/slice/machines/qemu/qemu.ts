@@ -55,6 +55,7 @@ import {
   readMemory,
   type SavedMachine,
   verifySaved,
+  writeBindStore,
   writeDescription,
   writeMemory,
   writeOverlay
@@ -127,6 +128,7 @@ class QemuMachine implements Machine {
     return {
       send: (roomMiB) => layer.send(roomMiB),
       freeze: () => this.#requests.run(() => layer.freeze()),
+      run: (script) => this.#requests.run(async () => layer.run?.(script)),
       thaw: () => this.#requests.run(async () => layer.thaw())
     }
   }
@@ -418,6 +420,7 @@ class QemuMachine implements Machine {
       memory,
       ramMiB: this.#ramMiB,
       overlay,
+      ...(setup.bindStore !== undefined && { binds: await writeBindStore(folder, setup.bindStore, signal) }),
       names,
       reports: this.#lifecycle.reports,
       guest: guest.saved()

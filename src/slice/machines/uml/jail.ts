@@ -1,7 +1,7 @@
 /**
  * Runs one User-Mode Linux process in a jail. UML is no security boundary: a program in a guest may take over the process
  * of its kernel. The jail contains only linux.uml, the C library, the initrd, the image and the sockets of its
- * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` can also write its disk,
+ * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` or binds can also write its disk,
  * and one with `shared:` these folders.
  */
 import { dirname } from 'node:path'
@@ -58,7 +58,8 @@ export function startJail(options: KernelOptions): KernelProcess {
 }
 
 function jailArguments(options: KernelOptions): string[] {
-  const { kernel, initrd, image, sockets, disk, folders = [], memoryMiB } = options
+  const { kernel, initrd, image, sockets, folders = [], memoryMiB } = options
+  const disk = options.disk ?? options.bindStore
   const bind = (source: string, target: string): string[] => ['--ro-bind', source, target]
   return [
     ['--unshare-all', '--cap-drop', 'ALL', '--die-with-parent', '--new-session', '--hostname', 'uml'],
@@ -68,7 +69,7 @@ function jailArguments(options: KernelOptions): string[] {
     [...bind(initrd, initrdInside), ...bind(sockets, socketsInside)],
     // The image with its manifest, and the kernel's modules. The guest's script src/guest/root mounts them by hostfs.
     image === null ? [] : bind(dirname(image), '/image'),
-    mountsRoot(options) ? bind(kernel.modules, '/modules') : [],
+    mountsRoot(options) || disk !== undefined ? bind(kernel.modules, '/modules') : [],
     disk === undefined ? [] : ['--bind', disk, diskInside],
     folders.flatMap((one) => [one.isWritable ? '--bind' : '--ro-bind', one.source, one.target]),
     ['--dev-bind', '/dev/null', '/dev/null', '--dev-bind', '/dev/urandom', '/dev/urandom'],

@@ -14,6 +14,8 @@ export interface KernelOptions {
   readonly sockets: string
   /** The disk for changed files; absent: they are in memory. */
   readonly disk?: string | undefined
+  /** The disk for its binds, instead of `disk`. */
+  readonly bindStore?: string | undefined
   readonly folders?: readonly HostFolder[]
   readonly memoryMiB: number
 }

@@ -155,8 +155,8 @@ class UmlMachine implements Machine {
     const initrd = join(folder, 'initrd.img')
     const program = imageProgram(this.#setup)
     this.#haltTimeoutMs += stopMsOf(entity, program)
-    const { movedFiles, kept } = this.#setup
-    if (kept !== undefined) this.#haltTimeoutMs += diskSyncMs
+    const { movedFiles, kept, bindStore } = this.#setup
+    if ((kept ?? bindStore) !== undefined) this.#haltTimeoutMs += diskSyncMs
     const moved = movedFiles === null ? null : await readFile(movedFiles)
     const plugScript = nicDevices.slice(ownInterrupts, entity.nics.length).map(plugCommands).join('')
     await writeInitrd(
@@ -223,6 +223,7 @@ class UmlMachine implements Machine {
       image,
       sockets,
       disk: this.#setup.kept,
+      bindStore: this.#setup.bindStore,
       folders: hostFolders(this.#setup),
       memoryMiB,
       onMemoryKill

@@ -18,7 +18,7 @@ import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
 import { environmentOf, networkScript, runScriptOf } from '../guest-setup.ts'
 import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
-import { type HostFolder, storedFilesScript } from '../stored-files.ts'
+import type { HostFolder } from '../stored-files.ts'
 import { commandCheck, programScript, programStopMs } from '../program-script.ts'
 import { installScripts } from '../unpack-scripts.ts'
 import { installScript } from '../install-script.ts'
@@ -26,6 +26,7 @@ import type { IncomingCopy } from '../contract.ts'
 import { receiveScript } from './layer.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 import { startupWait } from './startup-wait.ts'
+import { filesAndBindsScript } from '../binds/script.ts'
 
 /** The inputs of the archive. */
 export interface ArchiveInput {
@@ -39,6 +40,7 @@ export interface ArchiveInput {
   readonly moved: Uint8Array | null
   /** As in `MachineSetup`. */
   readonly contents?: string
+  readonly bindStore?: string | undefined
   readonly isCopy?: boolean
   readonly folders?: readonly HostFolder[]
   /** The script that mounts these folders; absent: that for User-Mode Linux. */
@@ -85,11 +87,9 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   ]
   const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents)
   const { folders = [] } = input
-  if (folders.length > 0)
-    scripts.push(
-      text('violin/mount', input.mountScript ?? mountScript(folders)),
-      text('violin/stored', storedFilesScript(entity, copy?.files))
-    )
+  if (folders.length > 0) scripts.push(text('violin/mount', input.mountScript ?? mountScript(folders)))
+  if (folders.length > 0 || input.bindStore !== undefined)
+    scripts.push(text('violin/stored', filesAndBindsScript(input)))
   const loaded = (kept ?? copy ?? entity).files.filter(({ stored }) => stored === undefined)
   if (copy !== undefined)
     return newcArchive([...scripts, ...copyEntries(entity, copy, [...texts, ...loaded.map(imageEntry)])])

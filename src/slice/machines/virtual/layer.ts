@@ -29,6 +29,7 @@ function skipped({ hash }: Image): string {
 export function guestLayer(image: Image, sessions: Sessions, run: (script: string) => Promise<void>): Layer {
   return {
     send: () => startSender(image, sessions),
+    run,
     async freeze() {
       // A program that starts later would not be frozen.
       await sessions.allStarted()

@@ -3,17 +3,20 @@
  *
  *     memory     QEMU's state of the memory and the devices, compressed with zstd
  *     overlay    the overlay of a disk image, unless the machine keeps it
+ *     binds      a copy of its bind store, if it has one
  *     machine    a line of JSON with all else, and a line with its SHA-256; written last
  */
 import { createHash } from 'node:crypto'
 import { constants, createReadStream, createWriteStream } from 'node:fs'
 import { open, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import type { Readable } from 'node:stream'
+import { basename, dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createZstdCompress, createZstdDecompress, constants as zlib } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
 import type { SliceSpec } from '#slice/contract.ts'
+import { senderOf, startInFolder } from '#process/copy/program.ts'
+import { atRest, copyTree } from '#process/copy/rounds.ts'
 import type { Reports } from '../../virtual/lifecycle.ts'
 import type { SavedSessions } from '../../virtual/sessions.ts'
 import type { QemuNic } from '../nics.ts'
@@ -24,12 +27,18 @@ import {
   type PlatformSetup,
   presentPlatform
 } from './platform.ts'
+import { savedStoreName } from '../../binds/store.ts'
 
 /** Increases with each change of this folder, and of the devices that QEMU gets. */
 const format = 2
 /** In format 1, vNICs have no speed, and disk images lack VIOLIN's agent. */
 const readableFormats: readonly number[] = [1, format]
-export const savedNames = { memory: 'memory', overlay: 'overlay', machine: 'machine' } as const
+export const savedNames: Readonly<Record<'memory' | 'overlay' | 'binds' | 'machine', string>> = {
+  memory: 'memory',
+  overlay: 'overlay',
+  binds: savedStoreName,
+  machine: 'machine'
+}
 const maxDescriptionBytes = 16 * 2 ** 20
 /** The state of devices, with the memory of the display and the firmware. */
 const maxDeviceStateMiB = 64
@@ -48,6 +57,7 @@ export interface SavedMachine {
   /** With the memory for large queues. Absent in format 1, which has only `memory:`. */
   readonly ramMiB?: number
   readonly overlay: Digest | null
+  readonly binds?: Digest
   /** vNICs that were added later may have any slot. */
   readonly nics: Readonly<Record<string, QemuNic>>
   readonly names: SliceSpec['names']
@@ -87,6 +97,11 @@ export function writeOverlay(folder: string, overlay: string, signal: AbortSigna
   return writeHashed(join(folder, savedNames.overlay), source, signal)
 }
 
+export function writeBindStore(folder: string, disk: string, signal: AbortSignal): Promise<Digest> {
+  const sender = senderOf(startInFolder(dirname(disk), ['send', basename(disk)]))
+  return writeHashed(join(folder, savedNames.binds), Readable.from(copyTree(sender, atRest)), signal)
+}
+
 export async function writeDescription(folder: string, machine: SavedMachine): Promise<void> {
   const line = JSON.stringify({ format, ...machine })
   await writeFile(join(folder, savedNames.machine), `${line}\n${hashOf(line)}\n`, { mode: 0o600 })
@@ -111,8 +126,8 @@ export async function checkSaved(folder: string, setup: PlatformSetup): Promise<
 export async function verifySaved(folder: string, setup: PlatformSetup): Promise<SavedMachine> {
   const saved = await checkSaved(folder, setup)
   assertSameHardware(setup, saved.platform)
-  for (const file of ['memory', 'overlay'] as const) {
-    const digest = saved[file]
+  for (const file of ['memory', 'overlay', 'binds'] as const) {
+    const digest = saved[file] ?? null
     if (digest !== null && !(await matches(join(folder, savedNames[file]), digest).catch(() => false)))
       throw damaged(file, setup.entity.name)
   }
