@@ -1,7 +1,7 @@
 /** On nearly full disks, commands announce what the trash cannot keep, and all else can be restored. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { statfsSync, writeFileSync } from 'node:fs'
+import { mkdirSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Lab } from '#lab/lab.ts'
@@ -20,10 +20,12 @@ await lab.foundMesh()
 const [home, cwd] = [lab.host('p1'), disks.path('p1')]
 
 /** Leaves the reserve of 256 MiB, but not the headroom of the trash. */
-function shrinkDisks(): void {
+const nearlyFullMiB = 268
+
+function leaveFree(freeMiB: number): void {
   for (const { name } of lab.hosts) {
     const { blocks, bavail, bsize } = statfsSync(disks.path(name))
-    const size = (blocks - bavail) * bsize + 268 * 2 ** 20
+    const size = (blocks - bavail) * bsize + freeMiB * 2 ** 20
     execFileSync('mount', ['-o', `remount,size=${size}`, disks.path(name)])
   }
 }
@@ -43,15 +45,26 @@ function topology(...machines: readonly string[]): string {
 const runPrintedCommand = (output: string): Promise<string> =>
   run(/trash restore \w+/.exec(output)?.[0] ?? assert.fail(output))
 
+test('`down` announces a bound folder that the trash cannot keep', async () => {
+  mkdirSync(join(cwd, 'lab/app'), { recursive: true })
+  const nodes = '{ n: { kind: linux, binds: ["app:/var/lib/app"] } }'
+  writeFileSync(join(cwd, 'lab/lab.clab.yml'), `name: lab\ntopology: { nodes: ${nodes} }\n`)
+  await run('apply lab --driver netns --pull never')
+  await inside(home, 'lab/n', 'sh', '-ec', 'cd /var/lib/app; mkdir .git; fallocate -l 70000000 .git/large')
+  leaveFree(nearlyFullMiB)
+  assert.match(await run('down lab --yes'), /n:\/var\/lib\/app of lab will be deleted for good/)
+  leaveFree(1_000)
+})
+
 test('large files are announced as deleted by the plan and by commands, which scripts can still run', async () => {
   await apply(home, topology('a', 'b', 'c', 'vm'))
   for (const name of ['a', 'b', 'c'])
     await inside(home, `net/${name}`, 'fallocate', '-l', '70000000', '/root/large')
   assert.match(await run('plan -', topology('b', 'c', 'vm')), /its kept files go to the trash/)
-  shrinkDisks()
+  leaveFree(nearlyFullMiB)
   assert.match(await run('plan -', topology('b', 'c', 'vm')), /its kept files are deleted/)
   for (const [name, line] of Object.entries({ a: 'apply -', b: 'reset net/b', c: 'down net --yes' })) {
-    shrinkDisks()
+    leaveFree(nearlyFullMiB)
     const output = await run(line, topology('b', 'c', 'vm'))
     const files = `the kept files of net/${name}`
     assert.match(
@@ -66,7 +79,7 @@ test('large files are announced as deleted by the plan and by commands, which sc
 test('small files stay, and undoing a rename prints the command that restores them', async () => {
   await apply(home, topology('db'))
   await inside(home, 'net/db', 'touch', '/root/work')
-  shrinkDisks()
+  leaveFree(nearlyFullMiB)
   assert.doesNotMatch(await run('apply -', topology('bd')), /deleted|restore/)
   writeFileSync(join(cwd, 'net.violin.yaml'), topology('db'))
   await runPrintedCommand(await run('up net.violin.yaml'))

@@ -330,7 +330,7 @@ function mayShare(entity: SpecEntity | undefined): boolean {
 }
 
 /** Returns the copies of a machine, with the paths by which the trash lists them. */
-function copiesOf(entity: SpecEntity): { readonly name: string; readonly path: string }[] {
+export function copiesOf(entity: SpecEntity): { readonly name: string; readonly path: string }[] {
   const copies = (entity.shared ?? []).map((one) => ({ name: sharedName(one), path: one.path }))
   const name = bindStoreName(entity)
   if (name === null) return copies

@@ -9,10 +9,10 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import { keptName, type Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
-import { sharedName } from '#slice/shared-name.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
+import { copiesOf } from './shared-files.ts'
 import type { Trash } from './trash.ts'
 
 const askTimeoutMs = 5_000
@@ -117,9 +117,10 @@ export function givenUpBy(next: Spec): (files: StoredFiles) => boolean {
 
 function storedFilesOf({ entities, checkpoints = [] }: Spec): StoredFiles[] {
   const files: StoredFiles[] = checkpoints.map(({ name, id }) => ({ kind: 'checkpoint', name, entry: id }))
-  for (const { name, keptSince, shared = [] } of entities) {
+  for (const entity of entities) {
+    const { name, keptSince } = entity
     if (keptSince !== undefined) files.push({ kind: 'kept', name, entry: keptName(name, keptSince) })
-    for (const folder of shared) files.push({ kind: 'shared', name: folder.path, entry: sharedName(folder) })
+    for (const copy of copiesOf(entity)) files.push({ kind: 'shared', name: copy.path, entry: copy.name })
   }
   return [...new Map(files.map((one) => [one.entry, one])).values()]
 }
