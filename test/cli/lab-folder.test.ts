@@ -26,6 +26,7 @@ import { Duplex, PassThrough } from 'node:stream'
 import { test, type TestContext } from 'node:test'
 import type { Service } from '#api/contract.ts'
 import { FolderSync } from '#client/lab-folder/folder-sync.ts'
+import { LocalFolder } from '#client/lab-folder/local-folder.ts'
 import {
   encodeSessionFrame,
   SessionDecoder,
@@ -182,6 +183,17 @@ test('an edited file keeps the owner and the mode that the machine gave it', asR
   await pass()
   const { uid, gid, mode } = statSync(join(theirs, 'key'))
   assert.deepEqual([textsOf(theirs), uid, gid, mode & 0o777], [{ key: 'user' }, 100, 101, 0o600])
+})
+
+test("an edit during a pass is kept aside, and the machine's file takes its place", (t) => {
+  const { lab, ours, rejected } = labOf(t, { log: 'first' })
+  const local = new LocalFolder(lab, 'shared')
+  const { entries } = local.read()
+  write(ours, { log: '', added: 'user' })
+  for (const path of ['/log', '/added'])
+    local.write(path, { data: Buffer.from('guest'), mode: 0o644, modified: 0 }, entries.get(path))
+  assert.deepEqual(textsOf(ours), { log: 'guest', added: 'guest' })
+  assert.deepEqual(rejected(), { log: '', added: 'user' })
 })
 
 test('a capture grows in place, and the files of machines leave no versions behind', async (t) => {

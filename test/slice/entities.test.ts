@@ -164,7 +164,7 @@ test('a session and a checkpoint wait for the pause of a measurement', async () 
     () => true,
     () => walk.promise
   )
-  entities.session({ entity: 'vm' } as Parameters<Entities['session']>[0])(new PassThrough())
+  entities.session({ violin: '', entity: 'vm', argv: [] })(new PassThrough())
   const paused = entities.hold.step('checkpoint', 'pause')
   await new Promise(setImmediate)
   assert.deepEqual(calls, ['pause'])

@@ -145,7 +145,10 @@ export class LocalFolder {
     return entry !== undefined && this.#writtenStamps.get(path) === entry.stamp
   }
 
-  /** Replaces the entry `old` of {@link read}. `isRejected`: it is an edit that the machine does not get. */
+  /**
+   * Replaces the entry `old` of {@link read}. `isRejected`: it is an edit that the machine does not get. So is every edit
+   * since that reading.
+   */
   write(
     path: string,
     content: GuestFile | 'folder' | 'none',
@@ -162,14 +165,14 @@ export class LocalFolder {
       const now = lstatSync(file, { throwIfNoEntry: false })
       const isFolder = now?.isDirectory() === true
       if (isFolder && content === 'folder') return
-      if (!isFolder) assertUnchanged(file, old)
-      const isKept = isRejected || this.#written.get(path) !== old?.version
+      const isKept = this.#written.get(path) !== old?.version
+      const isEdit = (info: Stats): boolean => isRejected || stampOf(info) !== old?.stamp
       const remove = (): void => {
         // Writing a large file takes long enough for an edit.
-        if (!isFolder) assertUnchanged(file, old)
+        const last = lstatSync(file, { throwIfNoEntry: false })
         if (isFolder) rmdirSync(file)
-        else if (now !== undefined && isKept) {
-          using aside = this.#open(dirname(this.#asideOf(path, now.size, isRejected)), true) as TreeFolder
+        else if (last !== undefined && (isKept || isEdit(last))) {
+          using aside = this.#open(dirname(this.#asideOf(path, last.size, isEdit(last))), true) as TreeFolder
           renameSync(file, aside.pathOf(basename(path)))
         } else if (typeof content === 'string') ignoring(['ENOENT'], () => unlinkSync(file))
       }
@@ -180,10 +183,11 @@ export class LocalFolder {
         this.#writtenStamps.delete(path)
         return
       }
-      const isAppended = now !== undefined && !isRejected && this.#append(path, content, now)
+      const isAppended = now !== undefined && !isEdit(now) && this.#append(path, content, now)
       if (!isAppended) place(folder, basename(path), content, remove)
       if (!isAppended || !isKept) this.#written.set(path, versionOf(content))
-      this.#writtenStamps.set(path, stampOf(lstatSync(file)))
+      const written = lstatSync(file, { throwIfNoEntry: false })
+      if (written?.size === content.data.length) this.#writtenStamps.set(path, stampOf(written))
     })
   }
 
@@ -277,11 +281,6 @@ export class LocalFolder {
 
 function stampOf({ ino, mode, size, mtimeMs, ctimeMs }: Stats): string {
   return [ino, mode, size, mtimeMs, ctimeMs].join(' ')
-}
-
-function assertUnchanged(file: Buffer, old: Entry | undefined): void {
-  const now = lstatSync(file, { throwIfNoEntry: false })
-  if ((now === undefined ? undefined : stampOf(now)) !== old?.stamp) throw new Error('it changed meanwhile')
 }
 
 function timeOf(modified: number): number {

@@ -95,7 +95,11 @@ export class Lifecycle {
       const remedy = `it stops once its hosts are reachable, and stays stopped until: violin start ${what}`
       throw new ViolinError('timeout', error.message, remedy)
     })
-    return this.start({ violin, entity, timeoutMs: Math.max(0, Math.ceil(deadline - performance.now())) })
+    return await this.start({
+      violin,
+      entity,
+      timeoutMs: Math.max(0, Math.ceil(deadline - performance.now()))
+    })
   }
 
   /** Saves first, because the machine leaves the shared folders of its host behind. */
@@ -159,16 +163,22 @@ export class Lifecycle {
     const stopping = lab.writers.filter((name) => names?.includes(name) !== false)
     const reported = new Set<string>()
     // A first save finds a reason to ask, so that a refusal leaves all programs running.
-    if (confirmUnsaved !== undefined && !(await this.#save(lab, { exactFor: stopping }, reported)))
-      await confirmUnsaved()
+    const isSaved = confirmUnsaved === undefined || (await this.#save(lab, { exactFor: stopping }, reported))
+    if (!isSaved) await confirmUnsaved()
     await stopPrograms(
       this.#service,
       violin,
       entities.filter(({ name }) => stopping.includes(name))
     )
     const sync = lab.newSync()
-    await this.#save(lab, { sync, exactFor: stopping, stopping }, reported)
-    return sync.freezes
+    try {
+      const isComplete = await this.#save(lab, { sync, exactFor: stopping, stopping }, reported)
+      if (isSaved && !isComplete) await confirmUnsaved?.()
+      return sync.freezes
+    } catch (error: unknown) {
+      sync.freezes.thaw()
+      throw error
+    }
   }
 
   async #power(request: Request<'power'>): Promise<number> {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { LabHost } from '#lab/host.ts'
 import type { Lab } from '#lab/lab.ts'
 import type { Random } from '../../../sim/random.ts'
-import { exec, show, succeeded, until } from '../../e2e/world.ts'
+import { exec, show, until } from '../../e2e/world.ts'
 import { type BoundLab, node } from './bound-lab.ts'
 import { type Course, studentMachine } from './course.ts'
 
@@ -20,25 +20,13 @@ export interface Scene {
 /** `noteRows` adds the rows that were acknowledged to the model. */
 type Operation = (scene: Scene, noteRows: () => Promise<void>) => Promise<unknown>
 
-/** A save names the files that it skips because the user has changed them at the same moment. */
-const concurrentEdit = /changed\s+meanwhile/
-
-/** If a command fails for such a file, the user stops editing and repeats the command. */
-async function runUntilSaved({ host, bound }: Scene, ...args: readonly string[]): Promise<void> {
-  const outcome = await host.runViolin(args)
-  if (outcome.status === 0 || !concurrentEdit.test(outcome.stderr)) return void succeeded(outcome)
-  bound.user.isWaiting = true
-  await host.violin(...args)
-  bound.user.isWaiting = false
-}
-
 const labOperations: Readonly<Record<string, Operation>> = {
-  save: (scene) => runUntilSaved(scene, 'save', 'bound'),
+  save: ({ host }) => host.violin('save', 'bound'),
   restart: ({ host }) => host.violin('restart', node),
   async stop({ host, bound }, noteRows) {
-    const { stderr } = succeeded(await host.runViolin(['stop', node]))
+    await host.violin('stop', node)
     await noteRows()
-    if (!concurrentEdit.test(stderr)) bound.checkMirror()
+    bound.checkMirror()
     await host.violin('start', node)
   },
   async move({ host }) {
@@ -58,9 +46,8 @@ const labOperations: Readonly<Record<string, Operation>> = {
       )
     if (course.writers.rowCount > 0) await course.check()
   },
-  async down(scene, noteRows) {
-    const { bound } = scene
-    await runUntilSaved(scene, 'down', 'bound')
+  async down({ host, bound }, noteRows) {
+    await host.violin('down', 'bound')
     await noteRows()
     bound.checkMirror()
     await bound.up()

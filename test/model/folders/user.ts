@@ -61,7 +61,6 @@ export class User {
   /** Those that were not rejected. */
   readonly edits: Set<Edit> = new Set()
   editCount: number = 0
-  isWaiting: boolean = false
   readonly #lab: string
   readonly #sources: readonly string[]
 
@@ -73,7 +72,7 @@ export class User {
   /** Acts until the result is disposed. */
   work(random: Random): Disposable {
     const act = (): void => {
-      if (!this.isWaiting) this.#act(random)
+      this.#act(random)
       timer = setTimeout(act, random.below(maxPauseMs))
     }
     let timer = setTimeout(act, 0)
