@@ -196,6 +196,16 @@ test("an edit during a pass is kept aside, and the machine's file takes its plac
   assert.deepEqual(rejected(), { log: '', added: 'user' })
 })
 
+test('a journal is deleted in the machine only with an edit of its database', async (t) => {
+  const { ours, theirs, pass } = labOf(t, { a: 'first', 'a-wal': 'rows', b: 'first', 'b-wal': 'rows' })
+  await pass()
+  write(ours, { b: 'merged' })
+  for (const name of ['a-wal', 'b-wal']) rmSync(join(ours, name))
+  await pass()
+  for (const folder of [ours, theirs])
+    assert.deepEqual(textsOf(folder), { a: 'first', 'a-wal': 'rows', b: 'merged' })
+})
+
 test('a capture grows in place, and the files of machines leave no versions behind', async (t) => {
   const { ours, theirs, pass, aside } = labOf(t, {})
   write(theirs, { capture: 'a', state: '1', temporary: 'x' })

@@ -28,7 +28,7 @@ await home.violin('image', 'import', join(work, 'app.tar'))
 /** The lab's folder `own` is a bind of the node `a` alone. */
 const places = { own: '/var/lib/app', out: '/data' }
 
-async function startLab(t: TestContext, driver: string) {
+async function startLab(t: TestContext, driver: string, exec: string[] = []) {
   const lab = mkdtempSync(join(work, 'lab-'))
   for (const source of Object.keys(places)) {
     mkdirSync(join(lab, source))
@@ -36,7 +36,12 @@ async function startLab(t: TestContext, driver: string) {
   }
   copyFileSync(buildTreeTool(), join(lab, 'tool'))
   const nodes = {
-    a: { kind: 'linux', image: 'app:1', binds: ['own:/var/lib/app', 'out:/data', `tool:${treeToolPath}`] },
+    a: {
+      kind: 'linux',
+      image: 'app:1',
+      exec,
+      binds: ['own:/var/lib/app', 'out:/data', `tool:${treeToolPath}`]
+    },
     b: { kind: 'linux', binds: ['out:/data'] }
   }
   const file = join(lab, 'net.clab.yml')
@@ -98,7 +103,7 @@ for (const driver of testedDrivers) {
       await until('the mirror', mirrored, (text) => text === 'first\n')
       await inside(home, node, 'sh', '-c', 'echo later >/tmp/go')
       const { stderr } = succeeded(await home.runViolin(['save', 'net', lab]))
-      assert.match(stderr, new RegExp(`not saved: ${source}/log: a machine was writing`))
+      assert.match(stderr, new RegExp(`not saved: your edit of ${source}/log, which is in`))
       assert.equal(await mirrored(), 'first\nlater\n')
       const kept = globSync(join(lab, '.violin-replaced/rejected/*', source, 'log'))
       assert.deepEqual(
@@ -116,3 +121,29 @@ for (const driver of testedDrivers) {
     assert.doesNotMatch(await apply(), /changed after/)
   })
 }
+
+test('`up` with another nested bind keeps every acknowledged row', async (t) => {
+  const { lab, apply } = await startLab(t, 'netns')
+  const rows = await startWriter(home, 'net/a', `${places.own}/x.db`)
+  const file = join(lab, 'net.clab.yml')
+  mkdirSync(join(lab, 'conf'))
+  writeFileSync(file, readFileSync(file, 'utf8').replace('"out:', `"conf:${places.own}/conf","out:`))
+  assert.match(await apply(), /the changed binds of a begin again/)
+  const acknowledged = await rows()
+  const { integrity, keys } = await checkDatabase(home, 'net/a', `${places.own}/x.db`)
+  assert.deepEqual([integrity, acknowledged.filter((key) => !keys.has(key))], ['ok', []])
+})
+
+test("a machine's line ends, links and files with old dates survive `stop` and `up`", async (t) => {
+  const { lab, apply } = await startLab(t, 'netns', ['touch -d 2001-01-01 /var/lib/app/old'])
+  const script = String.raw`printf '#!/bin/sh\r\nx' >/var/lib/app/dos; ln -s log /data/link; echo more >>/data/log`
+  await inside(home, 'net/a', 'sh', '-ec', script)
+  await home.violin('save', 'net', lab)
+  assert.equal(readFileSync(join(lab, 'own/old'), 'utf8'), '')
+  for (const node of ['net/a', 'net/b']) await home.violin('stop', node)
+  await apply()
+  assert.equal(
+    await inside(home, 'net/a', 'cat', '/data/link', '/var/lib/app/dos'),
+    'first\nmore\n#!/bin/sh\r\nx'
+  )
+})

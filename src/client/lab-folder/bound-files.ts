@@ -88,12 +88,18 @@ export function withEditsMark(
   files: readonly EntityFile[]
 ): readonly EntityFile[] {
   if (bind.isReadOnly) return files
-  const { entries } = new LocalFolder(lab, bind.source, bind.path).read()
+  const local = new LocalFolder(lab, bind.source, bind.path)
+  const { entries } = local.read()
   const versions = baseOf(files)
   // A link or an unreadable file would look like a deleted or a changed one.
   const exempt = [...new Set([...entries.keys(), ...versions.keys()])].filter(
     (path) => !isOwnFile(path) && entries.get(path)?.version !== versions.get(path)
   )
+  // Only a pass can tell whether converted line ends are those of the machine.
+  for (const { path, data } of files) {
+    const entry = entries.get(path)
+    if (entry !== undefined && entry.size !== data.length && local.hasMachineTime(path)) exempt.push(path)
+  }
   const mark = {
     path: `${editsMarkPrefix}${labIdOf(lab)}-${randomBytes(4).toString('hex')}`,
     mode: 0o644,

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { reasonOf } from '#core/base/errors.ts'
-import { rejectedEdits, withJournals } from '#core/files/edit-conflicts.ts'
+import { lostJournals, rejectedEdits, withJournals } from '#core/files/edit-conflicts.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { tryLock } from '#process/file-lock.ts'
@@ -108,7 +108,7 @@ export class FolderSync {
   /** Judges the user's edits while the machines are frozen, and writes everything else to the lab's folder. */
   async #merge(copy: Copy, seen: GuestState): Promise<[GuestState, Merged]> {
     const [local, guest] = [this.#localOf(copy), this.#guestOf(copy)]
-    const ours = local.read()
+    const ours = local.read(seen.base)
     const isFromMachine = (path: string): boolean => local.isFromMachine(path, ours.entries.get(path))
     // A pass that could not store its base has left an earlier version of the machine.
     const isOutdated = (path: string, state: GuestState): boolean =>
@@ -141,7 +141,8 @@ export class FolderSync {
       (path) => open.has(path) || (isChanged(path, state) && !refills(path)),
       copy.hasSiblings === true || !state.hasBase
     )
-    for (const path of rejected) verdicts.set(path, 'reject')
+    const lost = lostJournals(edits, (path) => ours.entries.has(path)).filter((path) => due.has(path))
+    for (const path of [...rejected, ...lost]) verdicts.set(path, 'reject')
     return [state, mergeFolder(local, ours, state, verdicts, this.isFinal)]
   }
 

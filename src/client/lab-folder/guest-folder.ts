@@ -150,7 +150,9 @@ export class GuestFolder {
     const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
     const filledAt =
       stored === null && this.#mount.bind !== undefined ? await this.#fillTime(listed) : -Infinity
-    this.#ofImage = this.#findImageEntries(listed, stored, first, filledAt)
+    const filled =
+      stored === null && listed.has(firstVersionsPath) ? await this.#readVersions(firstVersionsPath) : null
+    this.#ofImage = this.#findImageEntries(listed, stored, first, { filledAt, filled })
     const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !this.#ofImage.has(path)))
     const isFile = (path: string, { mode }: Entry): boolean =>
       isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFREG
@@ -197,11 +199,20 @@ export class GuestFolder {
     return Number(started)
   }
 
-  /** The first pass finds them by their age. Later, they count until they change. */
-  #findImageEntries(listed: Entries, stored: Base | null, first: Base, filledAt: number): Base {
+  /** The first pass finds them by their age, and by the list of a bind store. Later, they count until they change. */
+  #findImageEntries(
+    listed: Entries,
+    stored: Base | null,
+    first: Base,
+    { filledAt, filled }: { readonly filledAt: number; readonly filled: Base | null }
+  ): Base {
     if (this.#mount.bind === undefined) return new Map()
-    const found = [...listed].filter(([path, { modified }]) =>
-      stored === null ? !first.has(path) && modified < filledAt : stored.get(path) === imageVersion + modified
+    const found = [...listed].filter(([path, { modified, mode }]) =>
+      stored === null
+        ? !first.has(path) &&
+          modified < filledAt &&
+          ((mode & constants.S_IFMT) !== constants.S_IFREG || filled?.has(path) !== false)
+        : stored.get(path) === imageVersion + modified
     )
     return new Map(found.map(([path, { modified }]) => [path, imageVersion + modified]))
   }
@@ -271,11 +282,15 @@ export class GuestFolder {
   async #readBase(stamp: string): Promise<Base | null> {
     if (stamp === '') this.#stored = { stamp, base: null }
     if (stamp === this.#stored.stamp) return this.#stored.base
-    const [text] = await this.#run('cat "$1"', [`.${this.#basePath}`], readText)
+    this.#stored = { stamp, base: await this.#readVersions(this.#basePath) }
+    return this.#stored.base
+  }
+
+  async #readVersions(file: string): Promise<Base> {
+    const [text] = await this.#run('cat "$1"', [`.${file}`], readText)
     const lines = text.split('\n', 2 * maxLabEntries).map((line) => /^(\w+) (.*)$/s.exec(line) ?? [])
     const base = new Map(lines.map(([, version = '', path = '']) => [path, version]))
     base.delete('')
-    this.#stored = { stamp, base }
     return base
   }
 

@@ -32,14 +32,13 @@ export async function* describeLateEdits(
   }
 }
 
-function editsIn(lab: string, { source, bind, folder }: LabFolder): { path: string; atMs: number }[] {
+/** Returns the files that the user has written since the folder began. Throws the system's errors. */
+export function editsIn(lab: string, { source, bind, folder }: LabFolder): { path: string; atMs: number }[] {
   const local = new LocalFolder(lab, source, bind?.path)
   const first = baseOf(folder.files)
   return [...local.read().entries].flatMap(([path, { version }]) => {
     if (!isFileVersion(version) || version === first.get(path)) return []
-    const { mtimeMs, ctimeMs } = lstatSync(local.fileOf(path))
-    // The files that come from a machine have times in whole seconds.
-    return mtimeMs % 1_000 === 0 ? [] : { path, atMs: ctimeMs }
+    return local.hasMachineTime(path) ? [] : { path, atMs: lstatSync(local.fileOf(path)).ctimeMs }
   })
 }
 

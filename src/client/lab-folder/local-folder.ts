@@ -28,6 +28,7 @@ import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import { asideFolder, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import {
+  type Base,
   type Entries,
   type Entry,
   folderVersion,
@@ -84,8 +85,8 @@ export class LocalFolder {
     return join(this.#lab, this.#source, path)
   }
 
-  /** Begins a pass. */
-  read(): LocalState {
+  /** Begins a pass. A file that has the bytes of `base` came from the machine, so its line ends are no edit. */
+  read(base: Base = new Map()): LocalState {
     this.#asideName = `${new Date().toISOString().replaceAll(':', '')}-${randomBytes(2).toString('hex')}`
     const entries = new Map<string, Entry>()
     const skipped: string[] = []
@@ -126,7 +127,12 @@ export class LocalFolder {
       if (!isCopied(path) || (entry.mode & constants.S_IFMT) !== constants.S_IFREG) continue
       try {
         if (tooLarge.has(path)) throw new Error(`the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`)
-        entries.set(path, { ...entry, version: this.#versionOf(path, entry) })
+        const [version, last] = [this.#versionOf(path, entry), base.get(path)]
+        const isAsBase =
+          last !== undefined &&
+          last !== version &&
+          last === versionOf({ data: this.#bytesOf(path), mode: entry.mode })
+        entries.set(path, { ...entry, version: isAsBase ? last : version })
       } catch (error: unknown) {
         skipped.push(`${this.fileOf(path)}: ${reasonOf(error)}`)
       }
@@ -136,7 +142,7 @@ export class LocalFolder {
   }
 
   contentOf(path: string): Uint8Array {
-    const data = this.#withFile(path, constants.O_RDONLY, (fd) => readFileSync(fd))
+    const data = this.#bytesOf(path)
     return this.#inside === undefined ? data : contentAt(this.#inside + path, data)
   }
 
@@ -199,6 +205,15 @@ export class LocalFolder {
       place(folder, basename(path), content, () => undefined)
       return join(this.#lab, aside)
     })
+  }
+
+  /** Returns whether a file may be a machine's, because those have times in whole seconds. */
+  hasMachineTime(path: string): boolean {
+    return lstatSync(this.fileOf(path)).mtimeMs % 1_000 === 0
+  }
+
+  #bytesOf(path: string): Uint8Array {
+    return this.#withFile(path, constants.O_RDONLY, (fd) => readFileSync(fd))
   }
 
   #versionOf(path: string, { stamp, mode }: Entry): string {

@@ -1,5 +1,6 @@
 /** Compares both sides of a shared folder with their base, and writes the changes of machines to the lab's folder. */
 import { reasonOf } from '#core/base/errors.ts'
+import { databaseOf } from '#core/files/edit-conflicts.ts'
 import { type Entry, folderVersion, isBlocked, isCopied, isFileVersion } from './entries.ts'
 import type { GuestState } from './guest-folder.ts'
 import type { GuestFile, LocalFolder, LocalState } from './local-folder.ts'
@@ -82,7 +83,12 @@ export function mergeFolder(
   const paths = [...new Set([...base.keys(), ...entries.keys(), ...guest.entries.keys()])].toSorted()
   const isRemoved = (path: string): boolean =>
     base.has(path) && !(entries.has(path) && guest.entries.has(path))
-  for (const path of [...paths.filter(isRemoved).toReversed(), ...paths.filter((one) => !isRemoved(one))])
+  const ordered = [...paths.filter(isRemoved).toReversed(), ...paths.filter((one) => !isRemoved(one))]
+  // A database comes after its journals, so that no reader merges an old journal into the new file.
+  const databases = new Set(paths.filter((path) => databaseOf(path) !== path).map(databaseOf))
+  const isLast = (path: string): boolean =>
+    databases.has(path) && isFileVersion(guest.entries.get(path)?.version)
+  for (const path of [...ordered.filter((one) => !isLast(one)), ...ordered.filter(isLast)])
     try {
       if (!isCopied(path)) base.delete(path)
       else if (!isBlocked(guest.entries, path)) merge(path)

@@ -36,7 +36,7 @@ export async function labFolderProblems(service: Service, dir: string, show: Sho
 }
 
 function rejectionProblems(lab: string): Problem[] {
-  const paths = listRejectedEdits(lab).map(({ path }) => printable(path))
+  const paths = listRejectedEdits(lab).map((path) => printable(path))
   if (paths.length === 0) return []
   const more = paths.length > maxNamedEdits ? ` and ${paths.length - maxNamedEdits} more` : ''
   const detail = `your edits of ${paths.slice(0, maxNamedEdits).join(', ')}${more} were rejected, because a machine was writing there`

@@ -29,6 +29,7 @@ import {
 } from './bound-files.ts'
 import { FolderSync } from './folder-sync.ts'
 import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
+import { editsIn } from './late-edits.ts'
 
 /**
  * Adds an empty file to each folder that follows the lab's folder. Its name stays when that folder is moved. So a lab from
@@ -52,6 +53,17 @@ function withMark(topology: Topology, lab: string): Topology {
 
 function isDown(machine: ShowEntity | undefined): boolean {
   return machine?.state === 'stopped' || machine?.state === 'failed'
+}
+
+/** Only a new copy of a shared folder has the user's edits before the programs start. */
+function keepsCopy(folder: LabFolder, machine: ShowEntity | undefined, lab: string): boolean {
+  return machine?.state === 'stopped' ? editsIn(lab, folder).length === 0 : !isDown(machine)
+}
+
+/** A machine's own folders begin again when this changes. */
+function layoutOf(entity: TopologyEntity): string {
+  const binds = labBindsOf(entity).filter(({ isReadOnly }) => !isReadOnly)
+  return JSON.stringify(binds.length === 0 ? [] : [binds, entity.driver, entity.users])
 }
 
 function markOf(lab: string): string {
@@ -143,7 +155,7 @@ export class RunningLab {
     const machines = this.hasFolders ? await this.#machines() : new Map<string, ShowEntity>()
     // After a reboot, the machines that still have to start keep their copies, too.
     const mounted = this.#folders().filter(
-      ({ entity, bind }) => bind === undefined && !isDown(machines.get(entity))
+      (one) => one.bind === undefined && keepsCopy(one, machines.get(one.entity), next.labFolder as string)
     )
     const bySource = new Map(mounted.map(({ source, folder }) => [source, folder]))
     const fresh = withFolders(await this.#withEdits(next, machines), (folder, source) => ({
@@ -203,6 +215,25 @@ export class RunningLab {
         : entity
     )
     return entities.every((one, index) => one === topology.entities[index]) ? null : { ...topology, entities }
+  }
+
+  /** Returns the running machines whose folders `next` may fill again from the mirror, on the same host. Throws ViolinError. */
+  async refilledBy(next: Topology, plan: () => Promise<Plan>): Promise<string[]> {
+    const changed = this.writers.filter((name) => {
+      const [before, after] = [findByName(this.entities, name), findByName(next.entities, name)]
+      return before !== undefined && after !== undefined && layoutOf(before) !== layoutOf(after)
+    })
+    if (changed.length === 0 || next.labFolder !== this.folder) return []
+    const [{ steps, refused }, machines] = await Promise.all([plan(), this.#machines()])
+    return changed.filter((name) => {
+      const machine = machines.get(name)
+      const step = steps.find((one) => one.kind === 'restart' && one.name === name)
+      return (
+        refused === undefined &&
+        machine?.state === 'running' &&
+        step?.hosts.some((host) => host === machine.host) === true
+      )
+    })
   }
 
   /** A moved lab keeps its copies, and its former folder is gone. */

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import type { ShowEntity } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
+import { databaseOf } from '#core/files/edit-conflicts.ts'
 import type { MachineBind } from '#core/files/lab-binds.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { syncFileSystem } from '#process/durable.ts'
@@ -106,7 +107,11 @@ async function saveCopy(
       sharers,
       hasSiblings
     }
-    const { changed, skipped, isComplete } = await sync.pass(copy)
+    const first = await sync.pass(copy)
+    // A reader of the mirror may have deleted a journal just as it arrived.
+    const repeats = isExact && first.changed.some((file) => databaseOf(file) !== file)
+    const { skipped, isComplete, ...last } = repeats ? await sync.pass(copy) : first
+    const changed = [...new Set([...first.changed, ...last.changed])]
     return {
       files: changed.map((file) => ({ file, entities: [entity] })),
       skipped: [...skipped, ...warnings],

@@ -45,7 +45,15 @@ export class Lifecycle {
     if (await former.needsSaveBefore(topology)) await this.#save(former, { exactFor: [] })
     const next =
       topology.labFolder === undefined ? former : new RunningLab(this.#service, topology.name, topology)
-    return afterPlan(this.#service.apply(request), async ({ steps }) => {
+    const { update } = request
+    const refilled = await former.refilledBy(topology, () =>
+      this.#service.plan({ topology, ...(update === true && { update }) })
+    )
+    const rows =
+      refilled.length === 0
+        ? this.#service.apply(request)
+        : this.#applyRefilling(request, [former, next], refilled)
+    return afterPlan(rows, async ({ steps }) => {
       this.keepInSync(next)
       const replaced = steps.flatMap(({ kind, name }) =>
         kind === 'restart' || kind === 'remove' ? name : []
@@ -53,6 +61,25 @@ export class Lifecycle {
       // The note is no reason to fail a change that has begun.
       await this.#noteLateEdits(topology.name, former, replaced).catch(() => undefined)
     })
+  }
+
+  /** The files of the request were read while these machines wrote. New folders must begin with an exact mirror instead. */
+  async *#applyRefilling(
+    request: Request<'apply'>,
+    [former, next]: readonly [RunningLab, RunningLab],
+    stopping: readonly string[]
+  ): AsyncGenerator<Progress> {
+    const entities = former.entities.filter(({ name }) => stopping.includes(name))
+    await stopPrograms(this.#service, request.topology.name, entities)
+    const sync = former.newSync()
+    using frozen = sync.freezes
+    await this.#save(former, { sync, exactFor: stopping, stopping })
+    this.#notify(
+      `the changed binds of ${stopping.join(', ')} begin again with the plain files of the lab's folder`
+    )
+    const topology = (await next.withCurrentFiles(stopping)) ?? request.topology
+    yield* this.#service.apply({ ...request, topology })
+    await frozen.untilStopped()
   }
 
   async #noteLateEdits(violin: string, lab: RunningLab, except: readonly string[]): Promise<void> {

@@ -2,10 +2,24 @@
 
 export const journalSuffixes: readonly string[] = ['-wal', '-shm', '-journal']
 
+/** Returns the database of a journal, and any other path as it is. */
+export function databaseOf(path: string): string {
+  const suffix = journalSuffixes.find((one) => path.endsWith(one))
+  return suffix === undefined ? path : path.slice(0, -suffix.length)
+}
+
+/**
+ * Returns the journals that were deleted although their database is unchanged. A reader does that if the mirror has
+ * replaced the database under it. The machine would lose the rows in them. `exists`: the lab's folder has the file.
+ */
+export function lostJournals(edits: readonly string[], exists: (path: string) => boolean): string[] {
+  const edited = new Set(edits)
+  return edits.filter((path) => !exists(path) && exists(databaseOf(path)) && !edited.has(databaseOf(path)))
+}
+
 /** Returns a file together with those that SQLite keeps beside it. One of them alone is no consistent database. */
 export function withJournals(path: string): string[] {
-  const suffix = journalSuffixes.find((one) => path.endsWith(one))
-  const database = suffix === undefined ? path : path.slice(0, -suffix.length)
+  const database = databaseOf(path)
   return [database, ...journalSuffixes.map((one) => database + one)]
 }
 

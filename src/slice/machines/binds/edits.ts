@@ -23,6 +23,9 @@ const findEdits = String.raw`function is_exempt(path) {
 }
 function old_of(path) { return path in old ? old[path] : "none" }
 function new_of(path) { return path in wanted ? wanted[path] : "none" }
+function is_lost_journal(path) {
+  return sub(/(${journalSuffixes.join('|')})$/, "", path) && (path in wanted) && wanted[path] == old_of(path)
+}
 function edit(path, mode,  at, other) {
   if (is_exempt(path)) return
   print old_of(path), new_of(path), mode, path "/"
@@ -38,7 +41,7 @@ FILENAME == ARGV[3] { name = substr($0, length($1 $2) + 3); wanted[name] = $1; m
 END {
   split(",${journalSuffixes.join()}", suffixes, ",")
   for (name in wanted) if (wanted[name] != old_of(name)) edit(name, modes[name])
-  for (name in old) if (!(name in wanted) && old[name] !~ /^image/) edit(name, 0)
+  for (name in old) if (!(name in wanted) && old[name] !~ /^image/ && !is_lost_journal(name)) edit(name, 0)
 }`
 
 /** Reads the directories with a conflict, and prints the edits in all others. */
