@@ -90,7 +90,8 @@ export class Writers {
     const { host, driver } = this.#desk
     const [violin = '', entity = ''] = this.#target.split('/')
     // A `netns` machine shares the cache of its host, which no simulated reboot loses. In others, each process is expensive.
-    const flushAndPause = driver === 'netns' ? [':', '0.2'] : ['sync', '1']
+    // There, a session also ends only after two seconds without output.
+    const flushAndPause = driver === 'netns' ? [':', '0.2'] : ['sync', '3']
     const args = [logScript, path, randomUUID().slice(0, 8), ...flushAndPause]
     const writer = await clientOf(host)
       .violin(violin)
