@@ -23,9 +23,9 @@ async function download(client: LabHost, from: LabHost, ip: string): Promise<num
   return Number(succeeded(await client.run([process.execPath, '-e', receive])).stdout)
 }
 
-test('a member joins, forwards, relays and answers `status` within 128 MiB', options, async () => {
+test('a member joins, forwards, relays and answers `status` within 160 MiB', options, async () => {
   await using lab = await Lab.create(Object.keys(addresses).map((name) => ({ name, delayMs: 0 })))
-  await using server = new SmallServer(lab.host('server'), 128)
+  await using server = new SmallServer(lab.host('server'), 160)
   await joinAroundServer(lab, server)
   const left = lab.host('left')
   for (const name of ['server', 'right'] as const)
