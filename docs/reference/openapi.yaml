@@ -7792,6 +7792,9 @@ components:
         isPending:
           description: Whether this host has not accepted its role yet.
           type: boolean
+        isLab:
+          description: This host has applied it from the folder of a lab.
+          const: true
     NetworkMember:
       type: object
       required:

@@ -321,6 +321,8 @@ export interface ListRow {
   readonly role: ShareRole | null
   /** Whether this host has not accepted its role yet. */
   readonly isPending: boolean
+  /** This host has applied it from the folder of a lab. */
+  readonly isLab?: true
 }
 
 /** A host with a role in a VIOLIN. */

@@ -9,6 +9,7 @@ import type { HostParts } from './peers/host-parts.ts'
 import { localMembership, softwareVersion } from './peers/host.ts'
 import { withRedirectErrors } from './redirect-errors.ts'
 import { withAcceptance } from './share/named-changes.ts'
+import type { ViolinId } from '#core/base/ids.ts'
 
 export function createService(parts: DaemonParts): Service {
   const { basics, membership, hostImages, status, editing, rights, moving } = parts.plane
@@ -43,6 +44,10 @@ export function createService(parts: DaemonParts): Service {
     ...probing.api,
     ...recovery.api,
     restoreTrash,
+    list: async () =>
+      (await status.violins.list()).map((row) =>
+        editing.topologies.labs.folderOf(row.id as ViolinId) === undefined ? row : { ...row, isLab: true }
+      ),
     about: () => Promise.resolve(about(basics)),
     folder: async () => ({ dir: basics.dir, ...(await folderState(basics.dir)) }),
     checkNetwork: () => reachability.findings(),

@@ -64,9 +64,7 @@ export async function readStatus(context: Context): Promise<Status> {
   // A VIOLIN can be deleted meanwhile.
   const shows = await Promise.all(violins.map(({ id }) => service.show({ name: id }).catch(() => null)))
   const paths = shows.flatMap((show) => show?.paths ?? [])
-  const isOwn = (id: string): boolean =>
-    violins.some((row) => row.id === id && row.mine) && !networks.some((row) => row.id === id)
-  const ownShows = shows.filter((show) => show !== null).filter(({ id }) => isOwn(id))
+  const labs = shows.filter((_, index) => violins[index]?.isLab).filter((show) => show !== null)
   const restart = daemonRemedies(dir).restart
   const attention = [
     ...problemsOf([...folder.checks, ...(await daemonChecks(context, hosts))]),
@@ -84,7 +82,7 @@ export async function readStatus(context: Context): Promise<Status> {
         about.isRevoked === true || networks.some(({ id, trouble }) => id === row.id && trouble !== undefined)
       return show === null || isReported ? [] : violinProblems({ ...show, name: distinctName(row, violins) })
     }),
-    ...(await labProblems(context, ownShows))
+    ...(await labProblems(context, labs))
   ]
   const daemon = { pid: about.pid, version: about.version, isService: isStartedBySystemd(dir) }
   const { use: exit } = await service.exit({}).catch(() => ({ use: null }))
@@ -94,7 +92,7 @@ export async function readStatus(context: Context): Promise<Status> {
 
 async function labProblems({ dir, service }: Context, shows: readonly Show[]): Promise<Problem[]> {
   if (shows.length === 0) return []
-  // A member of a private network does not load this code.
+  // Only a host with labs loads this code.
   const { labFolderProblems } = await import('#client/lab-folder/problems.ts')
   const problemsIn = async (show: Show): Promise<Problem[]> =>
     (await labFolderProblems(service, dir, show)).map((problem) => ({ name: show.name, ...problem }))
