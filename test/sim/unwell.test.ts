@@ -65,6 +65,12 @@ for (const [state, fault] of Object.entries({ lossy, slow })) {
   })
 }
 
+test('a lossy vSwitch hands over at its first trial, although all paths lose a little', () => {
+  const network = { delayMs: [[20]], jitterMs: 0.2, loss: 0.01 }
+  const [move] = movesOf(6, atOnce(lossy(0)), { network })
+  assert.ok(move !== undefined && move.atMs < 10_000, `${move?.atMs} ms`)
+})
+
 test('a vSwitch stays while all paths are lossy', () => {
   const network = { delayMs: [[1]], jitterMs: 0.2, loss: 0.1 }
   assert.deepEqual(movesOf(4, [], { network, restMs: 120_000 }), [])

@@ -71,8 +71,8 @@ export const returnJitterMs = 10_000
 export const lateAnswerMs = 100
 /** A host hears another badly above this share of missed answers. A loss of 5 % in each direction stays below it. */
 export const badMissedShare = 0.15
-/** A host hears another well up to this share. The wide gap keeps chance from moving a vSwitch. */
-export const goodMissedShare = 0.015
+/** A host hears another well up to this share, which ordinary long paths meet. The wide gap keeps chance from moving a vSwitch. */
+export const goodMissedShare = 0.03
 /** The active asks for a trial (trial.ts) after this many bad surveys in a row. So one short outage moves nothing. */
 export const badSurveysForTrial = 2
 export const surveyMs = 2_000
