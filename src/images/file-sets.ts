@@ -52,9 +52,9 @@ export class FileSets {
   /** Writes a part of a content, and checks the content after its last part. Throws ViolinError `refused`. */
   async put({ hash, bytes }: StoredContent, at: number, data: Uint8Array): Promise<void> {
     const upload = join(this.#uploads, hash)
-    if (existsSync(upload)) return
-    await this.#makeUploads()
     const partial = `${upload}.part`
+    if (existsSync(upload) || this.#isSealed(hash)) return
+    await this.#makeUploads()
     {
       await using file = await open(partial, constants.O_WRONLY | constants.O_CREAT, 0o600)
       for (let done = 0; done < data.length;)
@@ -64,6 +64,16 @@ export class FileSets {
     if ((await hashOfFile(partial)) === hash) return rename(partial, upload)
     await rm(partial, { force: true })
     throw new ViolinError('refused', 'a file of the topology arrived incomplete', 'try again')
+  }
+
+  /** A simultaneous request with the same files may have used up the earlier parts of a content. */
+  #isSealed(hash: string): boolean {
+    return this.#setsOfIndex(hash) !== null || this.find([...this.#sealed.values()], hash) !== null
+  }
+
+  #setsOfIndex(indexHash: string): ImageHash[] | null {
+    const sets = this.#byIndex.get(indexHash)
+    return sets?.every((set) => this.#store.has(set)) === true ? sets : null
   }
 
   /** Returns the size of the uploads that are in no file set, bytes. */
@@ -84,8 +94,8 @@ export class FileSets {
   async seal(indexHash: string): Promise<ImageHash[]> {
     const upload = join(this.#uploads, indexHash)
     // A simultaneous request with the same files may have used up the uploads.
-    const known = this.#byIndex.get(indexHash)
-    if (!existsSync(upload) && known?.every((set) => this.#store.has(set)) === true) return known
+    const known = this.#setsOfIndex(indexHash)
+    if (!existsSync(upload) && known !== null) return known
     if (!existsSync(upload)) throw missingContent()
     const contents = [...contentsOf(readIndex(upload))]
     if ((await this.missing(contents.map(([hash]) => hash))).length > 0) throw missingContent()

@@ -102,6 +102,24 @@ test('`plan` refuses more configurations for one host than its slice could recei
   await assert.rejects(restarted(configured('heavy', sizes)), /machines on two exceed the limit of 16 MiB/)
 })
 
+test('an upload succeeds when another request stores the same files between its parts', async () => {
+  const files = owner.images.topologyFiles
+  const topology = configured('twice', [700_000])
+  const interrupted = await uploadFiles(
+    {
+      missingFiles: ({ hashes }) => files.missing(hashes),
+      async putFiles({ parts }) {
+        await files.put(parts.map((part) => ({ ...part, data: part.data.subarray(0, 1) })))
+        await files.open(await upload(topology))
+        await files.put(parts.map((part) => ({ ...part, at: part.at + 1, data: part.data.subarray(1) })))
+        return {}
+      }
+    },
+    topology
+  )
+  assert.notDeepEqual((await files.open(interrupted)).fileSets, [])
+})
+
 test('a recovery file restores the same file sets', async () => {
   const spec = await apply(configured('saved', [50_000, 70_000]))
   const { fileSets, withoutFiles } = await readFileSets(owner.dir, [spec])
