@@ -4,6 +4,7 @@ import { maxWarnings } from '#core/spec/limits.ts'
 import type { SliceEntity } from './contract.ts'
 import type { EntityRun, EntityState, EntityStatus } from './status.ts'
 import type { IncomingCopy, Machine } from './machines/contract.ts'
+import { bindStoreName } from './shared-name.ts'
 
 /** The time in which the programs of a machine stand still for a copy (copies/outgoing.ts). */
 interface Freeze {
@@ -113,7 +114,9 @@ export function statusOf(
   const claim = desired?.claim ?? run?.spec.claim ?? 0
   const restart = entry.failedChange === null ? [] : [entry.failedChange]
   const warnings =
-    run === null ? [] : [...restart, ...killWarnings(run), ...run.warnings].slice(0, maxWarnings)
+    run === null
+      ? []
+      : [...restart, ...killWarnings(run), ...bindWarnings(run), ...run.warnings].slice(0, maxWarnings)
   const firstProcess = run?.machine.firstProcess ?? null
   return {
     ...{ name, state, reason, claim, superseded, again: entry.retryTimer !== null, bootMs, nics },
@@ -130,6 +133,13 @@ function reportedRun({ identity, freeze }: MachineRun): EntityRun {
   return freeze?.movesTo === undefined
     ? identity
     : { ...identity, freeze: { id: freeze.id, movesTo: freeze.movesTo } }
+}
+
+function bindWarnings({ hasBindStore, spec }: MachineRun): string[] {
+  if (hasBindStore !== false || bindStoreName(spec) === null) return []
+  return [
+    'its bound folders are in memory, so a crash loses recent changes; its host needs jails, mke2fs, and room within `keptMiB`'
+  ]
 }
 
 function killWarnings({ killed }: MachineRun): string[] {

@@ -49,8 +49,7 @@ async function startLab(t: TestContext, driver: string, exec: string[] = []) {
   const apply = async () =>
     succeeded(await home.runViolin(['apply', file, '--driver', driver, '--pull', 'never'])).stderr
   t.after(() => home.runViolin(['down', 'net', '--yes']))
-  await apply()
-  return { lab, apply }
+  return { lab, apply, output: await apply() }
 }
 
 function keysIn(file: string): Set<string> {
@@ -122,17 +121,23 @@ for (const driver of testedDrivers) {
   })
 }
 
-test('`up` with another nested bind keeps every acknowledged row', async (t) => {
-  const { lab, apply } = await startLab(t, 'netns')
-  const rows = await startWriter(home, 'net/a', `${places.own}/x.db`)
-  const file = join(lab, 'net.clab.yml')
-  mkdirSync(join(lab, 'conf'))
-  writeFileSync(file, readFileSync(file, 'utf8').replace('"out:', `"conf:${places.own}/conf","out:`))
-  assert.match(await apply(), /the changed binds of a begin again/)
-  const acknowledged = await rows()
-  const { integrity, keys } = await checkDatabase(home, 'net/a', `${places.own}/x.db`)
-  assert.deepEqual([integrity, acknowledged.filter((key) => !keys.has(key))], ['ok', []])
-})
+const changesOfBinds = {
+  'another nested bind': ['"out:', `"conf:${places.own}/conf","out:`],
+  'a second node in a bind': ['["out:', `["own:${places.own}","out:`]
+} as const
+
+for (const [change, [before, later]] of Object.entries(changesOfBinds))
+  test(`\`up\` with ${change} keeps every acknowledged row`, async (t) => {
+    const { lab, apply } = await startLab(t, 'netns')
+    const rows = await startWriter(home, 'net/a', `${places.own}/x.db`)
+    const file = join(lab, 'net.clab.yml')
+    mkdirSync(join(lab, 'conf'))
+    writeFileSync(file, readFileSync(file, 'utf8').replace(before, later))
+    assert.match(await apply(), /the changed binds of a begin again/)
+    const acknowledged = await rows()
+    const { integrity, keys } = await checkDatabase(home, 'net/a', `${places.own}/x.db`)
+    assert.deepEqual([integrity, acknowledged.filter((key) => !keys.has(key))], ['ok', []])
+  })
 
 test("a machine's line ends, links and files with old dates survive `stop` and `up`", async (t) => {
   const { lab, apply } = await startLab(t, 'netns', ['touch -d 2001-01-01 /var/lib/app/old'])
@@ -146,4 +151,12 @@ test("a machine's line ends, links and files with old dates survive `stop` and `
     await inside(home, 'net/a', 'cat', '/data/link', '/var/lib/app/dos'),
     'first\nmore\n#!/bin/sh\r\nx'
   )
+})
+
+test('`up` warns of binds that stay in memory', async (t) => {
+  await home.stopDaemon()
+  home.presetSettings({ keptMiB: 16 })
+  await home.startDaemon()
+  const { output } = await startLab(t, 'netns')
+  assert.match(output, /its bound folders are in memory/)
 })

@@ -157,6 +157,7 @@ export const groups: Readonly<Record<string, Group>> = {
       absences: 'bin/violin-sim absences --hosts 60 --seeds 100 --seed 1',
       'model:21': 'unshare --mount bin/run test/model/main.ts 21 --steps 11',
       'model:10': 'env VIOLIN_FLOW_CACHE=off unshare --mount bin/run test/model/main.ts 10 --steps 11',
+      folders: 'bin/run test/model/folders/main.ts 1',
       overlaps: 'bin/run test/model/overlaps.ts 1 3'
     }
   },

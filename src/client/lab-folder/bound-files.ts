@@ -62,18 +62,22 @@ export function emptyFolders(lab: string, bind: MachineBind): EntityFile[] {
 
 /** Returns the files that a bound folder has now. Throws the system's errors. */
 export function currentFiles(lab: string, entity: TopologyEntity, bind: MachineBind): EntityFile[] {
-  const local = new LocalFolder(lab, bind.source, bind.path)
+  const files = readAgain(new LocalFolder(lab, bind.source, bind.path), filesIn(entity, bind))
+  return [...emptyFolders(lab, bind), ...files.filter(({ path }) => isInBind(bind, bind.path + path))]
+}
+
+/** Returns the files of a folder, and those of `former` that it cannot replace. Throws the system's errors. */
+export function readAgain(local: LocalFolder, former: readonly EntityFile[]): EntityFile[] {
   const { entries } = local.read()
   const current = [...entries].flatMap(([path, { version, mode }]) =>
-    version === null || version === folderVersion || !isInBind(bind, bind.path + path)
+    version === null || version === folderVersion
       ? []
       : { path, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, data: local.contentOf(path) }
   )
   return [
-    ...filesIn(entity, bind).filter(
+    ...former.filter(
       ({ path }) => (isOwnFile(path) && !path.endsWith(folderMark)) || isBlocked(entries, path)
     ),
-    ...emptyFolders(lab, bind),
     ...current
   ]
 }

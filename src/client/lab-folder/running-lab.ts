@@ -23,6 +23,7 @@ import {
   currentFiles,
   emptyFolders,
   filesIn,
+  readAgain,
   withBoundFiles,
   withEditsMark,
   withRunningFiles
@@ -30,6 +31,7 @@ import {
 import { FolderSync } from './folder-sync.ts'
 import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
 import { editsIn } from './late-edits.ts'
+import { LocalFolder } from './local-folder.ts'
 
 /**
  * Adds an empty file to each folder that follows the lab's folder. Its name stays when that folder is moved. So a lab from
@@ -217,7 +219,7 @@ export class RunningLab {
     return entities.every((one, index) => one === topology.entities[index]) ? null : { ...topology, entities }
   }
 
-  /** Returns the running machines whose folders `next` may fill again from the mirror, on the same host. Throws ViolinError. */
+  /** Returns the running machines whose folders `next` may fill again from the mirror. Throws ViolinError. */
   async refilledBy(next: Topology, plan: () => Promise<Plan>): Promise<string[]> {
     const changed = this.writers.filter((name) => {
       const [before, after] = [findByName(this.entities, name), findByName(next.entities, name)]
@@ -225,15 +227,21 @@ export class RunningLab {
     })
     if (changed.length === 0 || next.labFolder !== this.folder) return []
     const [{ steps, refused }, machines] = await Promise.all([plan(), this.#machines()])
-    return changed.filter((name) => {
-      const machine = machines.get(name)
-      const step = steps.find((one) => one.kind === 'restart' && one.name === name)
-      return (
-        refused === undefined &&
-        machine?.state === 'running' &&
-        step?.hosts.some((host) => host === machine.host) === true
-      )
-    })
+    if (refused !== undefined) return []
+    const restarted = steps.flatMap(({ kind, name }) => (kind === 'restart' ? name : []))
+    return changed.filter((name) => restarted.includes(name) && machines.get(name)?.state === 'running')
+  }
+
+  /** Returns `next` with the current files in each shared folder that was a bind of one of these machines. Throws Error. */
+  withFormerBinds(next: Topology, names: readonly string[]): Topology {
+    const binds = this.#folders().filter(
+      ({ entity, bind }) => bind?.isReadOnly === false && names.includes(entity)
+    )
+    return withFolders(next, (folder, source) =>
+      binds.some((one) => one.source === source)
+        ? { ...folder, files: readAgain(new LocalFolder(this.folder ?? '', source), folder.files) }
+        : folder
+    )
   }
 
   /** A moved lab keeps its copies, and its former folder is gone. */

@@ -72,14 +72,20 @@ export class Lifecycle {
     const entities = former.entities.filter(({ name }) => stopping.includes(name))
     await stopPrograms(this.#service, request.topology.name, entities)
     const sync = former.newSync()
-    using frozen = sync.freezes
+    using _frozen = sync.freezes
     await this.#save(former, { sync, exactFor: stopping, stopping })
+    // A frozen machine could not move, which the new topology may ask for.
+    await this.#power({
+      violin: request.topology.name,
+      entity: [...stopping],
+      on: false,
+      timeoutMs: request.timeoutMs
+    })
     this.#notify(
       `the changed binds of ${stopping.join(', ')} begin again with the plain files of the lab's folder`
     )
     const topology = (await next.withCurrentFiles(stopping)) ?? request.topology
-    yield* this.#service.apply({ ...request, topology })
-    await frozen.untilStopped()
+    yield* this.#service.apply({ ...request, topology: former.withFormerBinds(topology, stopping) })
   }
 
   async #noteLateEdits(violin: string, lab: RunningLab, except: readonly string[]): Promise<void> {
