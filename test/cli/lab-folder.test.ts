@@ -36,6 +36,8 @@ import {
 import { busyboxPath } from '#process/guest-system.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
 import { fileNeeds, needs } from '../abilities.ts'
+import type { ShowEntity } from '#api/results.ts'
+import { saveFolders } from '#client/lab-folder/save-folders.ts'
 
 await fileNeeds('the guest system')
 
@@ -95,7 +97,11 @@ function labOf(t: TestContext, first: Texts, owner?: number) {
     sync.pass({ violin: 'lab', entity: 'pc', path, source: 'shared', first: files })
   const aside = (): Texts => textsOf(...globSync(join(lab, '.violin-replaced/*/shared')))
   const rejected = (): Texts => textsOf(...globSync(join(lab, '.violin-replaced/rejected/*/shared')))
-  return { root, lab, ours, theirs, pass, aside, rejected }
+  const folders = [{ entity: 'pc', source: 'shared', folder: { path: theirs, source: 'shared', files } }]
+  const machines = () => Promise.resolve(new Map([['pc', { state: 'running' } as ShowEntity]]))
+  const save = () =>
+    saveFolders({ violin: 'lab', lab, folders, machines }, { sync, exactFor: ['pc'], stopping: [] })
+  return { root, lab, ours, theirs, pass, save, aside, rejected }
 }
 
 test('changes travel in both directions, the machine wins a conflict, and no version of the user is lost', async (t) => {
@@ -205,6 +211,31 @@ test('a journal is deleted in the machine only with an edit of its database', as
   for (const folder of [ours, theirs])
     assert.deepEqual(textsOf(folder), { a: 'first', 'a-wal': 'rows', b: 'merged' })
 })
+
+for (const [reads, isComplete] of [
+  [3, true],
+  [Infinity, false]
+] as const)
+  test(`a save ${isComplete ? 'repeats' : 'fails'} while a reader keeps deleting a new journal`, async (t) => {
+    const { ours, theirs, save } = labOf(t, { db: 'first' })
+    const latest = { db: 'second', 'db-wal': 'rows' }
+    write(theirs, latest)
+    const original = Reflect.get(LocalFolder.prototype, 'write')
+    let count = 0
+    t.mock.method(
+      LocalFolder.prototype,
+      'write',
+      function (this: LocalFolder, ...args: Parameters<typeof original>) {
+        original.apply(this, args)
+        if (args[0] !== '/db-wal' || ++count > reads) return
+        write(ours, { db: 'torn' })
+        rmSync(join(ours, 'db-wal'))
+      }
+    )
+    assert.equal((await save()).isComplete, isComplete)
+    assert.deepEqual(textsOf(theirs), latest)
+    if (isComplete) assert.deepEqual(textsOf(ours), latest)
+  })
 
 test('a capture grows in place, and the files of machines leave no versions behind', async (t) => {
   const { ours, theirs, pass, aside } = labOf(t, {})

@@ -1,10 +1,10 @@
 /** Mirrors a folder of machines in the lab's folder, and sends the user's edits to them. */
-import { closeSync, constants, openSync } from 'node:fs'
+import { closeSync, constants, existsSync, openSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { reasonOf } from '#core/base/errors.ts'
-import { lostJournals, rejectedEdits, withJournals } from '#core/files/edit-conflicts.ts'
+import { databaseOf, lostJournals, rejectedEdits, withJournals } from '#core/files/edit-conflicts.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { tryLock } from '#process/file-lock.ts'
@@ -29,6 +29,8 @@ export interface Copy extends Mount {
   readonly sharers?: readonly Mount[]
   /** Other copies write to the same folder of the lab. */
   readonly hasSiblings?: boolean
+  /** Its machines are frozen, and the pass must leave one instant of their files. */
+  readonly isExact?: boolean
 }
 
 export interface Pass {
@@ -38,6 +40,8 @@ export interface Pass {
   readonly skipped: readonly string[]
   /** False: a plain file of the machines is missing in the lab's folder. */
   readonly isComplete: boolean
+  /** Of an exact pass: databases that a program changed in the lab's folder while their files arrived one by one. */
+  readonly torn?: readonly string[]
 }
 
 export class FolderSync {
@@ -72,6 +76,11 @@ export class FolderSync {
     // A file that a machine removes or shortens during the transfer makes it fail.
     const seen = await guest.read(first).catch(() => guest.read(first))
     const [state, merged] = isReadOnly ? [seen, mergeReadOnly(local, seen)] : await this.#merge(copy, seen)
+    const findTouched = (): string[] =>
+      copy.isExact === true ? touchedDatabaseFiles(local, state, merged) : []
+    const touched = findTouched()
+    // Without a base, these files conflict in the next pass. So no mix of two instants travels in.
+    for (const path of touched) merged.base.delete(path)
     const unsent = await send(merged, state, local, guest)
     const { base, changed, conflicts, failures, outgoing } = merged
     if (unsent.length > 0) {
@@ -102,7 +111,10 @@ export class FolderSync {
         all.slice(0, 1).map((one) => one + andMore(all, ';'))
       )
     ]
-    return { changed, skipped, isComplete: isReadOnly || failures.length + state.unread.length === 0 }
+    // A reader that had opened the former database deletes the new journal when it ends.
+    touched.push(...lostJournals(findTouched(), (path) => existsSync(local.fileOf(path))))
+    const torn = [...new Set(touched.map((path) => local.fileOf(databaseOf(path))))]
+    return { changed, skipped, torn, isComplete: isReadOnly || failures.length + state.unread.length === 0 }
   }
 
   /** Judges the user's edits while the machines are frozen, and writes everything else to the lab's folder. */
@@ -179,6 +191,19 @@ export class FolderSync {
 
 function isChanged(path: string, { entries, base }: GuestState): boolean {
   return entries.get(path)?.version !== base.get(path)
+}
+
+/** Returns the files that differ from the machine's again, among the databases with journals that a pass has written. */
+function touchedDatabaseFiles(local: LocalFolder, state: GuestState, merged: Merged): string[] {
+  const { base, changed, outgoing } = merged
+  const journals = [...state.base.keys(), ...base.keys()].filter((path) => databaseOf(path) !== path)
+  const written = Array.from(new Set(journals.map(databaseOf)), withJournals).filter(
+    (paths) =>
+      paths.some((path) => changed.includes(local.fileOf(path))) && !paths.some((path) => outgoing.has(path))
+  )
+  if (written.length === 0) return []
+  const { entries } = local.read(base)
+  return written.flat().filter((path) => entries.get(path)?.version !== base.get(path))
 }
 
 function hasVersions(local: LocalFolder, base: Base): boolean {

@@ -2,13 +2,15 @@
 import { join } from 'node:path'
 import type { ShowEntity } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
-import { databaseOf } from '#core/files/edit-conflicts.ts'
 import type { MachineBind } from '#core/files/lab-binds.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { syncFileSystem } from '#process/durable.ts'
-import { type FolderSync, lockFolder } from './folder-sync.ts'
+import { type Copy, type FolderSync, lockFolder, type Pass } from './folder-sync.ts'
 import type { Mount } from './guest-folder.ts'
 import { describeRejectedEdit, listRejectedEdits } from './rejected-edits.ts'
+
+/** Limit of the passes for one copy, while a program keeps opening a database in the mirror. */
+const maxPasses = 6
 
 export interface SavedFolders {
   /** Written or removed files, with the machine from which the change comes. */
@@ -105,13 +107,10 @@ async function saveCopy(
       bind,
       first: folder.files,
       sharers,
-      hasSiblings
+      hasSiblings,
+      isExact
     }
-    const first = await sync.pass(copy)
-    // A reader of the mirror may have deleted a journal just as it arrived.
-    const repeats = isExact && first.changed.some((file) => databaseOf(file) !== file)
-    const { skipped, isComplete, ...last } = repeats ? await sync.pass(copy) : first
-    const changed = [...new Set([...first.changed, ...last.changed])]
+    const { changed, skipped, isComplete } = await passUntilWhole(sync, copy)
     return {
       files: changed.map((file) => ({ file, entities: [entity] })),
       skipped: [...skipped, ...warnings],
@@ -119,6 +118,21 @@ async function saveCopy(
     }
   } catch (error: unknown) {
     return { files: [], skipped: [`${join(lab, source)}: ${reasonOf(error)}`], isComplete: isReadOnly }
+  }
+}
+
+async function passUntilWhole(sync: FolderSync, copy: Copy): Promise<Pass> {
+  const changed = new Set<string>()
+  for (let count = 1; ; count++) {
+    const { torn = [], ...pass } = await sync.pass(copy)
+    for (const file of pass.changed) changed.add(file)
+    if (torn.length > 0 && count < maxPasses) continue
+    const reasons = torn.map((file) => `${file}: a program of this host uses it; end that, and save again`)
+    return {
+      changed: [...changed],
+      skipped: [...pass.skipped, ...reasons],
+      isComplete: pass.isComplete && torn.length === 0
+    }
   }
 }
 
