@@ -98,3 +98,17 @@ test('the points of an ended class return, and no other host sees them', async (
   for (const output of outputs.toReversed()) await runPrintedCommand(output)
   assert.match(await run('class grade ex --use best'), /Ada.*1\/1.*Bob.*1\/1/i)
 })
+
+test('the plan of `class update` announces the deletion of a folder that only the second student has filled', async () => {
+  const writeExercise = (more: string): void =>
+    writeFileSync(join(cwd, 'big.violin.yaml'), topology('a').replace('keep: true', `keep: true${more}`))
+  leaveFree(1_000)
+  writeExercise(', shared: { /data: "" }')
+  writeFileSync(join(cwd, 'roster.csv'), 'name\nAda\nBob\n')
+  await run('class start big.violin.yaml roster.csv --name big')
+  await inside(home, 'big-bob/a', 'fallocate', '-l', '70000000', '/data/large')
+  leaveFree(nearlyFullMiB)
+  writeExercise('')
+  const { stderr } = await home.runViolin(['class', 'update', 'big'], { cwd })
+  assert.match(stderr, /\/data of big-bob will be deleted for good/)
+})

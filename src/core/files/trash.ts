@@ -15,6 +15,8 @@ export const trashDays: number = trashMs / 86_400_000
 const headroom = { share: 0.05, maxMiB: 2_048 } as const
 /** The smallest items, up to this size together, do not yield to the headroom. */
 const smallItemsMiB = 64
+/** Part of each warning of files that the trash cannot keep. */
+export const evictionNotice = 'will be deleted for good'
 
 /** The settings of a machine on which its kept files depend. */
 export interface FilesFormat {

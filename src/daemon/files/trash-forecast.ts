@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { describeItem, hasRoomForTrash, itemsToEvict, ownsViolin } from '#core/files/trash.ts'
+import { describeItem, evictionNotice, hasRoomForTrash, itemsToEvict, ownsViolin } from '#core/files/trash.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import { keptName, type Spec } from '#core/spec/spec.ts'
@@ -84,7 +84,7 @@ export class TrashForecast {
       )
       forecast.deleted.push(...deleted)
       forecast.warnings.push(
-        `${what} will be deleted for good: the disk of ${nameOf(host)} is too full for the trash`
+        `${what} ${evictionNotice}: the disk of ${nameOf(host)} is too full for the trash`
       )
     }
     const hosts = [...new Set(namedHosts(spec))].filter((host) => host === self || isConnected(host))

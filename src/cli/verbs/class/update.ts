@@ -12,6 +12,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Class, Student } from '#core/class/class.ts'
+import { evictionNotice } from '#core/files/trash.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { paragraph, report, reportLine } from '#terminal/print.ts'
@@ -120,7 +121,9 @@ function reportPlans(
   const say = (text: string): void => report(paragraph(text, process.stderr))
   const groups = Map.groupBy(students, (student) => {
     const { plan: one, notes } = updates.get(student) as CopyPlan
-    return JSON.stringify([student.version, one.steps.map(({ kind, name }) => [kind, name]), notes])
+    const steps = one.steps.map(({ kind, name }) => [kind, name])
+    const evictions = (one.notes ?? []).filter((note) => note.includes(evictionNotice))
+    return JSON.stringify([student.version, steps, notes, evictions])
   })
   for (const group of groups.values()) {
     const [first] = group as [Student]
