@@ -178,3 +178,14 @@ test('the next update finishes one that was killed after it had stopped a machin
   succeeded(await run('update', 'cut', '--yes'))
   assert.match(await sh('cut-ada/pc', 'cat /data/mine /data/task; ip route'), /^mine\n2\n.*10.88.0.0/s)
 })
+
+test('the plan does not promise to keep an edit in a shared folder that becomes `files:`', async () => {
+  write({ 'site/page': '1' })
+  writeExercise('own', 'pc: { lan: l, shared: { /site: site } }')
+  succeeded(await run('start', 'own.violin.yaml', 'roster.csv'))
+  await sh('own-ada/pc', 'echo mine >/site/page')
+  writeExercise('own', 'pc: { lan: l, files: { /site: site } }')
+  const { stderr } = succeeded(await run('update', 'own', '--yes'))
+  assert.match(stderr, /pc loses \/site, which goes to the trash/)
+  assert.doesNotMatch(stderr, /keeps the student's/)
+})

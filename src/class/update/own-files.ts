@@ -51,7 +51,9 @@ export async function planOwnFiles(parts: Correcting, next: TopologyEntity): Pro
     const notes = [`${formerName} does not run, so this plan cannot name its edited files`]
     return { ...plain, files: [...files.values()], steps: [...earlier, ...step], notes }
   }
-  const conflicts = await forecastConflicts(machineOf(parts, formerName), ownPlace, corrected)
+  // Until the restart, a removed shared folder hides the machine's own files.
+  const visible = corrected.filter(({ path }) => !isShared(applied, path))
+  const conflicts = await forecastConflicts(machineOf(parts, formerName), ownPlace, visible)
   return {
     files: next.files,
     steps: parts.isUnfinished ? [...earlier, ...step] : step,
@@ -68,7 +70,7 @@ function exerciseFiles({ files }: TopologyEntity): EntityFile[] {
 /** Omits the new files that each start has written so far, and those that a shared folder hides. The host replaces them. */
 async function withPossibleWork(
   { service, copy }: Correcting,
-  [former, { shared = [] }]: readonly [TopologyEntity, TopologyEntity],
+  [former, next]: readonly [TopologyEntity, TopologyEntity],
   changed: readonly CorrectedFile[]
 ): Promise<CorrectedFile[]> {
   const { lines } = await startOf(service, copy.id, former)
@@ -78,7 +80,11 @@ async function withPossibleWork(
   ])
   return changed
     .filter((one) => one.former !== undefined || !ofStart.has(one.path))
-    .filter(({ path }) => !shared.some((folder) => path.startsWith(`${folder.path}/`)))
+    .filter(({ path }) => !isShared(next, path))
+}
+
+function isShared({ shared = [] }: TopologyEntity, path: string): boolean {
+  return shared.some((folder) => path.startsWith(`${folder.path}/`))
 }
 
 function describe(name: string, { path, aside }: Conflict): string {
