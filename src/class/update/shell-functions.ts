@@ -20,8 +20,10 @@ is_given() {
   ! grep -qsxF "$1" ${stampsFolder}/* || return 0
   [ -e ${firstStartPath} ] && [ ! "$1" -nt ${firstStartPath} ] || return 1
   # Each start makes the links of an image again, but in another layer than that of the student.
-  set -- $(stat -c '%d %Y' "$1" ${firstStartPath})
-  [ $1 != $3 ] || [ $2 -le $4 ]
+  set -- $(stat -c '%d %Y %Z' "$1" ${firstStartPath})
+  [ $1 = $4 ] || return 0
+  # tar, mv and cp -p keep an old mtime, so only the ctime reveals their files.
+  [ $2 -le $5 ] && [ $3 -le $6 ]
 }
 examine() {
   path=$root$1 aside=$root$2
