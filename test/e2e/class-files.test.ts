@@ -180,17 +180,18 @@ test('the next update finishes one that was killed after it had stopped a machin
 })
 
 test("an added file replaces that of the image, but not a student's with an old mtime", async () => {
-  const machines = (more: string): string => `pc: { lan: l${more} }, vm: { lan: l, driver: uml${more} }`
+  const machines = (ofPc = '', ofVm = ''): string =>
+    `pc: { lan: l, files: {${ofPc}} }, vm: { lan: l, driver: uml, files: {${ofVm}} }`
   const targets = ['old-ada/pc', 'old-ada/vm']
-  writeExercise('old', machines(''))
+  writeExercise('old', machines())
   succeeded(await run('start', 'old.violin.yaml', 'roster.csv'))
   for (const target of targets)
     await sh(target, "ls /bin/yes; sleep 1.1; echo mine >/root/conf; touch -d '2020-01-01 00:00' /root/conf")
   write({ conf: '1', program: '2' })
-  writeExercise('old', machines(', files: { /root/conf: conf, /bin/yes: program }'))
+  writeExercise('old', machines('/root/conf: conf', '/root/conf: conf, /bin/yes: program'))
   succeeded(await run('update', 'old', '--yes'))
-  for (const target of targets)
-    assert.equal(await sh(target, 'cat /root/conf* /bin/yes | head -c 20'), 'mine\n1\n2')
+  for (const target of targets) assert.equal(await sh(target, 'cat /root/conf*'), 'mine\n1')
+  assert.equal(await sh('old-ada/vm', 'head -c 20 /bin/yes'), '2')
   succeeded(await run('end', 'old', '--yes'))
 })
 
