@@ -1,10 +1,9 @@
 /** The context of all commands: the host's folder, its daemon, and the report of errors. */
-import { createInterface } from 'node:readline/promises'
 import type { CommandContext } from '@stricli/core'
 import { errorCodes, errorData, ViolinError } from '#core/base/errors.ts'
-import { printable } from '#core/base/printable.ts'
 import { lines, paragraph, report, reportLine } from '#terminal/print.ts'
 import { type Host, hostDir, serviceOf } from '#client/base/host.ts'
+import { ask } from './questions.ts'
 
 export interface Context extends CommandContext, Host {
   readonly debug: boolean
@@ -70,14 +69,6 @@ export function reportError(error: unknown, debug: boolean): number {
 /** Asks for confirmation at a terminal. Without a terminal, the command is taken as confirmed. */
 export async function confirm(question: string, yes: boolean): Promise<void> {
   if (yes || !process.stdin.isTTY) return
-  const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  // Ctrl-D and Ctrl-C close the terminal without an answer.
-  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')))
-  try {
-    const answer = await Promise.race([terminal.question(`${printable(question)} [y/N] `), closed])
-    if (!/^y(es)?$/i.test(answer.trim()))
-      throw new ViolinError('refused', 'not confirmed', 'answer y, or use --yes')
-  } finally {
-    terminal.close()
-  }
+  if ((await ask(question)) !== true)
+    throw new ViolinError('refused', 'not confirmed', 'answer y, or use --yes')
 }
