@@ -224,6 +224,10 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                network:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
                 ephemeralMs:
                   type: number
                 withoutNetworkKey:
@@ -244,15 +248,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    type: object
-                    required:
-                      - token
-                      - expiresAt
-                    properties:
-                      token:
-                        type: string
-                      expiresAt:
-                        type: string
+                    $ref: "#/components/schemas/CreatedInvite"
         4XX:
           $ref: "#/components/responses/Failed"
   /finishJoin:
@@ -2679,6 +2675,9 @@ paths:
             schema:
               type: object
               properties:
+                invitedTo:
+                  type: string
+                  pattern: ^[0-9a-f]{24,64}$
                 name:
                   type: string
                   minLength: 1
@@ -7119,6 +7118,21 @@ components:
             type: string
         machines:
           description: The machines whose files or memory it has.
+          type: array
+          items:
+            type: string
+    CreatedInvite:
+      type: object
+      required:
+        - token
+        - expiresAt
+      properties:
+        token:
+          type: string
+        expiresAt:
+          type: string
+        otherOpenNetworks:
+          description: "For an invite to a private network: the other ones that admit every member, as NAME@OWNER."
           type: array
           items:
             type: string

@@ -28,6 +28,7 @@ import type {
   HostPing,
   HostRow,
   ImageRow,
+  CreatedInvite,
   InviteRow,
   ListRow,
   NetworkRow,
@@ -49,6 +50,8 @@ export interface InviteRequest {
   readonly expiresMs: number
   readonly uses: number
   readonly role: 'member' | 'admin'
+  /** The private network that the invite is for: its name, NAME@OWNER, or its id. Default: an invite to the mesh. */
+  readonly network?: string
   /** The only peer id that may redeem the invite. */
   readonly for?: string
   /** Its members leave the mesh after this absence; `uses` then limits the members at a time. */
@@ -72,6 +75,8 @@ export interface NetworkOptions {
 export interface JoinNetworkRequest extends NetworkOptions {
   /** Default: the only network. */
   readonly name?: string
+  /** Instead of `name`: the start of the network's id, which an invite contains. */
+  readonly invitedTo?: string
   /** The IPv4 address of this host. Default: the next free one. */
   readonly ip?: string
 }
@@ -127,7 +132,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly entity?: { readonly violin: string; readonly name: string }
   }): Promise<HostPing>
   /** Creates an invite, with which hosts join the mesh. */
-  invite(request: InviteRequest): Promise<{ readonly token: string; readonly expiresAt: string }>
+  invite(request: InviteRequest): Promise<CreatedInvite>
   /** Waits until a host that has just joined has exchanged records with a member, and returns its name then. */
   finishJoin(request: Record<string, never>): Promise<{
     readonly name: string

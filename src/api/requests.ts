@@ -192,6 +192,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     uses: z.number(),
     role: z.enum(['member', 'admin']),
     for: name.exactOptional(),
+    network: name.exactOptional(),
     ephemeralMs: z.number().exactOptional(),
     withoutNetworkKey: z.boolean().exactOptional()
   } satisfies Shape<Request<'invite'>>),
@@ -319,6 +320,10 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     ...networkOptions
   } satisfies Shape<Request<'createNetwork'>>),
   joinNetwork: z.strictObject({
+    invitedTo: z
+      .string()
+      .regex(/^[0-9a-f]{24,64}$/)
+      .exactOptional(),
     name: name.exactOptional(),
     ip: name.exactOptional(),
     ...networkOptions

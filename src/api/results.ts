@@ -66,6 +66,13 @@ export interface HostRow {
   readonly membershipEndsAt: string | null
 }
 
+export interface CreatedInvite {
+  readonly token: string
+  readonly expiresAt: string
+  /** For an invite to a private network: the other ones that admit every member, as NAME@OWNER. */
+  readonly otherOpenNetworks?: readonly string[]
+}
+
 /** An invite of this host with which further hosts can join. */
 export interface InviteRow {
   /** Public key of the invite. The daemon does not store the token. */

@@ -82,6 +82,8 @@ export interface Joined {
   readonly repeated?: true
   /** The host did not become a member by this invite. */
   readonly otherInvite?: true
+  /** The start of the id of the private network that the invite is for. */
+  readonly invitedTo?: string
 }
 
 export interface BackupOptions {

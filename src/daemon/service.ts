@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
-import type { About, Progress } from '#api/results.ts'
+import type { About, CreatedInvite, Progress } from '#api/results.ts'
 import type { DaemonParts } from './connect-parts.ts'
 import { folderState } from './doctor/folder.ts'
 import type { HostParts } from './peers/host-parts.ts'
@@ -30,6 +30,12 @@ export function createService(parts: DaemonParts): Service {
     yield { kind: 'done', text: `restored the results; see \`violin class grade ${target} --use best\`` }
   }
 
+  async function invite({ network: wanted, ...request }: Request<'invite'>): Promise<CreatedInvite> {
+    if (wanted === undefined) return membership.invites.create(request)
+    const { network, otherOpenNetworks } = await hostNetworks.inviteScope(wanted)
+    return { ...(await membership.invites.create(request, network)), otherOpenNetworks }
+  }
+
   const methods: Service = {
     ...membership.api,
     ...hostImages.api,
@@ -43,6 +49,7 @@ export function createService(parts: DaemonParts): Service {
     ...teaching.api,
     ...probing.api,
     ...recovery.api,
+    invite,
     restoreTrash,
     list: async () =>
       (await status.violins.list()).map((row) =>

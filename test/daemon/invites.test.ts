@@ -4,8 +4,9 @@ import { test, type TestContext } from 'node:test'
 import { type Chain, inviteOf, issueJoinedChain, verifyInviteChain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { slotProofBytes } from '#core/admission/link.ts'
+import { cameByNetworkInvite } from '#core/admission/network-invite.ts'
 import { inviteGraceMs, parseToken, type Token } from '#core/admission/token.ts'
-import type { Signer } from '#core/base/ids.ts'
+import type { Signer, ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
 import { joinSpreadMs } from '#core/records/joins/evidence.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '#daemon/local/crypto.ts'
@@ -195,4 +196,24 @@ test('an admin that was off when an invite ended asks the others who had joined 
   // The admitting member cannot choose a moment when the others are unreachable.
   await honest.close()
   assert.equal(await isRenewed(insider, later), false)
+})
+
+test('a membership shows that it came by the invite to a private network, before and after its renewal', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [away, witness] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
+  const network = '5e'.repeat(32) as ViolinId
+  const { token } = await away.invites.create({ expiresMs: 60_000, uses: 1, role: 'member' }, network)
+  await away.close()
+  const dir = joinPath(away.dir, '..', 'laptop')
+  assert.equal((await joinMesh(dir, token, { name: 'laptop', listen })).invitedTo, network.slice(0, 24))
+  const laptop = stack.adopt(await startHost(dir), (host) => host.close())
+  const joined = laptop.host.chain
+  const founder = stack.adopt(await startHost(away.dir), (host) => host.close())
+  await founder.mesh.dial(laptop.mesh.addresses(), AbortSignal.timeout(10_000))
+  await until([founder, laptop], () => [founder, laptop].every((one) => one.records.view.members.size === 3))
+  await laptop.renewal.check()
+  const renewed = laptop.host.chain
+  assert.deepEqual([joined.path.at(-1)?.kind, renewed.path.at(-1)?.kind], ['joined', 'renewed'])
+  assert.ok([joined, renewed].every(cameByNetworkInvite))
+  assert.ok(![founder.host.chain, witness.host.chain].some(cameByNetworkInvite))
 })

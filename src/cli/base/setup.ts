@@ -50,13 +50,13 @@ export async function warnOfOtherName({ service }: Context, { name }: NewHost): 
 
 /**
  * Joins the mesh of an invite unless this host is a member, and starts the daemon, which joins the private network.
- * Throws ViolinError.
+ * Returns the network that the invite names. Throws ViolinError.
  */
 export async function joinMesh(
   context: Context,
   token: string,
   options: NewHost & Pick<JoinOptions, 'network'>
-): Promise<void> {
+): Promise<Pick<Joined, 'invitedTo'>> {
   await assertRoot(context)
   const joining = runDaemonTask('join', context.dir, { token, ...options })
   const joined = await withProgressLine('contacting members of the mesh', joining).catch((error: unknown) => {
@@ -72,6 +72,7 @@ export async function joinMesh(
   await ensureDaemon(context)
   if (joined.repeated === true) await finishJoin(context)
   await warnOfOtherName(context, options)
+  return joined.invitedTo === undefined ? {} : { invitedTo: joined.invitedTo }
 }
 
 /** Reports that an invite created no host, which the operator of a clone would expect. */

@@ -6,11 +6,13 @@ import { maxSlots } from '#core/admission/link.ts'
 import { formatDuration } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '#client/base/duration.ts'
+import { warnOfOpenNetworks } from '../base/open-networks.ts'
 import { readToken } from '../base/token.ts'
 import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../base/flags.ts'
 import { counted } from '#core/base/list-first.ts'
 
 interface Flags extends JsonFlag {
+  readonly network?: string
   readonly expires?: number
   readonly uses?: number
   readonly ephemeral?: number
@@ -21,7 +23,15 @@ interface Flags extends JsonFlag {
 }
 
 /** Flags that apply only to new invites. */
-const creationFlags = ['expires', 'uses', 'ephemeral', 'role', 'for', 'without-network-key'] as const
+const creationFlags = [
+  'network',
+  'expires',
+  'uses',
+  'ephemeral',
+  'role',
+  'for',
+  'without-network-key'
+] as const
 const defaultValidityMs = 24 * 3600_000
 
 export const invite: Command<Context> = buildCommand<Flags, [], Context>({
@@ -55,6 +65,7 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
         optional: true,
         brief: 'Role of the joining host (default: member)'
       },
+      network: textFlag('NAME', 'The private network that its hosts join'),
       for: textFlag('PEERID', 'Only for the host with the id of `violin join --id`'),
       cancel: textFlag('TOKEN', 'Cancel this invite'),
       'without-network-key': switchFlag('Omit the network key from the invite'),
@@ -80,13 +91,15 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
       expiresMs: expires,
       uses,
       role,
+      ...(flags.network === undefined ? {} : { network: flags.network }),
       ...(flags.ephemeral === undefined ? {} : { ephemeralMs: flags.ephemeral }),
       ...(flags.for === undefined ? {} : { for: flags.for }),
       ...(flags['without-network-key'] === true ? { withoutNetworkKey: true } : {})
     })
+    warnOfOpenNetworks(created)
     if (flags.json === true) return printJson(created)
     if (!process.stdout.isTTY) return printLine(created.token)
-    const command = `violin join --start ${created.token}`
+    const command = `violin ${flags.network === undefined ? 'join --start' : 'network join'} ${created.token}`
     qrcode.generate(created.token, { small: true }, (picture) => {
       const rows = picture.split('\n').length + Math.ceil(command.length / columnsOf(process.stdout)) + 3
       if (rows <= (process.stdout.rows || rows)) report(lines(`${picture}\n`))

@@ -7,6 +7,7 @@ import { line, print, printJson, printLine, reportLine, styled, type Styled } fr
 import { milliseconds, table } from '#terminal/table.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
+import { warnOfOpenNetworks } from '../base/open-networks.ts'
 import { describePath } from '../base/path.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { assertRoot, dialVia, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
@@ -114,12 +115,18 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
 
 /** Prints how other machines join. Only admins of a mesh can invite. */
 async function printInvite({ service }: Context, name: string, json: boolean): Promise<void> {
-  const request = { expiresMs: inviteHours * 3600_000, uses: inviteUses, role: 'member' } as const
+  const request = {
+    expiresMs: inviteHours * 3600_000,
+    uses: inviteUses,
+    role: 'member',
+    network: name
+  } as const
   const created = await service.invite(request).catch((error: unknown) => errorData(error))
   if (!('token' in created)) {
     if (!json) reportLine(`other members of the mesh can join: violin network join ${name}`)
     return
   }
+  warnOfOpenNetworks(created)
   if (json) return printJson({ kind: 'invite', ...created })
   reportLine(`run this on up to ${inviteUses} other hosts within ${inviteHours} hours:`)
   printLine(`violin network join ${created.token}`)
@@ -134,7 +141,7 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
   docs: {
     brief: 'Join a private network permanently',
     fullDescription:
-      'With an invite, this host first joins its mesh. The daemon finishes a join that is interrupted. Run the command again to wait for that, or to change the options of this host.'
+      'With an invite, this host first joins its mesh, and then the network that the invite is for. The daemon finishes a join that is interrupted. Run the command again to wait for that, or to change the options of this host.'
   },
   parameters: {
     flags: {
@@ -163,12 +170,14 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
       ...(ip === undefined ? {} : { ip }),
       ...(isInvite ? {} : { name: what })
     }
-    if (isInvite) await joinMesh(this, await readToken(what), { via, network: request, ...nameOf(flags) })
-    else {
+    const invited = isInvite
+      ? await joinMesh(this, await readToken(what), { via, network: request, ...nameOf(flags) })
+      : {}
+    if (!isInvite) {
       if (via.length > 0) await dialVia(this, via)
       await warnOfOtherName(this, flags)
     }
-    const joining = this.service.joinNetwork(request)
+    const joining = this.service.joinNetwork({ ...request, ...invited })
     await showProgress(joining, flags.json === true, 'looking for the private network')
   }
 })

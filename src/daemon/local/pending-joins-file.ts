@@ -23,6 +23,7 @@ export interface PendingJoin {
 
 export const joinNetworkRequest: z.ZodType<JoinNetworkRequest> = z.object({
   name: z.string().exactOptional(),
+  invitedTo: z.string().exactOptional(),
   ip: z.string().exactOptional(),
   acceptDomains: z.array(z.string()).exactOptional(),
   routes: z.array(z.string()).exactOptional(),

@@ -28,7 +28,7 @@ export interface Membership {
   readonly corrections: Corrections
   /** Makes a change, unless it would also apply to another daemon with this host's key. */
   readonly unlessCloned: (change: AsyncIterable<Progress>) => AsyncGenerator<Progress, void, void>
-  readonly api: Pick<Service, 'invite' | 'invites' | 'cancelInvite' | 'admins'>
+  readonly api: Pick<Service, 'invites' | 'cancelInvite' | 'admins'>
 }
 
 export function createMembership(needs: Needs): Membership {
@@ -55,7 +55,6 @@ export function createMembership(needs: Needs): Membership {
       yield* change
     },
     api: {
-      invite: (request) => invites.create(request),
       invites: async ({ cancel }) => (cancel === undefined ? invites.list() : invites.cancelById(cancel)),
       cancelInvite: ({ token }) => invites.cancel(token).then(() => ({})),
       admins: async ({ add }) => (add === undefined ? admins.list() : admins.promote(add))

@@ -7,6 +7,7 @@ import type { FoundOptions, Founded, JoinOptions, Joined } from '#api/tasks.ts'
 import { type Chain, issueFoundingChain, slotOf } from '#core/admission/chain.ts'
 import { parseEndpoint } from '#core/admission/endpoint.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
+import { invitedNetwork } from '#core/admission/network-invite.ts'
 import { hasOtherSlots } from '#core/admission/slot.ts'
 import { resolveNetworkKey, parseToken, type Token } from '#core/admission/token.ts'
 import { errorData, isTransient, ViolinError } from '#core/base/errors.ts'
@@ -144,7 +145,10 @@ async function createMember(dir: string, token: Token, text: string, options: Jo
   })
   const { chain, name } = answer
   // Before the identity, so that no daemon of this host can start without them.
-  await savePendingJoins(dir, options.network === undefined ? [] : [pendingJoin(options.network)])
+  await savePendingJoins(
+    dir,
+    options.network === undefined ? [] : [pendingJoin({ ...options.network, ...networkOf(token) })]
+  )
   await saveIdentity(dir, {
     name,
     mesh: token.root,
@@ -160,7 +164,12 @@ async function createMember(dir: string, token: Token, text: string, options: Jo
     ...(hasOtherSlots(token.invite) ? { invite: text } : {})
   })
   await dropJoinKey(dir)
-  return { id: hostIdOf(chain.subject), name, mesh: token.root, through, listen }
+  return { id: hostIdOf(chain.subject), name, mesh: token.root, through, listen, ...networkOf(token) }
+}
+
+function networkOf(token: Token): Pick<Joined, 'invitedTo'> {
+  const invitedTo = invitedNetwork(token)
+  return invitedTo === null ? {} : { invitedTo }
 }
 
 /** Returns the result of an earlier join of the invite's mesh; null: the folder has no such host. */
@@ -171,7 +180,16 @@ async function formerJoin(dir: string, token: Token): Promise<Joined | null> {
   const link = chain.path.at(-1)
   const through = hostIdOf(link?.kind === 'joined' ? link.witness : token.invite.issuer)
   const isOther = slotOf(chain)?.token !== token.invite.subject
-  return { id, name, mesh, through, listen, repeated: true, ...(isOther && { otherInvite: true }) }
+  return {
+    id,
+    name,
+    mesh,
+    through,
+    listen,
+    repeated: true,
+    ...networkOf(token),
+    ...(isOther && { otherInvite: true })
+  }
 }
 
 /** With `anyPort`, moves a host that has already joined to another port if its own is taken. */

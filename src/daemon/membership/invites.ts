@@ -6,12 +6,12 @@ import { type TokenLink, tokenLinkFromWire, tokenLinkToWire } from '#core/admiss
 import { maxTokenAddresses, mintToken, networkFingerprint, parseToken } from '#core/admission/token.ts'
 import { decodeCbor, encodeCbor, unlessMalformed } from '#core/base/cbor.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
+import type { HostId, PublicKey, ViolinId, WallTime } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { dueExpiryWarning } from '#core/records/renewal.ts'
 import type { InviteRequest } from '#api/contract.ts'
-import type { InviteRow } from '#api/results.ts'
+import type { CreatedInvite, InviteRow } from '#api/results.ts'
 import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import * as z from 'zod'
@@ -19,7 +19,8 @@ import { Table } from '#store/table.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { notAdminError } from './admins.ts'
 import type { Revocations } from './revocations.ts'
-import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
+import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
+import { drawInviteKey } from './invite-key.ts'
 import { chainOf, type JoinServer } from './join-server.ts'
 
 /** Longest host name that an event prints. */
@@ -60,18 +61,21 @@ export class Invites {
   }
 
   /**
-   * Creates an invite. Throws ViolinError `refused` if this host may not create invites, or if the request exceeds a
-   * limit.
+   * Creates an invite to the mesh, or to a private network. Throws ViolinError `refused` if this host may not create
+   * invites, or if the request exceeds a limit.
    */
-  async create(request: InviteRequest): Promise<{ token: string; expiresAt: string }> {
+  async create(
+    request: Omit<InviteRequest, 'network'>,
+    network: ViolinId | null = null
+  ): Promise<CreatedInvite> {
     const { host, records, eventLog, store } = this.#parts
     if (host.chain.role !== 'admin') throw notAdminError(records, 'invite')
-    const seed = freshSeed()
+    const key = await drawInviteKey(network)
     const { now } = records
     const { text, token } = mintToken(
       host.chain,
       host.identity.host,
-      { seed, publicKey: signerOf(seed).publicKey },
+      key,
       {
         role: request.role,
         redeemBy: (now + request.expiresMs) as WallTime,

@@ -11,6 +11,7 @@ import type { Editing } from '../violins/create.ts'
 import { Exits } from './exits.ts'
 import { JoinedNetworks } from './joined-networks.ts'
 import { finishJoin, isLostMember } from './joins/finish-join.ts'
+import { type InviteScope, inviteScope } from './joins/invite-scope.ts'
 import { NetworkAdmission } from './joins/network-admission.ts'
 import { PendingJoins } from './joins/pending-joins.ts'
 import { memberPassages } from './member-passages.ts'
@@ -56,6 +57,7 @@ export interface HostNetworks {
   readonly memberships: NetworkMemberships
   /** Finishes what an earlier daemon has left open. Must run after this host has published its record. */
   start(): void
+  inviteScope(network: string): Promise<InviteScope>
   readonly api: Pick<Service, ChangeMethod | ReportMethod | ExitMethod>
 }
 
@@ -114,5 +116,5 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
     offerExit: ({ name, undo = false }) => exits.offer(name, !undo),
     allowExit: ({ name, member, undo = false }) => exits.allow(name, member, !undo)
   }
-  return { networks, joined, exits, memberships, start, api }
+  return { networks, joined, exits, memberships, start, inviteScope: (name) => inviteScope(parts, name), api }
 }

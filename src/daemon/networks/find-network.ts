@@ -3,6 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { entryOf, mayJoin } from '#core/layout/networks.ts'
 import type { Member, ViolinView } from '#core/records/view.ts'
+import type { JoinNetworkRequest } from '#api/contract.ts'
 import { memberName } from './absent-owner.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import type { NetworkAdmission, OfferedNetwork } from './joins/network-admission.ts'
@@ -14,7 +15,10 @@ import type { NetworkMemberships } from './network-memberships.ts'
 const findTimeoutMs = 15_000
 const findAgainMs = 500
 
-interface Parts extends Pick<AttachmentsParts, 'host' | 'records' | 'violins' | 'peers' | 'mesh'> {
+export interface FindNetworkParts extends Pick<
+  AttachmentsParts,
+  'host' | 'records' | 'violins' | 'peers' | 'mesh'
+> {
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
 }
@@ -23,7 +27,7 @@ interface Parts extends Pick<AttachmentsParts, 'host' | 'records' | 'violins' | 
  * Returns a network that this host has joined or its owner has, given by name or id. Without a name, returns the
  * network if there is only one. Any member can list this host in a network, so that alone does not count.
  */
-export function joinedOrOwned(parts: Parts, name: string | undefined): ViolinView | null {
+export function joinedOrOwned(parts: FindNetworkParts, name: string | undefined): ViolinView | null {
   const { memberships, violins } = parts
   const named = knownNetworks(parts)
     .filter((violin) => memberships.get(violin.id) !== undefined || violins.isMine(violin))
@@ -35,9 +39,17 @@ export function joinedOrOwned(parts: Parts, name: string | undefined): ViolinVie
 }
 
 /** Finds a network of a connected member, or one whose records are here. Throws `unknown-violin`, `ambiguous-name`. */
-export async function findNetwork(parts: Parts, wanted: string | undefined): Promise<OfferedNetwork> {
+export async function findNetwork(
+  parts: FindNetworkParts,
+  { name: wanted, invitedTo }: JoinNetworkRequest
+): Promise<OfferedNetwork> {
   const { admission, peers, mesh, records } = parts
   const [name, owner] = wanted?.split('@', 2) ?? []
+  const isWanted = (one: OfferedNetwork): boolean => {
+    if (invitedTo !== undefined) return one.id.startsWith(invitedTo)
+    if (name === undefined) return one.open
+    return (one.name === name || one.id === name) && (owner === undefined || one.ownerName === owner)
+  }
   const end = performance.now() + findTimeoutMs
   for (;;) {
     const answered = new Set([mesh.self])
@@ -64,16 +76,13 @@ export async function findNetwork(parts: Parts, wanted: string | undefined): Pro
       await setTimeout(findAgainMs)
       continue
     }
-    const named = all.filter(
-      (one) =>
-        (name === undefined ? one.open : one.name === name || one.id === name) &&
-        (owner === undefined || one.ownerName === owner)
-    )
+    const named = all.filter(isWanted)
     if (named.length === 1) return named[0] as OfferedNetwork
     if (named.length > 1) throw severalNetworks(named)
     if (isLate || (all.length > 0 && mesh.members().length > 0)) {
       const isSilent = ({ host, body }: Member): boolean => !body.left && !answered.has(host)
-      throw noSuchNetwork(name, all, [...records.view.members.values()].some(isSilent))
+      const isAnySilent = [...records.view.members.values()].some(isSilent)
+      throw invitedTo === undefined ? noSuchNetwork(name, all, isAnySilent) : noInvitedNetwork(isAnySilent)
     }
     await setTimeout(findAgainMs)
   }
@@ -85,7 +94,7 @@ export function knownNetworks({
   memberships,
   violins,
   host
-}: Pick<Parts, 'records' | 'memberships' | 'violins' | 'host'>): ViolinView[] {
+}: Pick<FindNetworkParts, 'records' | 'memberships' | 'violins' | 'host'>): ViolinView[] {
   return [...records.view.violins.values()].filter((violin) => {
     const { id, spec } = violin
     if (spec?.admit === undefined) return spec !== null && memberships.get(id) !== undefined
@@ -100,15 +109,28 @@ function noSuchNetwork(
   isAnySilent: boolean
 ): ViolinError {
   const names = all.map((one) => one.name).join(', ')
-  const cause = new ViolinError('nobody-reachable', 'a member did not answer', 'start it')
   return new ViolinError(
     'unknown-violin',
     `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
     names === ''
       ? 'start a host of its owner or of a member, or create one: violin network create NAME'
       : `choose one of ${names}, or start a host of its owner`,
-    isAnySilent && names === '' ? { cause } : {}
+    isAnySilent && names === '' ? { cause: silentMember() } : {}
   )
+}
+
+/** Returns the error for the network of an invite. It is transient if a silent member can have that network. */
+function noInvitedNetwork(isAnySilent: boolean): ViolinError {
+  return new ViolinError(
+    'unknown-violin',
+    'no connected member has the private network of the invite',
+    'start a host of its owner; if the network was deleted, choose one of `violin network list`',
+    isAnySilent ? { cause: silentMember() } : {}
+  )
+}
+
+function silentMember(): ViolinError {
+  return new ViolinError('nobody-reachable', 'a member did not answer', 'start it')
 }
 
 /** Returns the error for several matching networks. Lists them with their owners if their names are not unique. */

@@ -130,16 +130,14 @@ export class Networks {
   async *join(request: JoinNetworkRequest): AsyncGenerator<Progress, void, void> {
     const { memberships, host, violins, records } = this.#parts
     assertHasDriver(host, 'tap')
-    // A repeated join with an invite changes nothing, also if this host is in further networks by now.
-    const isPlain = Object.keys(request).length === 0
-    const known = joinedOrOwned(this.#parts, isPlain ? this.#joined()[0]?.id : request.name)
+    const known = this.#knownFor(request)
     if (known !== null) {
       const options = this.#optionsOf(request, memberships.get(known.id) ?? null)
       const owners = violins.isMine(known) ? [] : violins.actingOwners(known)
       return yield* this.#enter(known.id, known.name, options, owners, request.name === undefined)
     }
     const options = this.#optionsOf(request, null)
-    const network = await findNetwork(this.#parts, request.name)
+    const network = await findNetwork(this.#parts, request)
     assertMappedOutside(options, network.subnet ?? undefined)
     if (!network.open) throw needsOffer(network.name, network.ownerName, host.identity.name)
     await assertNoOverlap(
@@ -163,8 +161,21 @@ export class Networks {
     )
   }
 
-  /** Returns whether this host has joined a network; without a name, any. */
-  hasJoined(name: string | undefined): boolean {
+  /** Returns the network of a request, if this host has joined or owns it. */
+  #knownFor(request: JoinNetworkRequest): ViolinView | null {
+    const { name, invitedTo } = request
+    if (invitedTo !== undefined) {
+      const invited = knownNetworks(this.#parts).find(({ id }) => id.startsWith(invitedTo))
+      return invited === undefined ? null : joinedOrOwned(this.#parts, invited.id)
+    }
+    // A repeated join with an invite to the mesh changes nothing, also if this host is in further networks by now.
+    const isPlain = Object.keys(request).length === 0
+    return joinedOrOwned(this.#parts, isPlain ? this.#joined()[0]?.id : name)
+  }
+
+  /** Returns whether this host has joined the network of a request; if that names none, any. */
+  hasJoined({ name, invitedTo }: JoinNetworkRequest): boolean {
+    if (invitedTo !== undefined) return this.#joined().some(({ id }) => id.startsWith(invitedTo))
     return this.#joined().some((violin) => name === undefined || name === violin.name || name === violin.id)
   }
 

@@ -73,7 +73,7 @@ export class PendingJoins {
     using _turn = await this.#turn(key)
     if (!this.#joins.has(key)) yield* this.#steps.get(key) ?? []
     this.#steps.delete(key)
-    if (this.#joins.has(key) || !this.#parts.networks.hasJoined(request.name))
+    if (this.#joins.has(key) || !this.#parts.networks.hasJoined(request))
       await this.#set(key, pendingJoin(request))
     const reported = new Set<string>()
     for (;;)
@@ -105,7 +105,7 @@ export class PendingJoins {
       using _turn = await this.#turn(key)
       await this.#set(key, null)
     }
-    if (keys.length === 0 || networks.hasJoined(name)) yield* networks.leave(name)
+    if (keys.length === 0 || networks.hasJoined({ name })) yield* networks.leave(name)
     else yield { kind: 'done', text: `this host no longer tries to join ${name}` }
   }
 
