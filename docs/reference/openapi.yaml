@@ -3761,6 +3761,39 @@ paths:
                   - $ref: "#/components/schemas/Error"
         4XX:
           $ref: "#/components/responses/Failed"
+  /ownership:
+    post:
+      operationId: ownership
+      summary: Returns whose VIOLIN a name means, without asking another host
+      description: Returns whose VIOLIN a name means, without asking another host.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    $ref: "#/components/schemas/Ownership"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /roles:
     post:
       operationId: roles
@@ -7809,6 +7842,9 @@ components:
         isLab:
           description: This host has applied it from the folder of a lab.
           const: true
+        isBlocked:
+          description: This host blocks its owner, so its plain name does not find it.
+          const: true
     NetworkMember:
       type: object
       required:
@@ -8066,6 +8102,38 @@ components:
         open:
           description: Whether this host can join by itself.
           type: boolean
+    Ownership:
+      description: The owner of a VIOLIN, and the role of this host in it.
+      type: object
+      required:
+        - name
+        - owner
+        - mine
+        - role
+        - isPending
+        - fullName
+      properties:
+        name:
+          type: string
+        owner:
+          type: string
+        mine:
+          description: The owner key of this host may change the VIOLIN.
+          type: boolean
+        role:
+          description: "The role of this host; null: none."
+          anyOf:
+            - enum:
+                - operator
+                - owner
+                - viewer
+            - type: "null"
+        isPending:
+          description: Whether this host has not accepted its role yet.
+          type: boolean
+        fullName:
+          description: NAME@OWNER.
+          type: string
     Plan:
       type: object
       required:

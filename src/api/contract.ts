@@ -33,6 +33,7 @@ import type {
   ListRow,
   NetworkRow,
   NetworkShow,
+  Ownership,
   Plan,
   Progress,
   RemovedImage,
@@ -351,6 +352,8 @@ export interface Service extends ClassService, DeviceService, TrashService {
   }): AsyncIterable<Progress>
   /** Accepts the role of this host in a VIOLIN, or gives it up. */
   answerRole(request: { readonly name: string; readonly accepts: boolean }): AsyncIterable<Progress>
+  /** Returns whose VIOLIN a name means, without asking another host. */
+  ownership(request: { readonly name: string }, signal?: AbortSignal): Promise<Ownership>
   /** Returns the hosts with a role in a VIOLIN. */
   roles(request: { readonly name: string }): Promise<readonly RoleRow[]>
   /** Detaches this host from one vLAN, or from all. */

@@ -101,6 +101,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   offer: 'stream',
   share: 'stream',
   answerRole: 'stream',
+  ownership: 'value',
   roles: 'value',
   detach: 'value',
   power: 'value',

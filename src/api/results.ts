@@ -330,6 +330,14 @@ export interface ListRow {
   readonly isPending: boolean
   /** This host has applied it from the folder of a lab. */
   readonly isLab?: true
+  /** This host blocks its owner, so its plain name does not find it. */
+  readonly isBlocked?: true
+}
+
+/** The owner of a VIOLIN, and the role of this host in it. */
+export type Ownership = Pick<ListRow, 'name' | 'owner' | 'mine' | 'role' | 'isPending'> & {
+  /** NAME@OWNER. */
+  readonly fullName: string
 }
 
 /** A host with a role in a VIOLIN. */

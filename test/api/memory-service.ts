@@ -289,6 +289,15 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     async *share({ name, host, role }) {
       yield { kind: 'done', text: `${host} is ${role} in ${name}` } satisfies Progress
     },
+    ownership: ({ name }) =>
+      Promise.resolve({
+        name,
+        fullName: `${name}@princeton`,
+        owner: 'princeton',
+        mine: true,
+        role: 'owner',
+        isPending: false
+      }),
     roles: () => Promise.resolve([]),
     setJetwayPermission: ({ owner }) =>
       Promise.resolve({ owner, text: `${owner} may open jetways on this host` }),

@@ -6,6 +6,7 @@ import { resolvePart } from '../../src/client/input/names.ts'
 function labOf(...names: string[]): Service {
   return {
     list: () => Promise.resolve([{ name: 'lab', id: 'id', mine: true }]),
+    ownership: () => Promise.resolve({ name: 'lab', mine: true }),
     show: () => Promise.resolve({ entities: names.map((name) => ({ name })) })
   } as unknown as Service
 }

@@ -240,7 +240,7 @@ test('an unknown name is reported with each known VIOLIN once, without deleted o
   const knows = (host: TestHost, remedy: string): void => {
     for (const alsoEnded of [false, true])
       assert.throws(
-        () => host.violins.find('nosuch', alsoEnded),
+        () => host.violins.find('nosuch', { alsoEnded }),
         (error) => error instanceof ViolinError && error.code === 'unknown-violin' && error.remedy === remedy
       )
   }

@@ -118,7 +118,7 @@ test('a deleted VIOLIN counts as gone only after its hosts answered that it stop
   await assert.rejects(collect(owner.topologies.delete('net', 500)), /not gone everywhere/)
   assert.equal(await out.pointers.deletionState('net@princeton'), 'stopping')
   await owner.pointers.publishAll()
-  const { id } = owner.violins.find('net', true)
+  const { id } = owner.violins.find('net', { alsoEnded: true })
   for (const signal = timeoutSignal(); ; await setTimeout(20, undefined, { signal })) {
     const value = await out.mesh.getDhtValue(idPointerKey(id), signal)
     if (value !== null && verifyPointer(value, out.records.set.root, crypto)?.hosts === null) break
@@ -146,7 +146,7 @@ test('an owner name shared by several hosts is reported as ambiguous', async () 
   // The local VIOLIN of the other purdue does not count as the requested one, nor does the owner's own.
   await collect(other.topologies.apply(oneLan('net', ['princeton']), true, 20_000))
   for (const { violins } of [out, owner, other]) assert.throws(() => violins.find('net@purdue'), ambiguous)
-  assert.throws(() => out.violins.find('net@purdue', true), ambiguous)
+  assert.throws(() => out.violins.find('net@purdue', { alsoEnded: true }), ambiguous)
   const idOf = ({ violins }: TestHost): string => violins.find('net').id
   assert.equal(out.violins.find(`net@${other.host.identity.id}`).id, idOf(other))
   assert.equal((await out.pointers.find(`net@${owner.host.identity.id}`))?.id, idOf(owner))

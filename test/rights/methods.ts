@@ -36,6 +36,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     stats: ({ api }) => api.stats({ name }),
     config: ({ api }) => api.config({ name }),
     wait: ({ api }) => api.wait({ name, for: 'running', timeoutMs }),
+    ownership: ({ api }) => api.ownership({ name }),
     roles: ({ api }) => api.roles({ name }),
     events: ({ api }) => api.events({ violin, follow: false }),
     captureHosts: ({ api }) => first(api.captureHosts({ violin, what: { lan: 'lan1' } }))

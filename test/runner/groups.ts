@@ -73,7 +73,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'addresses join-start mdns network operator owner proxy recovery revocation rights rights-device rights-own sharing trust years'
+        'addresses join-start mdns network operator owner plain-names proxy recovery revocation rights rights-device rights-own sharing trust years'
       ),
       ...tests('daemon', 'admins invites keys port-mappings renewal revocation slot-recovery'),
       ...tests('mesh', 'hub liveness'),

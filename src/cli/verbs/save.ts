@@ -14,7 +14,7 @@ import { maxFilesBytes, maxScriptBytes } from '#core/spec/stored-files.ts'
 import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { resolveViolin } from '#client/input/names.ts'
+import { violinNameIn } from '#client/input/names.ts'
 import type { SavedFolders } from '#client/lab-folder/save-folders.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
 import {
@@ -36,6 +36,7 @@ import {
 } from '../base/flags.ts'
 import { readFileAt, writeInside, writeUserFile } from '#client/base/user-file.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
+import { confirmOwner } from './save/confirm-owner.ts'
 
 interface Saved {
   /** Written files, with the entities from which they come. */
@@ -75,8 +76,9 @@ export const save: Command<Context> = buildCommand<
     }
   },
   async func({ json, force, set }, given, folder) {
-    const name = await resolveViolin(this.service, given, new Map(set))
+    const name = await violinNameIn(this.service, given, new Map(set))
     const place = folder ?? (name === given ? '.' : given)
+    await confirmOwner(this.service, name, { json })
     const info = statSync(place, { throwIfNoEntry: false })
     const lifecycle = lifecycleOf(this)
     const lab = await lifecycle.labOf(name)

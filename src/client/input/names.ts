@@ -1,12 +1,19 @@
-/** Resolves what users write for a VIOLIN or one of its parts: a file for its name, or a part without the VIOLIN. */
+/**
+ * Resolves what users write for a VIOLIN or one of its parts: a file for its name, or a part without the VIOLIN. Reports
+ * the owner of another's VIOLIN, unless the user wrote the owner or the id.
+ */
 import { existsSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
-import type { Show, ShowEntity } from '#api/results.ts'
+import type { Ownership, Show, ShowEntity } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isAlias, isName, toValidName } from '#core/base/name.ts'
 import { closestMatch, someOf } from '#core/base/suggest.ts'
 import { parseTarget } from '../streams/session.ts'
+import { reportFileNote } from './file-notes.ts'
+
+/** A daemon that hangs is reported by the command's own request, which must not wait for long. */
+const ownershipTimeoutMs = 2_000
 
 /** A part of a VIOLIN. */
 export interface Target {
@@ -22,11 +29,29 @@ const partKinds: Readonly<Record<PartKind, (show: Show) => readonly { readonly n
   'entity or vLAN': ({ entities, lans }) => [...entities, ...lans]
 }
 
+/** As {@link violinNameIn}, and reports another owner. */
+export async function resolveViolin(
+  service: Service,
+  text: string,
+  variables?: ReadonlyMap<string, string>
+): Promise<string> {
+  const name = await violinNameIn(service, text, variables)
+  if (!isName(name)) return name
+  // The command reports an unknown name.
+  const found = await service.ownership({ name }, AbortSignal.timeout(ownershipTimeoutMs)).catch(() => null)
+  if (found?.name === name) reportOtherOwner(found)
+  return name
+}
+
+export function reportOtherOwner({ name, owner, mine }: Pick<Ownership, 'name' | 'owner' | 'mine'>): void {
+  if (!mine) reportFileNote(`${name} belongs to ${owner}`)
+}
+
 /**
  * Returns the name of the VIOLIN that a topology file, a lab or their folder describes, and any other text unchanged.
  * A text that can be a name is one, even if a folder has that name: `./lab` is the folder. Throws ViolinError.
  */
-export async function resolveViolin(
+export async function violinNameIn(
   service: Service,
   text: string,
   variables: ReadonlyMap<string, string> = new Map()
@@ -80,8 +105,10 @@ export async function resolvePart(
       `${text} is in ${only.violin}, where the role of this host is pending`,
       `write ${choices(found)}; a change then accepts the role`
     )
-  if (only !== undefined && found.length === 1)
+  if (only !== undefined && found.length === 1) {
+    reportOtherOwner(only)
     return checkConverted(service, text, { violin: only.violin, entity: only.entity }, kind)
+  }
   if (only !== undefined)
     throw new ViolinError('usage', `${found.length} VIOLINs have ${text}`, `write ${choices(found)}`)
   const inside = parts.filter(({ name }) => name === text)
@@ -107,7 +134,8 @@ export async function resolveViolinOrEntity(
     const violin = isFile ? await resolveViolin(service, text) : text
     return violin.includes('/') ? resolvePart(service, text) : { violin }
   }
-  if ((await service.list({})).some(({ name }) => name === text)) return { violin: text }
+  if ((await service.list({})).some(({ name }) => name === text))
+    return { violin: await resolveViolin(service, text) }
   const isEntity = findNamed(await listParts(service, 'entity'), text).length > 0
   return isEntity ? resolvePart(service, text) : { violin: text }
 }
@@ -148,6 +176,7 @@ export async function resolveNic(service: Service, text: string): Promise<Target
 
 interface Part extends Target {
   readonly name: string
+  readonly owner: string
   readonly mine: boolean
   /** Whether a change with the text `violin` would accept a pending role. The user must type such a text. */
   readonly acceptsRole: boolean
@@ -189,7 +218,8 @@ function findNamed(parts: readonly Part[], text: string): Part[] {
 async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
   const rows = await service.list({})
   const parts = rows.map(async (row) => {
-    const { name, id, mine } = row
+    const { name, id, owner, mine, isBlocked } = row
+    if (isBlocked) return []
     const violin = distinctName(row, rows)
     const acceptsRole = row.isPending && row.role !== 'viewer' && violin !== name
     const show = await service.show({ name: id, here: true }).catch((error: unknown) => {
@@ -199,7 +229,7 @@ async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
     })
     return show === null
       ? []
-      : partKinds[kind](show).map((part) => ({ violin, entity: part.name, name, mine, acceptsRole }))
+      : partKinds[kind](show).map((part) => ({ violin, entity: part.name, name, owner, mine, acceptsRole }))
   })
   return (await Promise.all(parts)).flat()
 }

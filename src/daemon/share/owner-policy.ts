@@ -220,7 +220,7 @@ function resolveOwner({ records, violins }: Parts, nameOrKey: string): ResolvedO
     const key = nameOrKey as PublicKey
     return { ref: key, name: key, keys: [key], hosts: hostsOf(key) }
   }
-  const { owner, founding, ownerHost } = violins.find(nameOrKey)
+  const { owner, founding, ownerHost } = violins.find(nameOrKey, { alsoBlocked: true })
   const keys = [owner, ...founding.owners]
   // `ownerHost` may only have a copy of the key.
   const origin = [...members.values(), ...records.former.revokedHosts].find(

@@ -18,7 +18,9 @@ import { ViolinEvents } from './violin-events.ts'
 import { Violins } from './violins.ts'
 import { watchViolin } from './watch.ts'
 
-interface Needs extends HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'eventLog' | 'log'> {
+interface Needs extends HostParts<
+  'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog' | 'log'
+> {
   readonly loads: Loads
   readonly admittedHosts: AdmittedHosts
   readonly images: Images
@@ -34,7 +36,16 @@ export interface Status {
   readonly pointers: Pointers
   readonly api: Pick<
     Service,
-    'hosts' | 'ping' | 'list' | 'watch' | 'stats' | 'config' | 'roles' | 'events' | 'captureHosts'
+    | 'hosts'
+    | 'ping'
+    | 'list'
+    | 'watch'
+    | 'stats'
+    | 'config'
+    | 'ownership'
+    | 'roles'
+    | 'events'
+    | 'captureHosts'
   >
 }
 
@@ -63,6 +74,7 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
   const frameContacts = new FrameContacts({ ...needs, statuses })
   const violins = new Violins({
     files,
+    settings: needs.settings,
     host,
     records,
     peers,
@@ -87,9 +99,12 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
       watch: ({ name }) => watchViolin(parts, name),
       stats: ({ name }) => violins.stats(name),
       config: ({ name }) => Promise.resolve(violins.config(name)),
+      ownership: ({ name }) => Promise.resolve(violins.ownership(violins.find(name))),
       roles: ({ name }) => violins.roles(violins.find(name)),
       events: ({ follow, violin }) =>
-        violin === undefined ? eventLog.read(follow) : violinEvents.read(violins.find(violin, true)),
+        violin === undefined
+          ? eventLog.read(follow)
+          : violinEvents.read(violins.find(violin, { alsoEnded: true })),
       captureHosts: ({ violin, what }) => captureHosts(parts, violin, what)
     }
   }

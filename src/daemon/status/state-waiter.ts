@@ -222,7 +222,7 @@ export class StateWaiter {
   /** Resolves when the VIOLIN is in a state. Throws `unknown-violin`, and `timeout` with the missing parts. */
   async wait(name: string, state: 'running' | 'gone', timeoutMs: number): Promise<{ state: ViolinState }> {
     const deadline = AbortSignal.timeout(timeoutMs)
-    const violin = this.#parts.violins.find(name, state === 'gone')
+    const violin = this.#parts.violins.find(name, { alsoEnded: state === 'gone' })
     const hosts = hostsOf(violin)
     const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
     let missing = describeMissing(violin, state, new Map(), nameOf)

@@ -2,12 +2,13 @@
 import { setTimeout } from 'node:timers/promises'
 import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
+import { ownerRefusal } from '#core/layout/limits.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
-import { describeLostParts, grantedRole, lostParts } from '#core/records/sharing/access.ts'
+import { describeLostParts, grantedRole, lostParts, ownersOf } from '#core/records/sharing/access.ts'
 import { hasAccepted, keepsAlive } from '#core/records/sharing/consent.ts'
 import { includesRole } from '#core/records/sharing/grants.ts'
 import { isCreatorKey, roleOf } from '#core/records/sharing/rights.ts'
@@ -18,8 +19,9 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import { revokedHostProblem } from '#core/status/revoked-host.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
-import type { EntityConfig, ListRow, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
+import type { EntityConfig, ListRow, Ownership, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
 import type { TopologyFiles } from '../images/topology-files.ts'
+import type { Settings } from '../local/settings.ts'
 import { ownerRevocationError } from '../membership/own-revocation.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { Host } from '../peers/host.ts'
@@ -52,12 +54,18 @@ export interface ViolinsParts {
   readonly host: Host
   readonly records: Records
   readonly peers: Peers
+  readonly settings: Pick<Settings, 'limits'>
   readonly statuses: Statuses
   readonly frameContacts: FrameContacts
   readonly files: Pick<TopologyFiles, 'specOf' | 'problemOf'>
   readonly drops: SliceReports<DropStatus>
   readonly trunks: SliceReports<TrunkStatus>
   readonly counters: SliceReports<SliceCounters>
+}
+
+interface FindOptions {
+  readonly alsoEnded?: boolean
+  readonly alsoBlocked?: boolean
 }
 
 export class Violins {
@@ -68,20 +76,21 @@ export class Violins {
   }
 
   /**
-   * Finds a VIOLIN by name, id or name@owner. Throws `unknown-violin`, `ambiguous-name`, or `refused` if this release
-   * cannot read it.
+   * Finds a VIOLIN by name, id or name@owner. A plain name finds no VIOLIN of a blocked owner. Throws `unknown-violin`,
+   * `ambiguous-name`, or `refused` if this release cannot read it.
    */
-  find(nameOrId: string, alsoEnded = false): ViolinView {
+  find(nameOrId: string, { alsoEnded = false, alsoBlocked = false }: FindOptions = {}): ViolinView {
     const all = [...this.#parts.records.view.violins.values()].filter(
       ({ spec }) => alsoEnded || spec !== null
     )
     const [name, owner] = nameOrId.split('@', 2) as [string, string | undefined]
-    const isOwned = owner === undefined ? () => true : this.#ownedBy(owner)
+    const isMeant =
+      owner === undefined ? (one: ViolinView) => alsoBlocked || !this.#isBlocked(one) : this.#ownedBy(owner)
     const named = all.filter(
       (violin) =>
         violin.id === nameOrId ||
         (nameOrId.length >= 8 && violin.id.startsWith(nameOrId)) ||
-        (violin.name === name && isOwned(violin))
+        (violin.name === name && isMeant(violin))
     )
     const existing = named.filter(({ spec }) => spec !== null)
     // After the deletion of its own VIOLIN, a host does not wait for that of another owner.
@@ -107,19 +116,39 @@ export class Violins {
       )
     }
     this.#parts.records.unread.assertReadable(name)
+    throw this.#unknownError(nameOrId, all)
+  }
+
+  #unknownError(nameOrId: string, all: readonly ViolinView[]): ViolinError {
+    const blocked = all.find((one) => one.name === nameOrId && this.#isBlocked(one))
+    if (blocked !== undefined)
+      return new ViolinError(
+        'unknown-violin',
+        `this host blocks the owner of ${nameOrId}`,
+        `if you mean that VIOLIN, write ${this.fullName(blocked)}`
+      )
     const parent = all.find(({ spec }) => spec?.entities.some((entity) => entity.name === nameOrId))
     if (parent !== undefined)
-      throw new ViolinError(
+      return new ViolinError(
         'unknown-violin',
         `this host knows no VIOLIN ${nameOrId}; ${parent.name} has such an entity`,
         `write ${parent.name}; to remove only ${nameOrId}, delete it from the file and run \`violin up FILE\``
       )
     const existingNames = all.flatMap((violin) => (violin.spec === null ? [] : [violin.name]))
     const knownNames = [...new Set(existingNames)].toSorted()
-    throw new ViolinError(
+    return new ViolinError(
       'unknown-violin',
       `this host knows no VIOLIN ${nameOrId}`,
       knownNames.length === 0 ? 'create one: violin up FILE' : `choose one of ${knownNames.join(', ')}`
+    )
+  }
+
+  /** Returns whether `violin refuse` has blocked an owner of a VIOLIN that this host does not own. */
+  #isBlocked(violin: ViolinView): boolean {
+    const { host, records, settings } = this.#parts
+    const owners = ownersOf(violin, records.view, host.identity.id)
+    return (
+      ownerRefusal(owners, { allow: null, refuse: settings.limits.refuse }) !== null && !this.isMine(violin)
     )
   }
 
@@ -153,6 +182,17 @@ export class Violins {
   /** Returns NAME@OWNER. */
   fullName({ name, ownerHost }: ViolinView): string {
     return `${name}@${this.#parts.peers.nameOf(ownerHost)}`
+  }
+
+  ownership(violin: ViolinView): Ownership {
+    return {
+      name: violin.name,
+      fullName: this.fullName(violin),
+      owner: this.#ownerText(violin),
+      mine: this.isMine(violin),
+      role: this.roleIn(violin),
+      isPending: this.isPending(violin)
+    }
   }
 
   acceptCommand(violin: ViolinView): string {
@@ -275,7 +315,8 @@ export class Violins {
             running: running.length,
             mine: this.isMine(violin),
             role: this.roleIn(violin),
-            isPending: this.isPending(violin)
+            isPending: this.isPending(violin),
+            ...(this.#isBlocked(violin) && { isBlocked: true })
           }
         })
     )
