@@ -132,6 +132,11 @@ hosts:
   })
   assert.equal(await readFile(join(folder, 'motd'), 'utf8'), 'after\n')
   assert.equal(await readFile(file, 'utf8'), topologyWith('two'))
+  const copies = saved.stderr.match(/(?<=^former version: ).*/gm) ?? []
+  assert.deepEqual(await Promise.all(copies.map((copy) => readFile(copy, 'utf8'))), [
+    'before\n',
+    topologyWith('one')
+  ])
   refused(await bench.violin(['save', 'net', folder]), 1, /describes kept, not net; choose its folder/)
   assert.equal((await bench.violin(['apply', file, '--name', 'copy'])).status, 0)
   assert.equal((await bench.violin(['save', 'copy', folder, '--force'])).stdout, 'copy: nothing changed\n')

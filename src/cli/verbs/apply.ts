@@ -38,6 +38,7 @@ import {
 } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { briefProgress } from '../host/brief-progress.ts'
+import { confirmAccess } from '../host/confirm-access.ts'
 
 export interface ApplyFlags
   extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
@@ -101,13 +102,16 @@ export async function applyFile(
   setUp?: () => Promise<void>
 ): Promise<string> {
   let settingUp: Promise<void> | undefined
+  const outside = new Set<string>()
   const prepared = await prepareApply(context, file, {
     ...{ pull, json, name, labRoot, local, update },
     ...topologySettings(settings),
+    onOutside: (path) => outside.add(path),
     ...(setUp === undefined ? { buildImage: undefined } : { setUp: () => (settingUp ??= setUp()) })
   })
   const { request } = prepared
   const { topology } = request
+  await confirmAccess(context.dir, { source: file, topology, outsideFiles: [...outside] }, { yes, json })
   if (!yes) await confirmOtherLab(context, request)
   await confirmLosses(context, request, yes)
   using _notice = noticeOnInterrupt(

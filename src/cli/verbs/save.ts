@@ -37,12 +37,23 @@ import {
 import { readFileAt, writeInside, writeUserFile } from '#client/base/user-file.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { confirmOwner } from './save/confirm-owner.ts'
+import { FormerVersions } from './save/former-versions.ts'
 
 interface Saved {
   /** Written files, with the entities from which they come. */
   readonly files: readonly { readonly file: string; readonly entities: readonly string[] }[]
   /** Reasons why a part was not saved. */
   readonly skipped: readonly string[]
+}
+
+/** A running VIOLIN, and the topology to which it is saved. */
+interface Saving {
+  readonly service: Service
+  readonly violin: string
+  readonly topologyFile: string
+  readonly paths: readonly TopologyPath[]
+  readonly isRunning: (entity: string) => boolean
+  readonly versions: FormerVersions
 }
 
 export const save: Command<Context> = buildCommand<
@@ -103,8 +114,10 @@ export const save: Command<Context> = buildCommand<
         (one) => one.name === entity && one.state === 'running' && !stale.includes(one.host ?? '')
       )
     const stopped = topology.entities.filter(({ name: one, kind }) => kind !== 'jetway' && !isRunning(one))
-    const own = await saveFiles(this.service, name, { paths, beside }, file, isRunning)
-    const generated = await saveGeneratedFrr(this.service, name, paths, file, isRunning)
+    const versions = new FormerVersions(this.dir, file)
+    const saving = { service: this.service, violin: name, topologyFile: file, paths, isRunning, versions }
+    const own = await saveFiles(saving, beside)
+    const generated = await saveGeneratedFrr(saving)
     const saved: Saved = {
       files: [...own.files, ...generated.files],
       skipped: [
@@ -172,11 +185,8 @@ async function describeNewFiles(
 
 /** Writes the files whose content changed in the entities. A file that several entities share must have changed in all. */
 async function saveFiles(
-  service: Service,
-  violin: string,
-  { paths, beside }: { readonly paths: readonly TopologyPath[]; readonly beside: FilesBeside },
-  topologyFile: string,
-  isRunning: (entity: string) => boolean
+  { service, violin, topologyFile, paths, isRunning, versions }: Saving,
+  beside: FilesBeside
 ): Promise<Saved> {
   const files: { file: string; entities: readonly string[] }[] = []
   const skipped: string[] = []
@@ -209,6 +219,7 @@ async function saveFiles(
     else if (content === null)
       skipped.push(`a text of ${entities.join(', ')}: ${topologyFile} cannot contain it; put it into a file`)
     else {
+      await versions.keep(file, isInline ? readFileAt(file, 'choose its folder') : former)
       await (isInline ? writeUserFile(file, content) : beside.writeFile(first.local, data))
       files.push({ file, entities })
     }
@@ -256,13 +267,8 @@ async function readChange(
 }
 
 /** Saves the FRR configurations that VIOLIN generated and users changed, and adds them to the topology file. */
-async function saveGeneratedFrr(
-  service: Service,
-  violin: string,
-  paths: readonly TopologyPath[],
-  file: string,
-  isRunning: (entity: string) => boolean
-): Promise<Saved> {
+async function saveGeneratedFrr(saving: Saving): Promise<Saved> {
+  const { service, violin, topologyFile: file, paths, isRunning, versions } = saving
   const saved: { file: string; entities: string[] }[] = []
   const skipped: string[] = []
   const own = new Set(paths.flatMap(({ path, entity }) => (path === frrPath ? [entity] : [])))
@@ -282,11 +288,13 @@ async function saveGeneratedFrr(
     // A link that leads nowhere takes the name, too.
     for (let copy = 2; lstatSync(join(dirname(file), local), { throwIfNoEntry: false }); copy++)
       local = `${entity}.${copy}.frr.conf`
-    const yaml = withFrrFile(decodeText(readFileAt(file, 'choose its folder'), file), entity, local)
+    const former = readFileAt(file, 'choose its folder')
+    const yaml = withFrrFile(decodeText(former, file), entity, local)
     if (yaml === null) {
       skipped.push(`the FRR configuration of ${entity}: ${file} does not list it under \`routers:\``)
       continue
     }
+    await versions.keep(file, former)
     await writeInside(
       join(dirname(file), local),
       [dirname(file)],
