@@ -13,6 +13,7 @@ import { Classes } from '#daemon/classes/classes.ts'
 import { saveClasses } from '#daemon/classes/saved.ts'
 import { classFolder } from '#store/classes/class-file.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
+import { json, runViolin } from '../cli/violin.ts'
 import { classOf, resultsOf } from './classroom.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'violin-stored-'))
@@ -44,6 +45,22 @@ test('hand-ins of the same moment all stay, byte for byte, also through a backup
   assert.deepEqual(
     work.flat().map(({ data }) => data),
     sent
+  )
+})
+
+test('`grade --before` names a hand-in whose measurement ended after the deadline', async (t) => {
+  const { dir, add } = await openClass()
+  const deadline = '2027-03-14T18:00Z'
+  t.mock.timers.enable({ apis: ['Date'], now: Date.parse(deadline) - 1_000 })
+  await add('ada', 'hand-in')
+  await add('bob', 'hand-in')
+  t.mock.timers.tick(50_000)
+  await add('ada', 'hand-in')
+  const graded = await runViolin(['--dir', dir, 'class', 'grade', 'ospf', '--before', deadline, '--json'])
+  assert.equal(graded.stderr, '! ada: measured until 49 s after the deadline (3/10 in time)\n')
+  assert.deepEqual(
+    (json(graded) as { note: string }[]).map(({ note }) => note.includes('49 s after')),
+    [true, false]
   )
 })
 

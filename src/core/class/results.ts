@@ -28,6 +28,8 @@ export interface NewResult {
 export interface Result extends NewResult {
   /** Counts the results of a student from 1. */
   readonly number: number
+  /** When its measurement ended. Work until then can be in it. Absent: release 0.4.0 stored it. */
+  readonly endedMs?: number
 }
 
 /** A configuration in a copy. Its path begins with the name of the machine. */
@@ -60,6 +62,21 @@ export function chooseResult(
       Number(isHandIn(a)) - Number(isHandIn(b))
   )
   return (use === 'last' ? results.findLast(isHandIn) : undefined) ?? ranked.at(-1) ?? null
+}
+
+/**
+ * Returns a warning if the measurement of a result ended after the deadline; null: it did not. The result still counts,
+ * because a queue or the retries of a failing check also delay an honest hand-in.
+ */
+export function overtimeWarning(result: Result, all: readonly Result[], choice: ResultChoice): string | null {
+  const overtimeMs = ({ atMs, endedMs = atMs }: Result): number => endedMs - (choice.beforeMs ?? Infinity)
+  if (overtimeMs(result) <= 0) return null
+  const inTime = chooseResult(
+    all.filter((one) => overtimeMs(one) <= 0),
+    choice
+  )
+  const points = inTime === null ? 'no result' : pointsText(inTime.report)
+  return `measured until ${Math.ceil(overtimeMs(result) / 1_000)} s after the deadline (${points} in time)`
 }
 
 export function isWorse(report: CheckReport, other: CheckReport): boolean {

@@ -30,7 +30,10 @@ export class Classes {
 
   readonly service: ClassService = {
     putClass: (request) => this.#queue.run(() => this.#put(request)).then(() => ({})),
-    addClassResult: (request) => this.#queue.run(() => this.#addResult(request)),
+    addClassResult: (request) => {
+      const endedMs = Date.now()
+      return this.#queue.run(() => this.#addResult(request, endedMs))
+    },
     removeStudents: (request) =>
       this.#queue
         .run(() => this.#remove(request))
@@ -81,7 +84,10 @@ export class Classes {
     await writeClass(this.#dir, content)
   }
 
-  async #addResult({ name, student, result, work }: Request<'addClassResult'>): Promise<{ number: number }> {
+  async #addResult(
+    { name, student, result, work }: Request<'addClassResult'>,
+    endedMs: number
+  ): Promise<{ number: number }> {
     if (!(await readClass(this.#dir, name)).students.some(({ id }) => id === student))
       throw new ViolinError('usage', `${name} has no student ${student}`, `see \`violin class list ${name}\``)
     const folder = resultsFolder(classFolder(this.#dir, name), student)
@@ -94,7 +100,7 @@ export class Classes {
         result.kind === 'check' ? 'hand in instead' : 'the teacher can still grade and collect the copy'
       )
     const number = numberOf(names.at(-1)) + 1
-    const files = await filesOfResult({ ...result, number }, work)
+    const files = await filesOfResult({ ...result, number, endedMs }, work)
     await this.#write(
       Array.from(files, ([file, data]) => [join(folder, file), data]),
       result.kind === 'hand-in' ? 0 : handInReserveBytes

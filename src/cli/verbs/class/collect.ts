@@ -5,7 +5,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
-import { chooseResult, type ResultChoice } from '#core/class/results.ts'
+import { chooseResult, overtimeWarning, type ResultChoice } from '#core/class/results.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { makeFolder, placeFolder } from '#process/durable.ts'
@@ -153,6 +153,8 @@ async function collectStored(
     throw new ViolinError('refused', 'no hand-in', 'collect this copy without --use and --before')
   if (result.kind !== 'hand-in' || result !== chooseResult(results, choice))
     warn(`these files are of the ${describeResult(result)}`)
+  const overtime = overtimeWarning(result, results, choice)
+  if (overtime !== null) warn(overtime)
   if (result.note !== '') warn(result.note)
   await fillFolder(folder, student, async (staging) => {
     using root = TreeFolder.root(staging)

@@ -13,7 +13,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { formatGrades, type Grade, lostGrades } from '#core/class/grades.ts'
-import { chooseResult, isWorse, pointsText, type ResultChoice } from '#core/class/results.ts'
+import { chooseResult, isWorse, overtimeWarning, pointsText, type ResultChoice } from '#core/class/results.ts'
 import type { Check } from '#core/spec/check.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
@@ -115,11 +115,13 @@ function fromResults(folder: string, choice: ResultChoice): Grader {
     const late = results.findLast(
       ({ kind, atMs }) => kind === 'hand-in' && atMs >= (choice.beforeMs ?? Infinity)
     )
+    const overtime = result && overtimeWarning(result, results, choice)
     const remarks = [
       ...(result === null ? ['no result'] : []),
       ...(result !== null && choice.use === 'last' && result.kind !== 'hand-in'
         ? ['no hand-in, so the best run counts']
         : []),
+      ...(overtime === null ? [] : [overtime]),
       ...(late === undefined ? [] : [`late: ${pointsText(late.report)} at ${formatMoment(late.atMs)}`])
     ]
     for (const remark of remarks) warn(remark)
