@@ -21,11 +21,29 @@ export async function withdrawFormerHosts(
   now: readonly Student[]
 ): Promise<void> {
   for (const student of before) {
-    const { hostId = null, violin } = student
+    const { hostId = null } = student
     if (hostId === null || now.find(({ id }) => id === student.id)?.hostId === hostId) continue
-    if ((await operatorsOf(service, student)).some(({ id }) => id === hostId))
-      for await (const _ of service.share({ name: violin ?? '', host: hostId, role: null })) continue
+    await withdrawRole(service, student, () => undefined)
   }
+}
+
+/** Ends the role of a student's host, and returns whether it had one. Throws ViolinError. */
+export async function withdrawRole(service: Service, student: Student, warn: Warn): Promise<boolean> {
+  const operators = await operatorsOf(service, student)
+  const { violin, hostId = formerHostId(student, operators) } = student
+  if (violin === null || hostId === null || !operators.some(({ id }) => id === hostId)) return false
+  for await (const row of service.share({ name: violin, host: hostId, role: null }))
+    if (row.kind === 'warning') warn(row.text)
+  return true
+}
+
+/** Gives a student's host its role again, and returns whether it lacked one. Throws ViolinError. */
+export async function restoreRole(service: Service, student: Student, warn: Warn): Promise<boolean> {
+  const { hostId = null } = student
+  const copy = await findCopy(service, student)
+  if (copy === null || hostId === null || copy.roles?.some(({ id }) => id === hostId) === true) return false
+  await giveRole(service, copy.id, hostId, warn)
+  return true
 }
 
 export async function giveRole(service: Service, violin: string, host: string, warn: Warn): Promise<void> {

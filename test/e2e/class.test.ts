@@ -38,6 +38,23 @@ test("a student's host gets the role operator in one copy, and runs none", async
   assert.deepEqual((await show(teacher, 'ex-ada')).entities[0]?.host, 'teacher')
 })
 
+test("a student's host cannot enter its copy from `withdraw` until `links` or `start`", async () => {
+  const links = (): Promise<Outcome> => run('class', 'links', 'ex', '--address', '127.0.0.1')
+  for (const admit of [links, start]) {
+    const session = exec(laptop, 'ex-ada/a', 'sh', '-c', 'touch /entered; sleep 600')
+    await until(
+      'the session',
+      () => exec(teacher, 'ex-ada/a', 'rm', '/entered'),
+      ({ status }) => status === 0
+    )
+    succeeded(await run('class', 'withdraw', 'ex', '--all'))
+    assert.equal((await exec(laptop, 'ex-ada/a', 'true')).status, 125)
+    assert.notEqual((await session).status, 0)
+    succeeded(await admit())
+    assert.equal(await inside(laptop, 'ex-ada/a', 'cat', '/etc/answer'), 'ada')
+  }
+})
+
 test('a host that takes the name in the row of another student gets no role there', async () => {
   await laptop.violin('rename', 'later')
   await until(

@@ -13,6 +13,7 @@ import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../../base/flags.ts'
 import { type Address, addressFlag, chooseAddress, storeAddress, urlOf } from '#web/class/address.ts'
 import { LinkFiles } from '#class/link-files.ts'
+import { readmitHosts } from './own-hosts.ts'
 
 interface Flags extends StudentFlag, JsonFlag {
   readonly address?: Address
@@ -27,7 +28,7 @@ export const links: Command<Context> = buildCommand<Flags, [name: string], Conte
   docs: {
     brief: 'Print the link of each student, as CSV for a mail merge',
     fullDescription:
-      'Creates a link for each student who has no valid one and no host in the roster. The links work while `violin class serve` serves the class.'
+      'Creates a link for each student who has no valid one and no host in the roster. The links work while `violin class serve` serves the class. The own host of a student regains a withdrawn role.'
   },
   parameters: {
     flags: {
@@ -60,6 +61,7 @@ export const links: Command<Context> = buildCommand<Flags, [name: string], Conte
       Date.now(),
       flags.expires
     )
+    if (flags.teacher !== true) await readmitHosts(this.service, chooseStudents(stored, flags.student))
     const rows = issued.links.map(({ token, expiresMs }, at) => ({
       student: holders[at]?.id ?? null,
       name: holders[at]?.name ?? null,

@@ -6,6 +6,7 @@ import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
 import { LinkFiles } from '#class/link-files.ts'
+import { withdrawHosts } from './own-hosts.ts'
 
 interface Flags extends StudentFlag, JsonFlag {
   readonly all?: boolean
@@ -15,7 +16,11 @@ interface Flags extends StudentFlag, JsonFlag {
 const option = { kind: 'boolean', optional: true, withNegated: false } as const
 
 export const withdraw: Command<Context> = buildCommand<Flags, [name: string], Context>({
-  docs: { brief: 'Withdraw links, and close their consoles' },
+  docs: {
+    brief: 'Withdraw links, and close their consoles',
+    fullDescription:
+      'Withdraws links, and closes their consoles. The own host of a student loses its role in the copy. `violin class links` admits the students again.'
+  },
   parameters: {
     flags: {
       student: { ...studentFlag.student, brief: 'The link of this student' },
@@ -33,6 +38,7 @@ export const withdraw: Command<Context> = buildCommand<Flags, [name: string], Co
     const withdrawn = await new LinkFiles(classFolder(this.dir, name)).withdraw((holder) =>
       holder === null ? teacher : all || named.some(({ id }) => id === holder)
     )
+    await withdrawHosts(this.service, all ? content.students : named)
     if (json === true)
       return printJson({
         students: withdrawn.flatMap(({ holder }) => holder ?? []),
