@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
@@ -242,4 +242,54 @@ test('a host that has left is not dialled, and its addresses are forgotten', asy
   await stays.close()
   const store = stack.adopt(await openStore(`${stays.dir}/store`), (one) => one.close())
   assert.deepEqual(withLastGood(store, self, []), [])
+})
+
+/** Returns an admin and an ephemeral member `ci`. */
+async function withRunner(stack: AsyncDisposableStack): Promise<[TestHost, TestHost]> {
+  const [server] = (await meshOf(['server'], stack)) as [TestHost]
+  const request = { expiresMs: 24 * 3600_000, uses: 1, role: 'member', ephemeralMs: 600_000 } as const
+  const { token } = await server.invites.create(request)
+  await joinMesh(`${server.dir}-ci`, token, { name: 'ci', listen: ['/ip4/127.0.0.1/tcp/0'] })
+  const ci = stack.adopt(await startHost(`${server.dir}-ci`), (host) => host.close())
+  await ci.mesh.dial(server.mesh.addresses(), AbortSignal.timeout(10_000))
+  await until([server, ci], () => [server, ci].every(({ records }) => records.view.members.size === 2))
+  return [server, ci]
+}
+
+/** Moves the clock of a host ahead, as if its daemon had run meanwhile. */
+function skipMinutes(t: TestContext, { records }: TestHost, minutes: number): void {
+  const later = records.now + minutes * 60_000
+  t.mock.getter(records, 'now', () => later)
+  t.mock.getter(records, 'clockIsWrong', () => false)
+  for (let tick = 0; tick < 10; tick++) records.tick()
+}
+
+test('an absent ephemeral host is revoked by its name', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const [server, ci] = await withRunner(stack)
+  await ci.close()
+  await until([server], () => server.mesh.members().length === 0)
+  // An expired record stays in the set for ten minutes.
+  skipMinutes(t, server, 16)
+  assert.equal((await server.revocations.revoke('ci', false, true)).id, ci.mesh.self)
+  skipMinutes(t, server, 60)
+  assert.ok(server.records.membership.admits(ci.mesh.self, ci.host.chain.bytes))
+  await server.revocations.revoke('ci')
+  assert.ok(!server.records.membership.admits(ci.mesh.self, ci.host.chain.bytes))
+})
+
+test('the VIOLINs of an ephemeral host stop when it leaves by its absence', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const [server, ci] = await withRunner(stack)
+  await collect(ci.topologies.apply(oneLan('job', ['server']), true, 20_000))
+  const id = (await ci.violins.show('job')).id as ViolinId
+  await ci.close()
+  await until([server], () => server.mesh.members().length === 0)
+  skipMinutes(t, server, 9)
+  assert.deepEqual(server.reconciler.entitiesToRun(id), ['vhost1'])
+  for (const minutes of [7, 60]) {
+    skipMinutes(t, server, minutes)
+    assert.deepEqual(server.reconciler.entitiesToRun(id), [])
+    await server.reconciled(() => server.slices.specs.size === 0)
+  }
 })

@@ -133,12 +133,29 @@ export class Revocations {
   #find(nameOrId: string): { readonly id: HostId; readonly name: string } {
     const { records, peers } = this.#parts
     if (isHostId(nameOrId)) return { id: nameOrId, name: peers.nameOf(nameOrId) }
+    const departed = this.#findDeparted(nameOrId)
+    if (departed !== null) return { id: departed, name: nameOrId }
     // In a dispute, each admin has revoked the other before, and must find it again.
     const isNamed = ({ body }: HostRecord): boolean => body.name === nameOrId
     const [revoked, other] = records.former.revokedHosts.filter(isNamed)
     if (revoked === undefined || other !== undefined || records.membership.hostRecords().some(isNamed))
       return findMember(nameOrId, records)
     return { id: revoked.body.host, name: nameOrId }
+  }
+
+  /** Returns the absent ephemeral host of a name that no member has; null: there is none. Throws `ambiguous-name`. */
+  #findDeparted(name: string): HostId | null {
+    const { membership } = this.#parts.records
+    const isNamed = ({ body }: HostRecord): boolean => body.name === name && !body.left
+    if (membership.hostRecords().some(isNamed)) return null
+    const named = membership.departedRecords().filter(isNamed)
+    const [last, other] = named.toSorted((a, b) => b.issuedAt - a.issuedAt).map(({ body }) => body.host)
+    if (other === undefined) return last ?? null
+    throw new ViolinError(
+      'ambiguous-name',
+      `${named.length} absent hosts were named ${name}`,
+      `cancel their invite, or revoke the last one: violin revoke ${last}`
+    )
   }
 
   /** Returns every host of which this host has heard, because a handover ends the membership of all others. */

@@ -2,7 +2,7 @@
  * Keeps the expired and revoked records that this host may still need. They stay in its store, and no other host receives
  * them. A host that is off for 30 days has no valid record, but an admin must be able to find and revoke it. And when a
  * revocation is overruled, no other host may have the records that it removed. The record of an ephemeral host shows that
- * it has left, while a VIOLIN still names it.
+ * it has left, while a VIOLIN still names it, and lets an admin revoke it by name while it can return.
  */
 import { type Chain, isPermanent } from '#core/admission/chain.ts'
 import { isEphemeral } from '#core/admission/ephemeral.ts'
@@ -10,6 +10,9 @@ import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import type { HostRecord, SignedRecord, ViolinRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { storeKey } from './record-store.ts'
+
+/** Ephemeral hosts that are remembered only because they can return. The longest absent ones are forgotten first. */
+const maxReturningHosts = 256
 
 export class FormerRecords {
   readonly #set: RecordSet
@@ -37,13 +40,20 @@ export class FormerRecords {
     return isEphemeral(chain) || (isPermanent(chain as Chain) && !body.left)
   }
 
-  /** Forgets the ephemeral hosts that have left and are not named any more; returns their records. */
-  dropDeparted(isNamed: (host: HostId) => boolean): readonly HostRecord[] {
-    const dropped = this.#notRevoked
+  /** Forgets the ephemeral hosts that cannot return and are not named any more; returns their records. */
+  dropDeparted(isNamed: (host: HostId) => boolean, now: WallTime): readonly HostRecord[] {
+    const unnamed = this.#notRevoked
       .filter((record) => record.kind === 'host')
       .filter(({ chain, body }) => isEphemeral(chain) && !isNamed(body.host))
+    const returning = unnamed.filter((record) => this.#canReturn(record, now))
+    const kept = new Set(returning.toSorted((a, b) => b.endsAt - a.endsAt).slice(0, maxReturningHosts))
+    const dropped = unnamed.filter((record) => !kept.has(record))
     for (const record of dropped) this.replace(record)
     return dropped
+  }
+
+  #canReturn({ chain, body }: HostRecord, now: WallTime): boolean {
+    return chain !== null && !body.left && chain.endsAt > now && !this.#set.isInviteCancelled(chain)
   }
 
   /** Forgets the former version of a record that was accepted. */

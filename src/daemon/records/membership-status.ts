@@ -88,10 +88,24 @@ export class MembershipStatus {
 
   /** Returns whether a host is ephemeral, and has been absent for so long that it has left. */
   hasDeparted(host: HostId): boolean {
-    const { now, isConnected, isCaughtUp } = this.#options
+    return this.isOverdue(host) && this.#options.isCaughtUp()
+  }
+
+  /** As {@link hasDeparted}, but also just after the daemon's start, when a newer record may still arrive. */
+  isOverdue(host: HostId): boolean {
+    const { now, isConnected } = this.#options
     const record = this.#lastRecordOf(host)
     if (record === null || record.endsAt > now()) return false
-    return isEphemeral(record.chain) && !isConnected(host) && isCaughtUp()
+    return isEphemeral(record.chain) && !isConnected(host)
+  }
+
+  /** Returns the last records of the ephemeral hosts that have left by their absence, and are not revoked. */
+  departedRecords(): readonly HostRecord[] {
+    const { former, now } = this.#options
+    return [...this.#set.entries('mesh'), ...former.all]
+      .filter((record) => record.kind === 'host')
+      .filter(({ endsAt, body }) => endsAt <= now() && !body.left)
+      .filter(({ chain }) => isEphemeral(chain) && !this.#set.isRevoked(chain))
   }
 
   /** Returns the record of each member; for a member that has been off for long, its last one. */

@@ -455,8 +455,9 @@ export class Records {
   #forgetEnded(): void {
     const ended = this.set.removeExpired(this.now)
     if (ended.length > 0) void this.#changed([], ended, false)
-    const departed = this.former.dropDeparted((host) =>
-      [...this.view.violins.values()].some(({ holders }) => holders.has(host))
+    const departed = this.former.dropDeparted(
+      (host) => [...this.view.violins.values()].some(({ holders }) => holders.has(host)),
+      this.now
     )
     if (departed.length > 0)
       void this.#store.write(

@@ -102,10 +102,10 @@ export class Claims {
       pending.map(({ input }) => input),
       view
     )
-    const refused = this.#refusals(pending, decisions)
-    const revoked = this.#isRevoked ? 'this host was revoked' : undefined
+    const ended = new Map(violins.map((violin) => [violin.id, this.#endReason(violin)]))
+    const refused = this.#refusals(pending, decisions, ended)
     for (const [index, { violin, entity, input }] of pending.entries()) {
-      const refusal = revoked ?? refused.get(violin.id)?.get(entity.name)
+      const refusal = ended.get(violin.id) ?? refused.get(violin.id)?.get(entity.name)
       this.#apply(violin.id, entity, decisions[index] as Decision, refusal)
       const entry = this.#ledger.entity(violin.id, entity.name)
       if (entry?.canEnter === true) entry.canEnter = refusal === undefined && keepsFailedMachine(input, view)
@@ -185,13 +185,21 @@ export class Claims {
     )
   }
 
-  get #isRevoked(): boolean {
-    return this.#records.set.isRevoked(this.#host.chain)
+  /** Returns why a VIOLIN has ended here although its record is valid; null: it has not. */
+  #endReason({ id, ownerHosts }: ViolinView): string | null {
+    const { set, membership } = this.#records
+    if (set.isRevoked(this.#host.chain)) return 'this host was revoked'
+    if (!ownerHosts.every((host) => host !== this.#host.identity.id && membership.isOverdue(host)))
+      return null
+    // A daemon that has just started may lack the owner's last record. So it neither starts nor stops entities.
+    const isCertain = ownerHosts.every((host) => membership.hasDeparted(host))
+    const isRunning = [...this.entities(id).values()].some(shouldRun)
+    return isCertain || !isRunning ? 'its owner is ephemeral, and has left the mesh' : null
   }
 
-  /** Returns whether this host runs nothing of a VIOLIN: it was revoked, or its operator blocks the owner. */
+  /** Returns whether this host runs nothing of a VIOLIN: it was revoked, the owner has left, or its operator blocks the owner. */
   refusesAllOf(violin: ViolinView): boolean {
-    return this.#isRevoked || this.ownerRefusalOf(violin) !== null
+    return this.#endReason(violin) !== null || this.ownerRefusalOf(violin) !== null
   }
 
   /** Returns why the settings of this host exclude the owners of a VIOLIN; null: they do not. */
@@ -280,9 +288,11 @@ export class Claims {
    */
   #refusals(
     pending: readonly PendingDecision[],
-    decisions: readonly Decision[]
+    decisions: readonly Decision[],
+    ended: ReadonlyMap<ViolinId, string | null>
   ): ReturnType<typeof refusals> {
     const toRun = pending.flatMap(({ violin, entity }, index) => {
+      if (ended.get(violin.id) !== null) return []
       const decision = decisions[index] as Decision
       const entry = this.#ledger.entity(violin.id, entity.name)
       if (decision.kind !== 'run')
