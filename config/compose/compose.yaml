@@ -3,6 +3,7 @@ services:
   violin:
     image: violin
     hostname: web
+    command: [--no-lend]
     environment: [VIOLIN_INVITE]
     devices: [/dev/net/tun]
     cap_add: [SYS_ADMIN, NET_ADMIN]

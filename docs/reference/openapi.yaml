@@ -5518,6 +5518,13 @@ components:
           additionalProperties: false
         checks:
           $ref: "#/components/schemas/Checks"
+        chosenHosts:
+          maxItems: 10000
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 256
         among:
           minItems: 1
           maxItems: 10000
@@ -6847,6 +6854,9 @@ components:
         isRevoked:
           description: "Absent: this host is not revoked."
           const: true
+        lendsByDefault:
+          description: Every member can run machines here, and the operator has not chosen that.
+          const: true
     AccessExplanation:
       type: object
       required:
@@ -8161,6 +8171,11 @@ components:
               type: number
         skipped:
           description: "Hosts that run nothing because of their release, each as a sentence; absent: none."
+          type: array
+          items:
+            type: string
+        unchosen:
+          description: "Hosts that get entities although the owner has not chosen them, each as a sentence; absent: none."
           type: array
           items:
             type: string

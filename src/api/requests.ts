@@ -163,6 +163,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   labFolder: z.string().min(1).max(4_096).exactOptional(),
   ownLab: z.strictObject({ folder: z.string(), sources: z.array(z.string()) }).exactOptional(),
   checks: checks.exactOptional(),
+  chosenHosts: z.array(name).max(10_000).exactOptional(),
   among: z.array(name).min(1).max(10_000).exactOptional(),
   fileIndex: contentHash.exactOptional(),
   inputs: z

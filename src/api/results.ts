@@ -17,6 +17,8 @@ export interface About {
   readonly listen: readonly string[]
   /** Absent: this host is not revoked. */
   readonly isRevoked?: true
+  /** Every member can run machines here, and the operator has not chosen that. */
+  readonly lendsByDefault?: true
 }
 
 export interface HostRow {
@@ -184,6 +186,8 @@ export interface Plan {
   readonly placement?: { readonly costMs: number; readonly boundMs: number }
   /** Hosts that run nothing because of their release, each as a sentence; absent: none. */
   readonly skipped?: readonly string[]
+  /** Hosts that get entities although the owner has not chosen them, each as a sentence; absent: none. */
+  readonly unchosen?: readonly string[]
   /** Remarks on entities, such as converted line ends, each as a sentence; absent: none. */
   readonly notes?: readonly string[]
   /** The other folder whose lab has this name and would be replaced; absent: none. */

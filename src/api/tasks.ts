@@ -148,6 +148,8 @@ export interface HostSettings {
   readonly values: Readonly<Record<string, unknown>>
   /** The settings that the file states. */
   readonly stated: readonly string[]
+  /** Every member can run machines here, and the operator has not chosen that. */
+  readonly lendsByDefault: boolean
   /** The mistake in the file; `values` are then the last valid ones. Null: it is valid. */
   readonly error: ErrorData | null
 }

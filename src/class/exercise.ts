@@ -82,7 +82,7 @@ export async function copyReader(
     topologies.set(key, topology)
     // The shared folders of a student must not reach the exercise.
     const { labFolder: _, ...lab } = await topology
-    const copy = { ...lab, name: student.copy, among }
+    const copy = { ...lab, name: student.copy, among, ...chosenHostsOf(stored) }
     return checks === undefined ? copy : { ...copy, checks: readCopyChecks(stored, student) }
   }
 }
@@ -95,6 +95,10 @@ export async function hostsOf(service: Service, { exercise, students }: Class): 
   return hosts.flatMap(({ id, name, self }) =>
     self || !(ofStudents.has(id) || ofStudents.has(name)) ? id : []
   )
+}
+
+export function chosenHostsOf({ exercise: { hosts } }: Class): Pick<Topology, 'chosenHosts'> {
+  return hosts === undefined ? {} : { chosenHosts: hosts }
 }
 
 /** Applies a copy and waits until it runs. Calls `onSigned` when the VIOLIN exists. Throws ViolinError. */

@@ -24,7 +24,7 @@ import {
   versionOf
 } from '#store/classes/version-files.ts'
 import { getCopy } from './copies.ts'
-import { checksOfFile, copyReader, hostsOf } from './exercise.ts'
+import { checksOfFile, copyReader, chosenHostsOf, hostsOf } from './exercise.ts'
 
 /** The exercise as it is now. The caller has the lock of the classes. Methods throw ViolinError. */
 export interface CurrentVersion {
@@ -100,7 +100,7 @@ async function storedReader(
       .flatMap((one) => [one, ...(one.shared ?? [])])
       .flatMap((one) => one.files)
     if (topology !== null && files?.every((file) => file.stored === undefined) === true)
-      return { ...topology, name: student.copy, among }
+      return { ...topology, name: student.copy, among, ...chosenHostsOf(stored) }
     throw new ViolinError(
       'usage',
       `${stored.exercise.file} does not exist, and the class lacks its large files`,

@@ -68,7 +68,12 @@ export function createService(parts: DaemonParts): Service {
   return withRedirectErrors(withAcceptance(methods, rights.sharing), (name) => status.pointers.find(name))
 }
 
-function about({ host, mesh, records }: HostParts<'host' | 'mesh' | 'records'>): About {
+function about({
+  host,
+  mesh,
+  records,
+  settings
+}: HostParts<'host' | 'mesh' | 'records' | 'settings'>): About {
   const { identity } = host
   return {
     id: identity.id,
@@ -77,6 +82,7 @@ function about({ host, mesh, records }: HostParts<'host' | 'mesh' | 'records'>):
     version: softwareVersion,
     pid: process.pid,
     listen: mesh.addresses(),
-    ...(localMembership(host, records) === 'revoked' && { isRevoked: true })
+    ...(localMembership(host, records) === 'revoked' && { isRevoked: true }),
+    ...(settings.lendsByDefault && { lendsByDefault: true })
   }
 }

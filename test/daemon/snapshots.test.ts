@@ -35,7 +35,13 @@ async function beginsCopy(t: TestContext, state: string, isConnected: boolean): 
     Promise.reject(new ViolinError('refused', 'no machine', ''))
   )
   t.mock.timers.enable({ apis: ['setInterval'] })
-  const snapshots = new Snapshots({ ...parts, files, nameOf: String, eventLog: { add() {} } } as never)
+  const snapshots = new Snapshots({
+    ...parts,
+    refusesMachinesOf: () => false,
+    files,
+    nameOf: String,
+    eventLog: { add() {} }
+  } as never)
   const checked = new Promise((resolve) => t.mock.method(snapshots, 'prune', resolve))
   t.mock.timers.tick(5_000)
   await checked
@@ -65,7 +71,7 @@ test('a machine that hangs does not stop the copies of others', async (t) => {
   const mesh = { serve() {}, serveStream() {} }
   t.mock.timers.enable({ apis: ['setInterval', 'setTimeout'] })
   const parts = { self: 'old', records, mesh, files, folder: folder.path, runsHere: () => true }
-  const snapshots = new Snapshots(parts as never)
+  const snapshots = new Snapshots({ ...parts, refusesMachinesOf: () => false } as never)
   t.mock.timers.tick(5_000)
   await opened.m.promise
   t.mock.timers.tick(10_000)

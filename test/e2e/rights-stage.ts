@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import type { Service } from '#api/contract.ts'
+import type { InviteRequest, Service } from '#api/contract.ts'
 import type { LabHost } from '#lab/host.ts'
 import { runHere } from '../rights/command-line.ts'
 import { commandAttempts } from '../rights/commands.ts'
@@ -21,7 +21,7 @@ import { type Column, type HostRole, hostRoles, isAllowed, ownColumns } from '..
 import { wipe } from './joining.ts'
 import { apply, clientOf, meshOf, until } from './world.ts'
 
-const lab = await meshOf('admin', 'creator', 'actor')
+const lab = await meshOf('admin', 'creator', 'actor', 'closed')
 after(() => lab[Symbol.asyncDispose]())
 export const [admin, creator, actor] = lab.hosts as [LabHost, LabHost, LabHost]
 export const [api, creatorApi, adminApi] = [actor, creator, admin].map((host) => clientOf(host).api) as [
@@ -36,6 +36,7 @@ process.chdir(work)
 for (const host of lab.hosts) await host.violin('settings', 'set', 'hostsFile', join(host.folder, 'hosts'))
 // A host that runs a part of a VIOLIN sees its topology, whatever its role is.
 await actor.violin('settings', 'set', 'vms', '0')
+await lab.host('closed').violin('network', 'create', 'visitors', '--subnet', '10.84.5.0/24', '--no-lend')
 await runHere(admin, 'jetway allow creator')
 await fillTrash(creator)
 for (const topology of [labTopology, smallTopology('spare'), smallTopology('draft')])
@@ -67,9 +68,27 @@ const ownsAll = (host: Service): Promise<unknown> =>
     (rows) => rows.filter(({ role }) => role === 'owner').length === shared.length
   )
 
+/** Replaces the actor with a new host of the same name. */
+async function joinAgain(kind: Partial<InviteRequest>, ...command: readonly string[]): Promise<void> {
+  const invite = await adminApi.invite({ expiresMs: 600_000, uses: 1, role: 'member', ...kind })
+  await actor.violin('leave', '--yes')
+  await wipe(actor)
+  actor.presetSettings({ vms: 0 })
+  await actor.violin(...command, invite.token, '--name', 'actor')
+  if (kind.network === undefined) await actor.startDaemon()
+  for (const host of lab.hosts)
+    await until(
+      'contact between all hosts',
+      () => clientOf(host).api.hosts({}),
+      (rows) => rows.filter(({ state }) => state === 'alive').length === lab.hosts.length
+    )
+}
+
 /** How the actor gets each role, from the one before. */
 const takeRole: Record<HostRole, () => Promise<unknown>> = {
-  member: () => Promise.resolve(),
+  'member of a network only': () => joinAgain({ network: 'visitors@closed' }, 'network', 'join'),
+  'ephemeral member': () => joinAgain({ ephemeralMs: 600_000 }, 'join'),
+  member: () => joinAgain({}, 'join'),
   guest: () =>
     runHere(creator, 'offer lab/lan2 --to actor').then(() => untilActorHas('lab', { api, creator })),
   viewer: () => runHere(creator, 'offer lab/lan2 --to actor --withdraw').then(() => give('viewer')),

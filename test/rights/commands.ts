@@ -11,6 +11,7 @@ import {
   changeDraft,
   deleteSpare,
   denyUnless,
+  jobTopology,
   labTopology,
   otherHostOfC,
   smallTopology,
@@ -113,6 +114,7 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     'revoke admin --yes',
     'refuse admin --everywhere --yes'
   ),
+  'use a host that does not lend': [withFile('up job.yaml', 'job.yaml', jobTopology('closed'))],
   'use the mesh': [
     ...plain('ping admin', 'image pull small --from admin', 'image remove small', 'network join open'),
     ...plain('network portal open open', 'network portal close open', 'network exit use open'),

@@ -12,6 +12,7 @@ import {
   changeDraft,
   deleteSpare,
   denyUnless,
+  jobTopology,
   otherHostOfC,
   type Scene,
   smallTopology,
@@ -107,6 +108,10 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     revoke: ({ api, adminId }) => api.revoke({ host: adminId }),
     refuse: ({ api, adminId }) => api.refuse({ owner: adminId, everywhere: true })
   },
+  'use a host that does not lend': {
+    'apply with a machine there': (scene) => applyJob(scene, jobTopology('closed')),
+    'apply with a vSwitch there': (scene) => applyJob(scene, jobTopology('admin', 'closed'))
+  },
   'use the mesh': {
     ping: async ({ api }) => denyUnless((await api.ping({ host: 'admin' })).path !== 'none'),
     pullImage: ({ api }) => api.pullImage({ image: 'small', from: 'admin' }),
@@ -159,6 +164,15 @@ function withoutFields(...methods: readonly (keyof Service)[]): Attempts {
 
 export function methodsIn(column: Column): (keyof Service)[] {
   return Object.keys(methodAttempts[column]).map((title) => title.split(' ')[0] as keyof Service)
+}
+
+async function applyJob({ actor, api }: Scene, yaml: string): Promise<void> {
+  try {
+    await clientOf(actor).apply({ yaml }, { folder: '/' })
+  } finally {
+    if ((await api.list({})).some((row) => row.name === 'job'))
+      await all(api.delete({ name: 'job', timeoutMs }))
+  }
 }
 
 async function first(rows: AsyncIterable<unknown>): Promise<void> {

@@ -37,9 +37,16 @@ export const smallTopology = (name: string, lan: string = 'first'): string =>
 lans: { ${lan}: { subnet: 10.0.0.0/24 } }
 `
 
+/** Returns a VIOLIN of the actor with its machine and its vSwitch on these hosts. */
+export const jobTopology = (on: string, vswitch: string = on): string => `name: job
+driver: netns
+lans: { lan: { subnet: 10.0.0.0/24, vswitch: [${vswitch}] } }
+hosts: { a: { lan: lan, on: ${on} } }
+`
+
 /** A guest is not told of the machines outside its part. */
 const missingRight =
-  /needs the role|no reachable host has the item|has not accepted|is not offered|knows no VIOLIN|lab has no entity a|is not in a private network|only an admin|no class|image small|is in no private network|(was|is) revoked/
+  /needs the role|no reachable host has the item|has not accepted|is not offered|knows no VIOLIN|lab has no entity a|is not in a private network|only an admin|no class|image small|is in no private network|(was|is) revoked|closed, which does not lend|cannot start on closed: the operator/
 
 /** Returns `allowed`, `denied` for the lack of a right, or else the error. */
 export async function outcomeOf(attempt: Attempt, scene: Scene): Promise<string> {

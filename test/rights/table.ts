@@ -11,6 +11,7 @@ export const columns = [
   'change links',
   'change, share, delete',
   'admit, revoke',
+  'use a host that does not lend',
   'use the mesh',
   'own VIOLINs',
   'own host'
@@ -22,6 +23,8 @@ export const ownColumns: readonly Column[] = ['use the mesh', 'own VIOLINs', 'ow
 
 /** In the order in which one host takes them. */
 export const hostRoles = [
+  'member of a network only',
+  'ephemeral member',
   'member',
   'guest',
   'viewer',

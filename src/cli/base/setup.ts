@@ -27,13 +27,18 @@ export interface NewHost {
 }
 
 /** Creates a mesh with this host unless it is a member of one, and starts the daemon. Throws ViolinError. */
-export async function ensureHost(context: Context, options: NewHost): Promise<void> {
+export async function ensureHost(
+  context: Context,
+  options: NewHost,
+  beforeStart?: () => Promise<void>
+): Promise<void> {
   if (!isMember(context.dir)) {
     const created = await runDaemonTask('init', context.dir, options)
     reportLine(`created a mesh with its first host ${created.name}`)
     if (sudoHint(context.dir) !== null)
       reportLine('this computer also runs the host of root: sudo reaches that one')
   }
+  await beforeStart?.()
   await ensureDaemon(context)
   await warnOfOtherName(context, options)
 }
@@ -55,9 +60,9 @@ export async function warnOfOtherName({ service }: Context, { name }: NewHost): 
 export async function joinMesh(
   context: Context,
   token: string,
-  options: NewHost & Pick<JoinOptions, 'network'>
+  options: NewHost & Pick<JoinOptions, 'network'>,
+  beforeStart: () => Promise<void>
 ): Promise<Pick<Joined, 'invitedTo'>> {
-  await assertRoot(context)
   const joining = runDaemonTask('join', context.dir, { token, ...options })
   const joined = await withProgressLine('contacting members of the mesh', joining).catch((error: unknown) => {
     if (errorData(error).code !== 'already-initialised') throw error
@@ -69,6 +74,7 @@ export async function joinMesh(
   })
   if (joined.repeated !== true) reportLine(`${joined.name} joined the mesh`)
   reportOtherInvite(joined)
+  await beforeStart()
   await ensureDaemon(context)
   if (joined.repeated === true) await finishJoin(context)
   await warnOfOtherName(context, options)

@@ -13,6 +13,7 @@ import { findDaemon } from '../base/setup.ts'
 import { daemonRemedies, isMember, isStartedBySystemd } from '#client/base/systemd.ts'
 import { version } from '#client/base/version.ts'
 import { daemonChecks } from './checks.ts'
+import { lendingNotice } from './lending.ts'
 
 export interface Problem {
   /** The part that has the problem, such as `settings` or the name of a VIOLIN. */
@@ -72,6 +73,7 @@ export async function readStatus(context: Context): Promise<Status> {
       ? []
       : [{ name: 'daemon', detail: `it runs release ${about.version}, not ${version}`, remedy: restart }]),
     ...hostProblems(hosts),
+    ...(about.lendsByDefault === true ? lendingProblems(networks) : []),
     ...unwellHosts(paths, about.name)
       .slice(0, maxNamed)
       .map((finding) => ({ name: 'mesh', ...finding })),
@@ -88,6 +90,13 @@ export async function readStatus(context: Context): Promise<Status> {
   const { use: exit } = await service.exit({}).catch(() => ({ use: null }))
   const state = { ...local, name: about.name, daemon, hosts, violins, networks, attention }
   return exit === null ? state : { ...state, exit }
+}
+
+function lendingProblems(networks: readonly NetworkRow[]): Problem[] {
+  const joined = networks.find(({ address }) => address !== null)
+  if (joined === undefined) return []
+  const remedy = `choose: violin network join ${joined.name} --no-lend, or --lend`
+  return [{ name: 'lending', detail: lendingNotice, remedy }]
 }
 
 async function labProblems({ dir, service }: Context, shows: readonly Show[]): Promise<Problem[]> {

@@ -4,7 +4,7 @@ import {
   type TypedCommandParameters,
   type TypedPositionalParameters
 } from '@stricli/core'
-import type { Progress, ShowEntity } from '#api/results.ts'
+import type { Plan, Progress, ShowEntity } from '#api/results.ts'
 import { findOtherLab, type PlanRequest, prepareApply } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { deletionNotice } from '#core/plan/plan.ts'
@@ -12,7 +12,7 @@ import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
 import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import { report, reportLine } from '#terminal/print.ts'
+import { paragraph, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
@@ -39,6 +39,7 @@ import {
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { briefProgress } from '../host/brief-progress.ts'
 import { confirmAccess } from '../host/confirm-access.ts'
+import { canAsk } from '../base/questions.ts'
 
 export interface ApplyFlags
   extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
@@ -113,7 +114,11 @@ export async function applyFile(
   const { topology } = request
   await confirmAccess(context.dir, { source: file, topology, outsideFiles: [...outside] }, { yes, json })
   if (!yes) await confirmOtherLab(context, request)
-  await confirmLosses(context, request, yes)
+  if (!yes && process.stdin.isTTY) {
+    const plan = await context.service.plan(request)
+    if (canAsk({ json })) await confirmUnchosenHosts(plan)
+    await confirmLosses(context, plan)
+  }
   using _notice = noticeOnInterrupt(
     `stopped waiting; if its plan was accepted, ${topology.name} continues to start`,
     `watch it: violin wait ${topology.name}; remove it: violin down ${topology.name}`
@@ -175,15 +180,19 @@ async function confirmOtherLab({ service }: Context, request: PlanRequest): Prom
   reportLine(printable(`warning: ${text}, and is replaced; --name NAME runs both`))
 }
 
+async function confirmUnchosenHosts({ unchosen }: Plan): Promise<void> {
+  if (unchosen === undefined) return
+  for (const text of unchosen) report(paragraph(text, process.stderr))
+  await confirm('Continue?', false)
+}
+
 /** States of an entity that has files and processes. */
 const hasProcesses: ReadonlySet<ShowEntity['state']> = new Set(['booting', 'running', 'unreachable'])
 
 /**
  * Asks for confirmation if the change removes or restarts running entities, because their files and processes are lost.
  */
-async function confirmLosses({ service }: Context, request: PlanRequest, yes: boolean): Promise<void> {
-  if (yes || !process.stdin.isTTY) return
-  const plan = await service.plan(request)
+async function confirmLosses({ service }: Context, plan: Plan): Promise<void> {
   const stopping = plan.steps.filter(
     ({ kind, what, keptFiles }) =>
       what === 'entity' && keptFiles !== 'kept' && (kind === 'remove' || kind === 'restart')

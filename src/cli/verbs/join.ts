@@ -18,6 +18,7 @@ import {
   switchFlag
 } from '../base/flags.ts'
 import { typedCommand } from '../host/typed-command.ts'
+import { reportLending } from '../host/lending.ts'
 
 interface Flags extends NewHostFlags {
   readonly via?: readonly string[]
@@ -76,6 +77,7 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
       return replaceMesh(this, joinOptions, yes)
     })
     reportOtherInvite(joined)
+    if (joined.repeated !== true) await reportLending(this)
     await (start ? ensureDaemon(this) : startNewHost(this.dir))
     const isRunning = await isServing(this.dir)
     const finished = isRunning ? await finishJoin(this) : joined

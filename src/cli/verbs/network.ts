@@ -26,12 +26,14 @@ import {
 } from '../base/flags.ts'
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
+import { changeLending, chooseLending, type LendFlag, lendFlag } from '../host/lending.ts'
+import { reportOwnerOf } from '#client/input/names.ts'
 
 /** Limits of the invite that `create` prints. */
 const inviteUses = 10
 const inviteHours = 24
 
-interface OptionFlags extends JsonFlag {
+interface OptionFlags extends JsonFlag, LendFlag {
   readonly name?: string
   readonly acceptDomain?: readonly string[]
   readonly route?: readonly string[]
@@ -61,6 +63,7 @@ const optionFlags = {
     optional: true,
     brief: 'Use such routes of the others (default: no, so that nobody can redirect the traffic of this host)'
   },
+  ...lendFlag,
   ...jsonFlag
 } as const
 
@@ -98,7 +101,7 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
   },
   async func({ subnet, approve, ipv6, announce = [], ...flags }, name) {
     await assertRoot(this)
-    await ensureHost(this, { announce, ...nameOf(flags) })
+    await ensureHost(this, { announce, ...nameOf(flags) }, await chooseLending(this, flags))
     const creating = this.service.createNetwork({
       name,
       ...optionsOf(flags),
@@ -170,15 +173,21 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
       ...(ip === undefined ? {} : { ip }),
       ...(isInvite ? {} : { name: what })
     }
-    const invited = isInvite
-      ? await joinMesh(this, await readToken(what), { via, network: request, ...nameOf(flags) })
-      : {}
+    const joinByInvite = async (): ReturnType<typeof joinMesh> => {
+      const token = await readToken(what)
+      await assertRoot(this)
+      const storeLending = await chooseLending(this, flags)
+      return joinMesh(this, token, { via, network: request, ...nameOf(flags) }, storeLending)
+    }
+    const invited = isInvite ? await joinByInvite() : {}
     if (!isInvite) {
       if (via.length > 0) await dialVia(this, via)
       await warnOfOtherName(this, flags)
+      await changeLending(this, flags)
     }
     const joining = this.service.joinNetwork({ ...request, ...invited })
     await showProgress(joining, flags.json === true, 'looking for the private network')
+    if (!isInvite) await reportOwnerOf(this.service, what)
   }
 })
 

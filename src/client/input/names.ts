@@ -36,11 +36,16 @@ export async function resolveViolin(
   variables?: ReadonlyMap<string, string>
 ): Promise<string> {
   const name = await violinNameIn(service, text, variables)
-  if (!isName(name)) return name
+  await reportOwnerOf(service, name)
+  return name
+}
+
+/** Reports the owner if a plain name means the VIOLIN of another one. */
+export async function reportOwnerOf(service: Service, name: string): Promise<void> {
+  if (!isName(name)) return
   // The command reports an unknown name.
   const found = await service.ownership({ name }, AbortSignal.timeout(ownershipTimeoutMs)).catch(() => null)
   if (found?.name === name) reportOtherOwner(found)
-  return name
 }
 
 export function reportOtherOwner({ name, owner, mine }: Pick<Ownership, 'name' | 'owner' | 'mine'>): void {

@@ -86,12 +86,30 @@ export function withMove(spec: Spec, name: string, to: HostId, runsOn: HostId | 
   const dropped = spares.findLast((host) => following.every((lan) => lan.hosts[0] !== host)) ?? spares.at(-1)
   const hosts = [to, ...others.filter((host) => host !== dropped)].slice(0, hostsPerEntity)
   const moved = withEntity(spec, { ...entity, hosts, generation: entity.generation + 1 })
+  return withUsualCandidates(moved, following)
+}
+
+/** Removes hosts from the lists of machines that can fail over. Returns the same object if none is unwanted. */
+export function withoutSpares(spec: Spec, isUnwanted: (entity: SpecEntity, host: HostId) => boolean): Spec {
+  const entities = spec.entities.map((entity) => {
+    if (entity.pinned || !isMachine(entity)) return entity
+    const hosts = entity.hosts.filter((host) => !isUnwanted(entity, host))
+    return hosts.length === entity.hosts.length ? entity : { ...entity, hosts }
+  })
+  if (entities.every((entity, index) => entity === spec.entities[index])) return spec
+  return withUsualCandidates(
+    { ...spec, entities },
+    spec.lans.filter((lan) => hasUsualCandidates(spec, lan))
+  )
+}
+
+function withUsualCandidates(spec: Spec, following: Spec['lans']): Spec {
   const lans = spec.lans.map((lan) => {
     if (!following.includes(lan)) return lan
-    const usual = usualCandidates(moved, lan.name)
+    const usual = usualCandidates(spec, lan.name)
     return { ...lan, hosts: [...new Set([...lan.hosts.filter((host) => usual.has(host)), ...usual])] }
   })
-  return { ...moved, lans }
+  return { ...spec, lans }
 }
 
 /** Makes a host the preferred one for the vSwitch of a vLAN. */

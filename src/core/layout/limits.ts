@@ -5,7 +5,7 @@ import { driverTraits } from '../spec/drivers.ts'
 import { kernelImageName, tinyImage } from '../spec/image.ts'
 import { maxHostNics } from '../spec/limits.ts'
 import type { Jetway, SpecEntity } from '../spec/spec.ts'
-import { isAttached } from './doors.ts'
+import { isAttached, isDevice } from './doors.ts'
 import { type JailNeeds, needOfJail } from './without-jail.ts'
 
 /** Limits that the operator sets for this host and for individual owners. */
@@ -22,7 +22,7 @@ export interface Limits {
   readonly imagesMiB: number
   /** Images that every member can fetch, by name or hash. */
   readonly publicImages: readonly string[]
-  /** Owners whose VIOLINs can run, by owner key or host id; null: everybody. */
+  /** Other owners whose VIOLINs can run, by owner key or host id; null: everybody. */
   readonly allow: readonly (PublicKey | HostId)[] | null
   /** Owners whose VIOLINs cannot run, even if `allow` names them. */
   readonly refuse: readonly (PublicKey | HostId)[]
@@ -87,6 +87,8 @@ interface Owner {
 export interface Owners extends Owner {
   /** If it is shared: all of its owners except this host. Each of them needs the operator's permission. */
   readonly others?: readonly Owner[]
+  /** The id of this host, whose own VIOLINs need no entry in `allow`. */
+  readonly self?: HostId
   /** The id of this host, if the VIOLIN has no jail here. */
   readonly unjailedOn?: HostId | undefined
 }
@@ -139,9 +141,19 @@ export function ownerRefusal(claim: Owners, { allow, refuse, withoutJail }: Owne
       ? null
       : `this host has no jails, and its setting \`allow\` does not name ${describeOwner(claim)}`
   }
-  return allow === null || all.every((owner) => includesOwner(allow, owner))
+  return allow === null || all.every((owner) => owner.ownerHost === claim.self || includesOwner(allow, owner))
     ? null
     : `the operator of this host does not allow ${describeOwner(claim)}`
+}
+
+/** Returns why a host refuses even the {@link isOperatorsDoor} of a VIOLIN. `allow` concerns only what a host lends. */
+export function doorRefusal(claim: Owners, limits: OwnerLimits): string | null {
+  return ownerRefusal(claim, { ...limits, allow: null }) === null ? null : ownerRefusal(claim, limits)
+}
+
+/** Returns whether an entity runs only after a command on this host: its own interface, or a device at its portal. */
+export function isOperatorsDoor(entity: ResourceClaim['entities'][number]): boolean {
+  return isHostItself(entity) || isDevice(entity)
 }
 
 function describeOwner({ others = [] }: Owners): string {
@@ -237,7 +249,7 @@ export function refusals(
     for (const entity of claim.entities) {
       const jetwayReason = entity.jetway === undefined ? null : jetwayRefusal(claim, entity.jetway, limits)
       const reason =
-        ownerReason ??
+        (isOperatorsDoor(entity) ? doorRefusal(claim, limits) : ownerReason) ??
         jailRefusal(claim, entity) ??
         machineRefusal(entity, limits) ??
         jetwayReason ??

@@ -49,6 +49,7 @@ export interface Placement {
       readonly hosts: readonly HostId[]
       readonly pinned: boolean
       readonly away: boolean
+      readonly isLastResort?: true
       readonly why: string
     }
   >

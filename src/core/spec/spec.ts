@@ -184,6 +184,8 @@ export interface Topology extends ViolinWords {
   readonly checks?: readonly Check[]
   /** Hosts, by name or id: machines without `on:` run whole on one of them, or else on several (placement/whole.ts). */
   readonly among?: readonly string[]
+  /** Those of `among` that the user has named (placement/unchosen-hosts.ts). */
+  readonly chosenHosts?: readonly string[]
   /** In a request: the hash of the uploaded index, which has the files and scripts of the entities (stored-files.ts). */
   readonly fileIndex?: string
 }

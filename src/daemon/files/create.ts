@@ -35,6 +35,7 @@ interface Needs extends HostParts<
 interface Runtime {
   isLost(host: HostId): boolean
   claimOf: KeptHandoverParts['claimOf']
+  refusesMachinesOf: SnapshotsParts['refusesMachinesOf']
   runsHere: SnapshotsParts['runsHere']
   /** Returns the entities with which the slice is configured. */
   entitiesOf: (violin: ViolinId) => readonly SpecEntity[]
@@ -81,6 +82,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
       files,
       folder: join(dir, 'snapshots'),
       runsHere,
+      refusesMachinesOf: runtime.refusesMachinesOf,
       onOwnCopy: (violin) => movedFiles.provide(violin, entitiesOf(violin))
     }),
     (one) => one.close()

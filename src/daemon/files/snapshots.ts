@@ -57,6 +57,7 @@ const snapshotHistoryProtocol = jsonProtocol('snapshot-history', machineRequest,
 
 export interface SnapshotsParts extends HostParts<'records' | 'mesh' | 'eventLog'> {
   readonly self: HostId
+  readonly refusesMachinesOf: (violin: ViolinView) => boolean
   readonly files: MachineFiles
   readonly folder: string
   readonly nameOf: (host: HostId) => string
@@ -175,7 +176,7 @@ export class Snapshots {
   async #check(): Promise<void> {
     for (const violin of this.#parts.records.view.violins.values())
       for (const entity of violin.spec?.entities ?? [])
-        if (this.#isKept(entity) && this.#isDue(violin.id, entity))
+        if (this.#isKept(entity) && !this.#parts.refusesMachinesOf(violin) && this.#isDue(violin.id, entity))
           await Promise.race([this.#copy(violin, entity), turnEnd()])
     this.prune()
   }

@@ -19,7 +19,7 @@ import { bodyLimits } from '#core/records/format/bodies.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { dialHintsName } from './dial-hints-file.ts'
 import { pendingJoinsName } from './pending-joins-file.ts'
-import { settingsCopyName } from './settings.ts'
+import { allowMarkName, settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
 import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 import { udpPortsOf } from './ports.ts'
@@ -416,7 +416,8 @@ export async function deleteIdentity(dir: string): Promise<string> {
     eventsFolderName,
     dialHintsName,
     pendingJoinsName,
-    settingsCopyName
+    settingsCopyName,
+    allowMarkName
   ])
     await discardGuestFiles(join(dir, name))
   return savedKey

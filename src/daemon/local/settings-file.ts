@@ -118,7 +118,8 @@ const fields = {
     description: 'Processor time of all VIOLINs; 1.5 is one and a half processors; default: no limit'
   }),
   allow: z.array(owner).max(maxListed).nullable().exactOptional().meta({
-    description: 'Owners whose VIOLINs can run here, by owner key or host id; null, the default: everybody'
+    description:
+      'Other owners whose machines can run here, by owner key or host id; `[]`: nobody; null, the default: everybody. Your machines can go to each host that it names by id'
   }),
   refuse: z.array(owner).max(maxListed).exactOptional().meta({
     description:

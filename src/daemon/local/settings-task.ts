@@ -39,6 +39,7 @@ export async function settingsTask(dir: string, { change }: Tasks['settings'][0]
     file: path,
     values,
     stated: Object.keys(file),
+    lendsByDefault: settings.lendsByDefault,
     error: error === null ? null : { ...error.toData(), message: notice ?? '' }
   }
 }

@@ -2,7 +2,8 @@
  * The operator's settings of this host: `settings.json` in its folder, read at the start and after every change. If the
  * file is empty or invalid, the last valid settings stay in force; a copy of them is used after a restart.
  */
-import { chmod, readFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { chmod, readFile, rm } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { parseDurationMs } from '#core/base/duration.ts'
@@ -19,6 +20,9 @@ import { checkSettings, type OwnerRef, type SettingsFile } from './settings-file
 /** The copy of the last valid settings, in the host's folder. */
 export const settingsCopyName = 'settings.last-valid.json'
 
+/** Marks that a command has set `allow` to null. The file cannot show that, because the Debian package writes `"allow": null`. */
+export const allowMarkName = 'settings.allow-chosen'
+
 /** Without root, the kernel does not limit the memory and the processes of such machines. */
 export const allowsNetnsByDefault: boolean = process.getuid?.() === 0
 
@@ -28,6 +32,7 @@ const emptySettings = '{}\n'
 export class Settings {
   readonly path: string
   readonly #copyPath: string
+  readonly #allowMarkPath: string
   readonly #memoryMiB: number
   readonly #isInLab: boolean
   #text = emptySettings
@@ -43,6 +48,7 @@ export class Settings {
   private constructor(dir: string, memoryMiB: number) {
     this.path = join(dir, 'settings.json')
     this.#copyPath = join(dir, settingsCopyName)
+    this.#allowMarkPath = join(dir, allowMarkName)
     this.#memoryMiB = memoryMiB
     this.#isInLab = isLabHost(dir)
     this.#limits = this.#limitsOf({})
@@ -106,6 +112,11 @@ export class Settings {
 
   get limits(): Limits {
     return this.#limits
+  }
+
+  /** Returns whether every member can run machines here, although the operator has not chosen that. */
+  get lendsByDefault(): boolean {
+    return this.#limits.allow === null && !existsSync(this.#allowMarkPath)
   }
 
   /** Returns whether this host relays connections of other members. */
@@ -258,6 +269,10 @@ export class Settings {
   /** Changes one setting; undefined: its default applies. Throws ViolinError `usage`. */
   async set(name: string, value: unknown): Promise<void> {
     await this.#edit((file) => ({ ...file, [name]: value }))
+    if (name !== 'allow') return
+    await (value === null
+      ? replaceFile(this.#allowMarkPath, '', 0o600)
+      : rm(this.#allowMarkPath, { force: true }))
   }
 
   /** Blocks an owner. The file is written before the block applies. */

@@ -197,7 +197,7 @@ export class Moves {
         'give it another: violin network device set --help'
       )
     const needs = (await this.#parts.images.needsOf([[name, image.hash]])).get(name)
-    const objection = pinned ? null : hostUnsuitableReason({ ...entity, needs }, target)
+    const objection = pinned ? null : hostUnsuitableReason({ ...entity, needs, on: target.id }, target)
     if (!pinned && objection === null) return
     const why = pinned
       ? `: the topology file pins it to ${this.#parts.peers.nameOf(hosts[0] as HostId)}`

@@ -2,14 +2,21 @@
 import * as z from 'zod'
 import { expectedRunner } from '#core/run/claims.ts'
 import { expectedEntities } from '#core/layout/doors.ts'
-import { type ResourceClaim, type Limits, type Owners, freeMemoryMiB, refusals } from '#core/layout/limits.ts'
+import {
+  type ResourceClaim,
+  type Limits,
+  type Owners,
+  freeMemoryMiB,
+  ownerRefusal,
+  refusals
+} from '#core/layout/limits.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import type { HostBody } from '#core/records/format/bodies.ts'
+import { announcedOwners, type HostBody } from '#core/records/format/bodies.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
-import type { ViolinView } from '#core/records/view.ts'
+import type { Member, ViolinView } from '#core/records/view.ts'
 import { drivers } from '#core/spec/drivers.ts'
 import { olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
 import { hostsPerEntity, jetwayModes, type Spec, type SpecEntity } from '#core/spec/spec.ts'
@@ -24,6 +31,9 @@ import type { DeepReadonly } from '#core/base/fields.ts'
 import { findJailProblem } from '#process/confinement/jail-gap.ts'
 import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { jsonProtocol } from '../local/wire.ts'
+import { isEphemeral } from '#core/admission/ephemeral.ts'
+import { type Unchosen, unchosenKind } from '#core/layout/placement/unchosen-hosts.ts'
+import { cameByNetworkInvite } from '#core/admission/network-invite.ts'
 
 const answerTimeoutMs = 1_500
 /** Time for an answer before a placement: a busy host answers late, and without an answer it gets no entities. */
@@ -38,12 +48,15 @@ export interface Load {
   readonly load: number
   /** Memory that machines of the requesting owner may still use. */
   readonly ownerFreeMiB: number
+  /** Its settings exclude that owner. Hosts of release 0.4.0 do not say so. */
+  readonly excludesOwner?: true
 }
 
 const load: z.ZodType<Load> = z.strictObject({
   entities: z.number(),
   load: z.number(),
-  ownerFreeMiB: z.number()
+  ownerFreeMiB: z.number(),
+  excludesOwner: z.literal(true).exactOptional()
 })
 
 /** Asks whether a host would refuse entities. Current entities of the same VIOLIN do not count against its limits. */
@@ -163,6 +176,7 @@ export class Loads {
       violin: id,
       owners: known?.founding.owners ?? (owner === undefined ? [] : [owner]),
       ownerHost: from,
+      self: this.#host.identity.id,
       ...(known?.sharing != null && known.ownerHosts.includes(from) ? this.#ownersOf(known) : {}),
       unjailedOn: this.#unjailedOn(),
       entities: theirs
@@ -197,7 +211,8 @@ export class Loads {
       placementTimeoutMs
     )
     const coordinates = await Promise.all(coordinatesOf)
-    return members.map(({ host, body }, i) => {
+    return members.map((member, i) => {
+      const { host, body } = member
       const load = loads.get(host) ?? null
       const why = this.#unavailableWhy(body, load)
       return {
@@ -207,6 +222,8 @@ export class Loads {
         unavailableWhy: why,
         isSilent: load === null && !body.left && !body.draining,
         left: body.left,
+        unchosen: this.#unchosenKind(member),
+        excludesOwner: load?.excludesOwner === true,
         ...(why === runsOlderRelease && { upgradeRemedy: olderHostRemedy(body.name, body.software) }),
         ...this.#driversOf(body),
         images: imageSupportOf(body),
@@ -216,6 +233,16 @@ export class Loads {
         coordinate: coordinates[i] ?? null
       }
     })
+  }
+
+  #unchosenKind(member: Member): Unchosen | undefined {
+    const host = {
+      id: member.host,
+      ownerKeys: announcedOwners(member.body).map(({ key }) => key),
+      isEphemeral: isEphemeral(member.record.chain),
+      hasNetworkInvite: cameByNetworkInvite(member.record.chain)
+    }
+    return unchosenKind(host, this.#host.identity.id, this.#limits())
   }
 
   /** Returns the empty text for a host that can get entities. */
@@ -276,12 +303,14 @@ export class Loads {
     const owner = {
       owners: key === undefined ? [] : [key],
       ownerHost: asking,
+      self: this.#host.identity.id,
       unjailedOn: this.#unjailedOn()
     }
     return {
       entities: claims.reduce((sum, claim) => sum + claim.entities.length, 0),
       load: currentLoad(),
-      ownerFreeMiB: freeMemoryMiB(claims, owner, this.#limits())
+      ownerFreeMiB: freeMemoryMiB(claims, owner, this.#limits()),
+      ...(ownerRefusal(owner, this.#limits()) !== null && { excludesOwner: true })
     }
   }
 

@@ -6,7 +6,15 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { isAttached } from '#core/layout/doors.ts'
-import { type ResourceClaim, type Limits, ownerRefusal, type Owners, refusals } from '#core/layout/limits.ts'
+import {
+  doorRefusal,
+  isOperatorsDoor,
+  type ResourceClaim,
+  type Limits,
+  ownerRefusal,
+  type Owners,
+  refusals
+} from '#core/layout/limits.ts'
 import { bodyLimits, type RunsBody } from '#core/records/format/bodies.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -202,9 +210,20 @@ export class Claims {
     return this.#endReason(violin) !== null || this.ownerRefusalOf(violin) !== null
   }
 
-  /** Returns why the settings of this host exclude the owners of a VIOLIN; null: they do not. */
+  refusesMachinesOf(violin: ViolinView): boolean {
+    return this.#endReason(violin) !== null || ownerRefusal(this.#ownersOf(violin), this.#limits()) !== null
+  }
+
+  /** Returns why the settings of this host exclude all parts of a VIOLIN; null: they do not. */
   ownerRefusalOf(violin: ViolinView): string | null {
-    return ownerRefusal(this.#ownersOf(violin), this.#limits())
+    const [owners, limits] = [this.#ownersOf(violin), this.#limits()]
+    const refusal = ownerRefusal(owners, limits)
+    if (refusal === null) return null
+    const hasDoor = violin.spec?.entities.some(
+      (one) =>
+        one.hosts.includes(this.#host.identity.id) && isOperatorsDoor(one) && this.#doors.mayRun(violin, one)
+    )
+    return hasDoor === true ? doorRefusal(owners, limits) : refusal
   }
 
   #ownersOf(violin: ViolinView): Owners {

@@ -39,6 +39,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
       runtime: {
         isLost: (one) => claims.isLost(one),
         claimOf: (violin, entity) => claims.activeClaim(violin, entity),
+        refusesMachinesOf: (violin) => claims.refusesMachinesOf(violin),
         runsHere: (violin, entity) =>
           reconciler.violins.get(violin)?.entities.get(entity)?.state === 'running',
         entitiesOf: (violin) => reconciler.violins.get(violin)?.part?.entities ?? [],

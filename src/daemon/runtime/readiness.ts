@@ -64,7 +64,7 @@ export class Readiness {
         if (image.hash !== null && !this.#parts.violins.isRunning(violin.id, name))
           images.set(image.hash, { name: image.name, hosts })
       const sets = fileSetsNeededOn(self, violin)
-      if (sets.size === 0 || this.#parts.claims.refusesAllOf(violin)) continue
+      if (sets.size === 0 || this.#parts.claims.refusesMachinesOf(violin)) continue
       for (const set of sets) {
         images.set(set, { name: violin.name, hosts, isFileSet: true })
         // Checks the owner's access now: the owner's hosts may be unreachable at a failover.

@@ -13,23 +13,18 @@ import type { Revoked } from '#api/results.ts'
 import { validValue } from '../local/settings-task.ts'
 import type { Revocations } from '../membership/revocations.ts'
 import type { EventLog } from '../events/event-log.ts'
-import type { Host } from '../peers/host.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import { findMember } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Settings } from '../local/settings.ts'
 import { isOwnerRef, type OwnerRef } from '../local/settings-file.ts'
-import type { Violins } from '../status/violins.ts'
 import type { Leftovers } from './leftovers.ts'
+import { type RefusedSparesParts, removeRefusedSpares } from './refused-spares.ts'
 
 /** Lost files that a warning names. */
 const maxNamed = 20
 
-interface Parts {
-  readonly host: Host
-  readonly settings: Settings
-  readonly records: Records
-  readonly violins: Violins
+interface Parts extends RefusedSparesParts {
   readonly revocations: Revocations
   readonly leftovers: Leftovers
   readonly reconciler: Reconciler
@@ -91,7 +86,8 @@ export async function blockOwner(
   const text = `${owner.name} is blocked on this host`
   parts.eventLog.add('owner-refused', null, text)
   parts.reconciler.reconcile()
-  return { owner: owner.ref, text }
+  const warnings = await removeRefusedSpares(parts)
+  return { owner: owner.ref, text, ...(warnings.length > 0 && { warnings }) }
 }
 
 /** Removes all entries that block an owner, by key or by host; reports if there was none. */
@@ -181,11 +177,8 @@ export function machinesStoppedBy(
  * Reloads the settings if the file changed. If the file is invalid, keeps the current settings and reports the error
  * once.
  */
-export async function reloadSettings({
-  settings,
-  reconciler,
-  eventLog
-}: Pick<Parts, 'settings' | 'reconciler' | 'eventLog'>): Promise<void> {
+export async function reloadSettings(parts: Omit<Parts, 'revocations' | 'leftovers'>): Promise<void> {
+  const { settings, reconciler, eventLog } = parts
   const previousNotice = settings.notice
   const isChanged = await settings.reload().catch((error: unknown) => {
     const { notice } = settings
@@ -196,6 +189,7 @@ export async function reloadSettings({
   if (!isChanged) return
   eventLog.add('settings', null, 'reloaded the settings of this host')
   reconciler.reconcile()
+  for (const warning of await removeRefusedSpares(parts)) eventLog.add('settings', null, warning)
 }
 
 /** Returns the reference to store for an owner key, a host's name or id, or the owner of a VIOLIN. */

@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type PublicKey, type ViolinId } from '#core/base/ids.ts'
 import { isHostId, publicKeyOf } from '#core/admission/host-id.ts'
-import { type Limits, newOwnerRefusal } from '#core/layout/limits.ts'
+import { type Limits, isOperatorsDoor, newOwnerRefusal } from '#core/layout/limits.ts'
 import { type Grant, maxSharedHosts, type ShareRole } from '#core/records/format/sharing-body.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import { grantedRole, hostAsOwner, ownersOf } from '#core/records/sharing/access.ts'
@@ -257,6 +257,9 @@ export class Sharing {
     )
     const added = owner === self ? [] : [hostAsOwner(violin, records.view, owner)]
     const unjailedOn = slices.isUnjailed(violin.id) ? self : undefined
-    return newOwnerRefusal({ ...ownersOf(violin, records.view, self), unjailedOn }, added, jetways, limits())
+    const here = (violin.spec?.entities ?? []).filter(({ hosts }) => hosts.includes(self))
+    const lendsNothing = unjailedOn === undefined && here.length > 0 && here.every(isOperatorsDoor)
+    const applying = lendsNothing ? { ...limits(), allow: null } : limits()
+    return newOwnerRefusal({ ...ownersOf(violin, records.view, self), unjailedOn }, added, jetways, applying)
   }
 }

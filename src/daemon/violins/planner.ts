@@ -47,6 +47,7 @@ import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-in
 import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
+import { lastResortWarnings, withChosenHosts } from '#core/layout/placement/unchosen-hosts.ts'
 
 /**
  * Functions that throw ViolinError `refused` for a file that machines of a driver cannot receive. Null: they accept any
@@ -78,6 +79,8 @@ export interface Planned extends AppliedInputs {
   readonly notes: readonly string[]
   /** `plan` lists these among its notes. */
   readonly warnings: readonly string[]
+  /** The warnings of machines that go to hosts which the owner has not chosen. */
+  readonly unchosen: readonly string[]
   /** Entities on unreachable hosts, each with the reason to report. */
   readonly away: ReadonlyMap<string, string>
 }
@@ -193,11 +196,7 @@ export class Planner {
     existing: ViolinView | null,
     update: boolean
   ): Promise<Planned> {
-    await this.#parts.peers.connectNamed([
-      ...topology.entities.flatMap(({ on }) => on ?? []),
-      ...topology.lans.flatMap(({ vswitch }) => vswitch)
-    ])
-    const hosts = await this.#parts.roundTrips.addTo(await this.#parts.loads.placementHosts())
+    const hosts = await this.#placementHosts(topology)
     const running = existing && this.#parts.images.topologyFiles.specOf(existing)
     const formerSpec = running && withoutWaiting(running)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
@@ -238,7 +237,9 @@ export class Planner {
     const notes = [...planNotes(topology, changes, last.inherited, spec), ...this.#sharingNotes(existing)]
     const { quality = null } = placement
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
+    const unchosen = lastResortWarnings(placement, hosts)
     const warnings = [
+      ...unchosen,
       ...nameWarnings(topology),
       ...this.#jailWarnings(existing, spec),
       ...olderHostWarnings(spec, hosts),
@@ -249,7 +250,27 @@ export class Planner {
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder))
     ]
     const inputs = { loaded, readings, inherited: last.inherited }
-    return { ...inputs, existing, spec, changes, quality, skipped: readers.skipped, notes, warnings, away }
+    return {
+      ...inputs,
+      existing,
+      spec,
+      changes,
+      quality,
+      skipped: readers.skipped,
+      notes,
+      warnings,
+      unchosen,
+      away
+    }
+  }
+
+  async #placementHosts({ entities, lans, chosenHosts = [] }: Topology): Promise<readonly PlacementHost[]> {
+    const { peers, loads, roundTrips } = this.#parts
+    await peers.connectNamed([
+      ...entities.flatMap(({ on }) => on ?? []),
+      ...lans.flatMap(({ vswitch }) => vswitch)
+    ])
+    return withChosenHosts(await roundTrips.addTo(await loads.placementHosts()), chosenHosts)
   }
 
   /** Returns the machines whose files this host has. `loaded`: the specification with these files. */
@@ -370,12 +391,13 @@ export class Planner {
       ...change,
       hosts: change.hosts.map((host) => this.#parts.peers.nameOf(host))
     }))
-    const { quality, skipped, notes } = planned
+    const { quality, skipped, notes, unchosen } = planned
     return {
       name: topology.name,
       steps,
       ...(quality === null ? {} : { placement: quality }),
       ...(skipped.length === 0 ? {} : { skipped }),
+      ...(unchosen.length === 0 ? {} : { unchosen }),
       ...(notes.length === 0 ? {} : { notes })
     }
   }

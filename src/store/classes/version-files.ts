@@ -46,7 +46,9 @@ export function versionOf(task: string, copies: ReadonlyMap<string, Topology>): 
     return contentMark + hashes.get(value)
   }
   const texts = Array.from(copies.values(), (topology) =>
-    JSON.stringify(withHashes({ ...topology, name: '', among: undefined, former: undefined }))
+    JSON.stringify(
+      withHashes({ ...topology, name: '', among: undefined, chosenHosts: undefined, former: undefined })
+    )
   )
   const topologies = [...new Set(texts)]
   const students = Array.from(

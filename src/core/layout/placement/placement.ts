@@ -27,6 +27,7 @@ import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity, TopologyLan } from '../../spec/spec.ts'
 import { bySwitchDelay, type RoundTrip, shortenPaths } from './shorten-paths.ts'
 import { type Located, roundTripsBetween } from './distances.ts'
+import { type Unchosen, unchosenReasons } from './unchosen-hosts.ts'
 
 /** A member as input of the placement. */
 export interface PlacementHost extends Located {
@@ -41,6 +42,10 @@ export interface PlacementHost extends Located {
   readonly upgradeRemedy?: string
   /** Only entities with `on:` may run there. */
   readonly isExcluded?: true
+  /** It keeps its entities, and gets those with `on:`. Unless it is refused, it also gets those that fit nowhere else. */
+  readonly unchosen?: Unchosen | undefined
+  /** Its settings exclude this owner. */
+  readonly excludesOwner?: boolean
   /** It left the mesh and will not run anything again. */
   readonly left: boolean
   readonly drivers: readonly DriverName[]
@@ -66,6 +71,7 @@ export interface PlacementHost extends Located {
 
 /** An entity, with the needs of its image if they are known. */
 type Needing<Entity> = Entity & { readonly needs?: ImageNeeds | undefined }
+type Placeable = Needing<EntitySize> & Pick<TopologyEntity, 'apart' | 'on'>
 type Candidate = Needing<TopologyEntity> & {
   readonly strandedOn?: HostId | undefined
   readonly current?: Reservation | undefined
@@ -82,6 +88,8 @@ interface EntityPlace {
   readonly pinned: boolean
   /** The entity is on an unreachable host, which applies the change when it is reachable again. */
   readonly away: boolean
+  /** It is new on an unchosen host. */
+  readonly isLastResort?: true
   readonly why: string
 }
 
@@ -227,7 +235,7 @@ function placeEntity(
   }
   const stranded = entity.strandedOn === undefined ? null : stayAway(entity.strandedOn)
   if (stranded !== null) return stranded
-  if (current !== undefined && unsuitableReason(entity, current.room) === null)
+  if (current !== undefined && unfitReason(entity, current.room) === null)
     return take(current.room, 'stays on its host')
   // Takes the first host of the former list on which the entity fits, as a failover would.
   for (const host of before) {
@@ -241,7 +249,10 @@ function placeEntity(
   if (best === undefined) {
     const keptPlace = stayAway()
     if (keptPlace !== null) return keptPlace
-    throw cannotPlace(entity, rooms)
+    const others = rooms.filter(({ host }) => host.unchosen !== 'refused')
+    const [lastResort] = bestFirst(entity, others, rank, unfitReason)
+    if (lastResort === undefined) throw cannotPlace(entity, rooms)
+    return { ...take(lastResort, 'no chosen host can run it'), isLastResort: true }
   }
   const usesKvm = entity.driver === 'qemu' && !emulates(best.host, entity)
   return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest entities, then most memory free`)
@@ -314,7 +325,8 @@ function moveCloser(
 ): Quality | null {
   const lans = new Map(all.map(({ name, nics }) => [name, nics.map(({ lan }) => lan)]))
   const hosts = new Map(Array.from(entities, ([name, placed]) => [name, placed.hosts[0] as HostId]))
-  const movable = all.filter(({ name }) => !existing.has(name) && entities.get(name)?.pinned === false)
+  const isFree = (place?: EntityPlace): boolean => place?.pinned === false && place.isLastResort !== true
+  const movable = all.filter(({ name }) => !existing.has(name) && isFree(entities.get(name)))
   if (movable.length === 0) return null
   const roomsById = new Map(rooms.map((room) => [room.host.id, room]))
   const places = {
@@ -332,7 +344,7 @@ function moveCloser(
             const [from, to] = [entities.get(entity.name)?.hosts[0] ?? id, id].map(
               (one) => roomsById.get(one)?.host
             )
-            return runsOn(entity, to) && !slowsDown(entity, from, to)
+            return runsOn(entity, to) && to?.unchosen === undefined && !slowsDown(entity, from, to)
           }
         }
       ])
@@ -402,7 +414,11 @@ function addSpares(
   rank: (name: string, host: HostId) => string,
   roundTrip: RoundTrip | null
 ): EntityPlace {
-  const isUsable = (id: HostId): boolean => rooms.some(({ host }) => host.id === id && runsOn(entity, host))
+  const isUsable = (id: HostId): boolean =>
+    rooms.some(
+      ({ host }) =>
+        host.id === id && runsOn(entity, host) && (host.unchosen === undefined || id === placed.hosts[0])
+    )
   // Its claim keeps an entity on a later host of its list, so the order need not change.
   const stays = !placed.away && placed.hosts[0] === entity.current?.room.host.id
   const hosts = new Set([...(stays ? [] : placed.hosts), ...before.filter(isUsable), ...placed.hosts])
@@ -420,13 +436,14 @@ function addSpares(
 function bestFirst(
   entity: Candidate,
   rooms: readonly Room[],
-  rank: (name: string, host: HostId) => string
+  rank: (name: string, host: HostId) => string,
+  objectionOf = unsuitableReason
 ): Room[] {
   const ranks = new Map<Room, string>()
   const rankOf = (room: Room): string =>
     ranks.get(room) ?? (ranks.set(room, rank(entity.name, room.host.id)).get(room) as string)
   return rooms
-    .filter((room) => unsuitableReason(entity, room) === null)
+    .filter((room) => objectionOf(entity, room) === null)
     .toSorted(
       (a, b) =>
         byEmulation(entity, a, b) || a.load - b.load || b.freeMiB - a.freeMiB || compare(rankOf(a), rankOf(b))
@@ -441,15 +458,19 @@ function byEmulation(entity: EntitySize, a: Room, b: Room): number {
  * Returns why a host cannot run another entity, as the end of a sentence that begins with the host's name; null: it
  * can.
  */
-export function hostUnsuitableReason(entity: Needing<EntitySize>, host: PlacementHost): string | null {
+export function hostUnsuitableReason(entity: Placeable, host: PlacementHost): string | null {
   return unsuitableReason(entity, roomOf(host))
 }
 
+/** As {@link unfitReason}, and also for a host that the owner has not chosen. */
+function unsuitableReason(entity: Placeable, room: Room): string | null {
+  const { unchosen } = room.host
+  const isChosen = unchosen === undefined || entity.on !== undefined
+  return unfitReason(entity, room) ?? (isChosen ? null : unchosenReasons[unchosen])
+}
+
 /** Returns why `room` cannot run `entity`, as the end of a sentence that begins with the host's name; null: it can. */
-function unsuitableReason(
-  entity: Needing<EntitySize> & Pick<TopologyEntity, 'apart' | 'on'>,
-  room: Room
-): string | null {
+function unfitReason(entity: Placeable, room: Room): string | null {
   if (!room.host.available) return room.host.unavailableWhy
   if (room.host.isExcluded === true && entity.on === undefined) return 'is not among the chosen hosts'
   const other = entity.apart?.find((name) => room.entities.has(name))
@@ -463,6 +484,8 @@ function unsuitableReason(
   // A host reports no free memory to an owner that it excludes.
   if (room.host.freeMemoryMiB <= 0 && room.freeMiB <= 0 && room.host.isUnjailed === true)
     return 'is full, or has no jails and lacks the id of this host (`violin hosts --wide`) in its setting `allow`'
+  if (room.freeMiB <= 0 && room.host.excludesOwner === true)
+    return 'does not lend to this host (its setting `allow` or `refuse`)'
   if (room.freeMiB <= 0) return 'is full: its memory or the limits in its settings are used up'
   if (room.freeMiB < memoryOf(entity))
     return `has ${Math.max(0, Math.floor(room.freeMiB))} MiB free, but ${memoryOf(entity)} are needed`

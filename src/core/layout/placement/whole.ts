@@ -19,7 +19,7 @@ export function onHost(topology: Topology, on: string): Topology {
 
 /**
  * Tries the hosts of the former version, then each host of `among` alone (fewest entities first), then all of these
- * together. Entities with `on:` keep their hosts. Throws ViolinError as `place`, or `unknown-host`.
+ * together. Unchosen hosts come after all others. Entities with `on:` keep their hosts. Throws ViolinError as `place`, or `unknown-host`.
  */
 export function placeWhole(
   among: readonly string[],
@@ -27,19 +27,23 @@ export function placeWhole(
   previous: Spec | null,
   place: (hosts: readonly PlacementHost[]) => Placement
 ): Placement {
-  const chosen = among
+  const sorted = among
     .map((name) => findHost(name, hosts))
     .toSorted((a, b) => a.load - b.load || b.freeMemoryMiB - a.freeMemoryMiB || (a.id < b.id ? -1 : 1))
-    .map(({ id }) => id)
+  const all = sorted.map(({ id }) => id)
+  const chosen = sorted.flatMap(({ id, unchosen }) => (unchosen === undefined ? id : []))
+  const unchosen = all.filter((id) => !chosen.includes(id))
   const former = previous?.entities.flatMap((one) => (one.pinned ? [] : one.hosts)) ?? []
   const placeOn = (allowed: readonly HostId[]): Placement =>
     place(hosts.map((host) => (allowed.includes(host.id) ? host : { ...host, isExcluded: true })))
-  for (const allowed of [...(former.length > 0 ? [former] : []), ...chosen.map((id) => [id])]) {
+  const attempts = [former, ...chosen.map((id) => [id])]
+  if (unchosen.length > 0) attempts.push([...former, ...chosen], ...unchosen.map((id) => [id]))
+  for (const allowed of attempts.filter(({ length }) => length > 0)) {
     try {
       return placeOn(allowed)
     } catch (error: unknown) {
       if (!(error instanceof ViolinError) || error.code !== 'no-placement') throw error
     }
   }
-  return placeOn([...former, ...chosen])
+  return placeOn([...former, ...all])
 }

@@ -91,15 +91,15 @@ export function ownersOf(
   violin: ViolinView,
   mesh: Pick<MeshView, 'members' | 'revoked'>,
   self: HostId
-): Owner & { readonly others: readonly Owner[] } {
+): Owner & { readonly others: readonly Owner[]; readonly self: HostId } {
   const creator = { owners: violin.founding.owners, ownerHost: violin.ownerHost }
-  if (violin.sharing === null) return { ...creator, others: [] }
+  if (violin.sharing === null) return { ...creator, others: [], self }
   const isCreator = hostAsOwner(violin, mesh, self).owners.includes(violin.owner)
   const granted = grantedHosts(violin.sharing, 'owner').map((host) => hostAsOwner(violin, mesh, host))
   const others = [...(isCreator ? [] : [creator]), ...granted].filter(
     ({ ownerHost }) => ownerHost !== self && !mesh.revoked.has(publicKeyOf(ownerHost) as PublicKey)
   )
-  return { ...creator, others }
+  return { ...creator, others, self }
 }
 
 /** Returns a host with the owner keys that it announces, and those with which it signed for a VIOLIN. */

@@ -48,7 +48,7 @@ function Network({ network }: { readonly network: NetworkRow }): VNode {
       {members === null && (
         <>
           <p class="dim">{`Only its members see each other. To join${open ? '' : ' after its owner approved'}:`}</p>
-          <code class="command">{printable(`violin network join ${name}`)}</code>
+          <code class="command">{printable(`violin network join ${name} --no-lend`)}</code>
         </>
       )}
     </details>

@@ -1,0 +1,93 @@
+/** The choice whether other members can run machines on this host. The setting `allow` stores it. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { ViolinError } from '#core/base/errors.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { runDaemonTask } from '#client/base/program.ts'
+import { isMember } from '#client/base/systemd.ts'
+import { paragraph, report } from '#terminal/print.ts'
+import type { Context } from '../base/context.ts'
+import type { JsonFlag } from '../base/flags.ts'
+import { ask, canAsk } from '../base/questions.ts'
+import { findDaemon } from '../base/setup.ts'
+
+export interface LendFlag {
+  readonly lend?: boolean
+}
+
+export const lendFlag = {
+  lend: {
+    kind: 'boolean',
+    optional: true,
+    brief:
+      'Let other members run their machines on this host (default: a new host asks; in a script it lends)'
+  }
+} as const
+
+export const lendingNotice = 'every member of the mesh can run programs in machines on this host'
+
+/** Machines that a question names. */
+const maxNamed = 5
+
+/**
+ * Takes the choice from the flag, or asks for that of a new host. Returns the step that stores it, which belongs between
+ * the creation of the host and the start of its daemon. Both throw ViolinError.
+ */
+export async function chooseLending(
+  context: Context,
+  flags: LendFlag & JsonFlag
+): Promise<() => Promise<void>> {
+  const { lend } = flags
+  if (lend !== undefined) return () => storeChoice(context, lend, flags)
+  if (isMember(context.dir) || !(await lendsByDefault(context))) return () => Promise.resolve()
+  if (!canAsk(flags)) return async () => say(`warning: ${lendingNotice}; choose with --lend or --no-lend`)
+  say(`If you lend this computer, ${lendingNotice}. The private network does not need that.`)
+  const answer = await ask('Lend this computer?')
+  if (answer === null) throw new ViolinError('refused', 'not answered', 'use --lend or --no-lend')
+  return () => storeChoice(context, answer, flags)
+}
+
+/** Applies the flag to a running host. Throws ViolinError. */
+export async function changeLending(context: Context, flags: LendFlag & JsonFlag): Promise<void> {
+  if (flags.lend === undefined) return
+  // This fails with the remedy for a folder without a host or a daemon.
+  await context.service.about({})
+  await storeChoice(context, flags.lend, flags)
+}
+
+/** Tells the operator of a host that has joined a mesh that it lends, unless its settings have a choice. */
+export async function reportLending(context: Context): Promise<void> {
+  if (await lendsByDefault(context)) say(`${lendingNotice}; to end that: violin settings set allow '[]'`)
+}
+
+async function storeChoice(context: Context, lends: boolean, flags: JsonFlag): Promise<void> {
+  const allow = lends ? (await runDaemonTask('settings', context.dir, {})).values['allow'] : null
+  if (Array.isArray(allow) && allow.length > 0)
+    return say('this host still lends only to the owners in its setting `allow`')
+  const change = { name: 'allow', value: lends ? 'null' : '[]' }
+  const hasDaemon = (await findDaemon(context)) !== null
+  if (hasDaemon) await confirmStops((await context.service.previewSetting(change)).stops, flags)
+  await runDaemonTask('settings', context.dir, { change })
+  if (hasDaemon) await context.service.reloadSettings({})
+}
+
+async function confirmStops(stops: readonly string[], flags: JsonFlag): Promise<void> {
+  if (stops.length === 0) return
+  say(
+    `warning: --no-lend stops ${listFirst(stops, maxNamed)} on this host; without \`keep:\` they lose their files`
+  )
+  if (canAsk(flags) && (await ask('Continue?')) !== true)
+    throw new ViolinError('refused', 'not confirmed', 'answer y, or omit --no-lend')
+}
+
+async function lendsByDefault({ dir }: Context): Promise<boolean> {
+  // Reading the settings takes a process.
+  if (!existsSync(join(dir, 'settings.json'))) return true
+  // The start of the daemon reports invalid settings.
+  const settings = await runDaemonTask('settings', dir, {}).catch(() => null)
+  return settings?.lendsByDefault ?? true
+}
+
+function say(text: string): void {
+  report(paragraph(text, process.stderr))
+}

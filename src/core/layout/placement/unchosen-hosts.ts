@@ -1,0 +1,72 @@
+/** Keeps an owner's machines from hosts on which it would not expect them. The operator of a host can read all that runs there. */
+import type { HostId, PublicKey } from '../../base/ids.ts'
+import type { Limits } from '../limits.ts'
+import { listFirst } from '../../base/list-first.ts'
+import type { Placement } from '../resolve.ts'
+
+/** Entities that a warning names. */
+const maxNamed = 5
+
+/** Why a host gets no machine without `on:`, as the end of a sentence that begins with its name. */
+export const unchosenReasons = {
+  refused: 'is refused on this host',
+  ephemeral: 'is ephemeral',
+  network: 'was invited only to a private network'
+} as const
+
+export type Unchosen = keyof typeof unchosenReasons
+
+interface KnownHost {
+  readonly id: HostId
+  readonly ownerKeys: readonly PublicKey[]
+  /** Its inviter has signed these two. */
+  readonly isEphemeral: boolean
+  readonly hasNetworkInvite: boolean
+}
+
+export function isRefusedHost(
+  { id, ownerKeys }: Pick<KnownHost, 'id' | 'ownerKeys'>,
+  { refuse }: Pick<Limits, 'refuse'>
+): boolean {
+  return [id, ...ownerKeys].some((one) => refuse.includes(one))
+}
+
+/** Returns undefined for a host that may get any machine of the host `self`, which has these limits. */
+export function unchosenKind(
+  host: KnownHost,
+  self: HostId,
+  limits: Pick<Limits, 'allow' | 'refuse'>
+): Unchosen | undefined {
+  if (host.id === self) return undefined
+  if (isRefusedHost(host, limits)) return 'refused'
+  // A host announces its owner keys itself, so only its id can choose it.
+  if (limits.allow?.includes(host.id) === true) return undefined
+  if (host.isEphemeral) return 'ephemeral'
+  return host.hasNetworkInvite ? 'network' : undefined
+}
+
+interface Host {
+  readonly id: HostId
+  readonly name: string
+  readonly unchosen?: Unchosen | undefined
+}
+
+/** Lets the hosts that a command names count as chosen, unless they are refused. */
+export function withChosenHosts<H extends Host>(hosts: readonly H[], named: readonly string[]): H[] {
+  return hosts.map((host) =>
+    host.unchosen !== 'refused' && (named.includes(host.id) || named.includes(host.name))
+      ? { ...host, unchosen: undefined }
+      : host
+  )
+}
+
+/** Returns a warning for each unchosen host that gets further entities. */
+export function lastResortWarnings({ entities }: Placement, hosts: readonly Host[]): string[] {
+  const placed = [...entities].filter(([, { isLastResort }]) => isLastResort)
+  return hosts.flatMap(({ id, name, unchosen }) => {
+    const names = placed.flatMap(([entity, place]) => (place.hosts[0] === id ? entity : []))
+    if (unchosen === undefined || names.length === 0) return []
+    const what = listFirst(names, maxNamed)
+    return `no chosen host can run ${what}, so ${name} does, which ${unchosenReasons[unchosen]}; its operator can read all files there. To agree, write \`on: ${name}\``
+  })
+}
