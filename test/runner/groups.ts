@@ -88,7 +88,7 @@ export const groups: Readonly<Record<string, Group>> = {
       ...tests(
         'e2e',
         `member-containers site-to-site access-devices access-rules attach exits jetway join-storm joins joins-tutorial lending lost-member network-dns network-faults network-full-disk network-restart
-      network-invites network-routes network-subnets network-without-owner offer private-network quiet container-names`
+      network-invites network-routes network-subnets network-trust network-without-owner offer private-network quiet container-names`
       ),
       'e2e/firewalls.test.ts',
       'e2e/small-host.test.ts',

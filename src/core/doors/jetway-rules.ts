@@ -3,7 +3,6 @@
  * in two places. The first is its own network namespace, which the vLAN's addresses never leave. The second is the
  * host, which sees only one address of the jetway.
  */
-import { notInternet } from '../networks/exits.ts'
 import { carriedMark, chain, matching } from './exit-rules.ts'
 import { bypassMark } from './mesh-bypass.ts'
 
@@ -180,17 +179,22 @@ export function bridgeRules({
   ]
 }
 
+/** Multicast, broadcast and link-local addresses, at which a packet reaches only the interface where it arrives. */
+const ofLink = ['224.0.0.0/4', '255.255.255.255', 'ff00::/8', 'fe80::/10'] as const
+
 /**
- * Returns further rules for a private network, whose members must not reach the host at its public addresses. Access
- * rules take these for the Internet behind an exit, also while the host forwards nothing.
+ * Returns further rules for a private network, whose members reach the host only within `networks`: the joined subnets and
+ * the offered routes. Linux would accept packets for the addresses of all its interfaces.
  */
-export function publicAddressRules(table: string, device: string, subnets: readonly string[]): string[] {
+export function memberInputRules(table: string, device: string, networks: readonly string[]): string[] {
+  // One rule for each network, because a set rejects networks that overlap.
+  const open = networks.flatMap((network) => matching('daddr', [network]))
   // After the chain of an exit, which rejects such packets.
   return chain(`inet ${table}`, 'input', 'filter hook input priority -5', [
     `iifname != "${device}" accept`,
-    ...matching('daddr', [...notInternet.ipv4, ...notInternet.ipv6, ...subnets]).map(
-      (packets) => `${packets} accept`
-    ),
+    ...[...open, ...matching('daddr', ofLink)].map((packets) => `${packets} accept`),
+    // The operator may translate an open address to another one of this host.
+    ...open.map((packets) => `ct status dnat ct original ${packets} accept`),
     'drop'
   ])
 }

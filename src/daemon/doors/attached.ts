@@ -9,7 +9,7 @@ import { exitTableOf } from '#core/doors/exit-rules.ts'
 import { forwardTableOf } from '#core/doors/forward-rules.ts'
 import { attachedPrefix } from '#core/doors/interface-names.ts'
 import { removeRulesCommands } from '#core/doors/route-table.ts'
-import { attachedRules, publicAddressRules } from '#core/doors/jetway-rules.ts'
+import { attachedRules, memberInputRules } from '#core/doors/jetway-rules.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { type Network, overlaps, parseNetwork } from '#core/ip/networks.ts'
@@ -301,7 +301,7 @@ function rulesOf({ device, reach, lan, ownPorts, leaseKey }: AttachedPlan): stri
   const subnets = [lan.subnet, lan.ipv6].filter((subnet) => subnet !== undefined)
   return [
     ...attachedRules({ table, device, reach, subnet: lan.subnet ?? null, ownPorts }),
-    ...(leaseKey === null ? [] : publicAddressRules(table, device, subnets))
+    ...(leaseKey === null ? [] : memberInputRules(table, device, [...subnets, ...reach]))
   ]
 }
 
