@@ -6432,6 +6432,17 @@ components:
                   type: string
                   minLength: 1
                   maxLength: 256
+            routes:
+              type: object
+              propertyNames:
+                type: string
+              additionalProperties:
+                maxItems: 64
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
             rules:
               maxItems: 1000
               type: array
@@ -7956,6 +7967,11 @@ components:
           type: array
           items:
             type: string
+        routeWarnings:
+          description: "The accepted routes that hide a way of this host, each as `problem; remedy`; absent: none."
+          type: array
+          items:
+            type: string
         members:
           description: "Number of members; null: unknown, because this host is not a member."
           anyOf:
@@ -8106,6 +8122,11 @@ components:
         failures:
           description: "The names, routes, filters and routers that fail for this host, each as `problem; remedy`;
             absent: none."
+          type: array
+          items:
+            type: string
+        routeWarnings:
+          description: "The accepted routes that hide a way of this host, each as `problem; remedy`; absent: none."
           type: array
           items:
             type: string

@@ -248,6 +248,8 @@ export interface NetworkRow {
   readonly trouble?: string
   /** The names, routes, filters and routers that fail for this host, each as `problem; remedy`; absent: none. */
   readonly failures?: readonly string[]
+  /** The accepted routes that hide a way of this host, each as `problem; remedy`; absent: none. */
+  readonly routeWarnings?: readonly string[]
   /** Number of members; null: unknown, because this host is not a member. */
   readonly members: number | null
   /** Whether this host can join by itself. */

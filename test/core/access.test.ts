@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { accessWarnings, missingVswitch, withBoundAccess } from '#core/access/bind.ts'
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
-import { withRoutersOfSites } from '#core/access/sites.ts'
+import { canUseRoute, withPermittedRoutes } from '#core/access/routes.ts'
 import { acceptableRoutes } from '#core/networks/routers.ts'
 import { exitWarnings, withDevice } from '#core/networks/devices.ts'
 import { withGuests, withoutEntity } from '#core/layout/doors.ts'
@@ -179,5 +179,43 @@ test('a site needs its router and the new format, and only its hosts open connec
 test('a member that offers a route into the site of another does not get its traffic', () => {
   const thief = member('thief', 4, { routes: [{ to: '192.168.0.0/16', via: '10.0.0.4' }] })
   const spec = applied('{ sites: { nas: 192.168.7.0/24 } }', null, [thief, ...members])
-  assert.deepEqual(acceptableRoutes(withRoutersOfSites(spec), 'cafe'), members[0]?.routes)
+  assert.deepEqual(acceptableRoutes(withPermittedRoutes(spec), 'cafe'), members[0]?.routes)
+})
+
+test('`routes:` permits only offers within the subnets of their router, also in the filter', () => {
+  for (const [access, count] of [
+    ['{ routes: { nas: 192.168.0.0/16 } }', 1],
+    ['{ groups: { routers: nas }, routes: { routers: 192.168.7.0/24 } }', 1],
+    ['{ routes: {}, sites: { nas: 192.168.7.0/24 } }', 1],
+    ['{ routes: { nas: 192.168.7.0/25, cafe: 192.168.7.0/24 } }', 0],
+    ['{ routes: {} }', 0]
+  ] as const) {
+    const spec = applied(access)
+    assert.equal(acceptableRoutes(withPermittedRoutes(spec), 'cafe').length, count, access)
+    assert.equal(boundPorts(spec)[0]?.routes.length, count, access)
+    assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
+    assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
+    assert.equal(recordVersionOf(spec).version, recordFormats.routeRules)
+  }
+  assert.throws(() => applied('{ routes: { nas: 198.51.100.0/24 } }'), /not the subnet of a site/)
+  assert.throws(() => applied('{ routes: { members: 192.168.7.0/24 } }'), /contains members/)
+  assert.throws(() => applied('{ routes: { nobody: 192.168.7.0/24 } }'), /no member, device or group/)
+})
+
+test('a member has a use for a route only if a rule connects it or its site with that subnet', () => {
+  const [own, far] = ['192.168.7.0/24', '172.30.0.0/24']
+  for (const [access, expected] of [
+    ['rules: [{ from: members, to: [members, internet] }]', false],
+    [`rules: [{ from: cafe, to: ${far} }]`, false],
+    ['rules: [{ from: nas, to: 172.30.0.5, ports: 80 }]', true],
+    [`rules: [{ from: nas, to: 172.16.0.0/12, action: deny }, { from: members, to: ${far} }]`, false],
+    [`rules: [{ from: nas, to: ${far}, ports: 22, action: deny }, { from: members, to: ${far} }]`, true],
+    [`sites: { cafe: ${far} }, rules: [{ from: ${far}, to: nas }]`, true],
+    [`sites: { nas: ${own} }, rules: [{ from: ${own}, to: ${far} }]`, true]
+  ] as const)
+    assert.equal(
+      canUseRoute(applied(`{ ${access} }`).access, members[0] as SpecEntity, far),
+      expected,
+      access
+    )
 })

@@ -229,6 +229,8 @@ test('rights stay with a renamed host, and do not pass to a host that takes its 
   await h1.killAll()
   await h4.violin('network', 'join', 'home', '--accept-routes')
   await reaches(h4, a2, 80)
+  // The daemon installs no route that the rules give no use.
+  await shell(h4, `ip route add ${site} via ${a2}`)
   await denied(h4, site, 22)
   await h1.startDaemon()
   await until(

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { sh } from './exit-world.ts'
-import { meshOf, until } from './world.ts'
+import { apply, meshOf, until } from './world.ts'
 
 const lab = await meshOf('laptop', 'ci')
 after(() => lab[Symbol.asyncDispose]())
@@ -50,4 +50,41 @@ test("the operator's own translation from the member's address to another one wo
     'type nat hook prerouting priority -100; ip daddr 10.70.2.1 ip protocol icmp dnat to 172.17.0.1;'
   await sh(laptop, `nft 'table ip own { chain one { ${chain} }; }'`)
   await reaches('10.70.2.1').finally(() => sh(laptop, 'nft delete table ip own'))
+})
+
+test('a route that hides the gateway is reported, and is installed only if the rules permit it', async () => {
+  const subnet = '172.30.0.0/24'
+  const [gateway, router] = ['192.168.44.1', '10.70.2.2']
+  const leadsThrough = (hop: string): Promise<unknown> =>
+    until(
+      `a route through ${hop}`,
+      () => sh(laptop, 'ip route get 172.30.0.5'),
+      (text) => text.includes(`via ${hop} `)
+    )
+  const output = async (...command: string[]): Promise<string> =>
+    (await laptop.violin(...command)).replaceAll(/\s+/g, ' ')
+  const file = await laptop.violin('network', 'export', 'home')
+  const rules = `rules: [{ from: laptop, to: ${subnet} }]`
+
+  await sh(laptop, `ip route replace default via ${gateway}`)
+  await ci.violin('network', 'join', 'home', '--route', subnet)
+  await leadsThrough(router)
+  const warning = `the route of ci to ${subnet} hides the way through ${gateway}`
+  await until(
+    'the warning',
+    () => output('status'),
+    (text) => text.includes(warning)
+  )
+
+  await apply(laptop, `${file}access: {}`)
+  await leadsThrough(gateway)
+  assert.match(await output('network', 'show', 'home'), /the route to 172\.30\.0\.0\/24 is not used/)
+
+  await apply(laptop, `${file}access: { routes: { ci: ${subnet} }, ${rules} }`)
+  await leadsThrough(router)
+  assert.doesNotMatch(await output('status'), /hides the way/)
+
+  await apply(laptop, `${file}access: { routes: {}, ${rules} }`)
+  await leadsThrough(gateway)
+  assert.match(await output('network', 'show', 'home'), /ci may not route 172\.30\.0\.0\/24/)
 })

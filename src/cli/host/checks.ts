@@ -79,25 +79,35 @@ function meshChecks(rows: readonly HostRow[]): readonly Check[] {
 /** Returns a check for each private network of which this host is a member. */
 async function privateNetworkChecks({ service }: Context): Promise<readonly Check[]> {
   const networks = await service.networks({}).catch(() => [])
-  return networks.flatMap(({ name, address, detached, trouble, failures = [] }): Check[] => {
-    const check = { name: `private network ${name}`, ok: true, detail: `attached as ${address}`, remedy: '' }
-    const checkOf = (problem: string): Check => {
-      const [detail = '', remedy = ''] = problem.split('; ')
-      return { ...check, detail, remedy }
-    }
-    // The rest of the private network works, so these do not fail `violin doctor`.
-    const limitations = failures.map((failure): Check => ({ ...checkOf(failure), limited: true }))
-    if (trouble !== undefined) return [{ ...checkOf(trouble), ok: false }, ...limitations]
-    if (detached == null) return address === null ? [] : [check, ...limitations]
-    return [
-      {
-        ...check,
-        ok: false,
-        detail: detached,
-        remedy: `remove the cause, and see \`violin network show ${name}\``
+  return networks.flatMap(
+    ({ name, address, detached, trouble, failures = [], routeWarnings = [] }): Check[] => {
+      const check = {
+        name: `private network ${name}`,
+        ok: true,
+        detail: `attached as ${address}`,
+        remedy: ''
       }
-    ]
-  })
+      const checkOf = (problem: string): Check => {
+        const [detail = '', remedy = ''] = problem.split('; ')
+        return { ...check, detail, remedy }
+      }
+      // The rest of the private network works, so these do not fail `violin doctor`.
+      const limitations = [...failures, ...routeWarnings].map((failure): Check => ({
+        ...checkOf(failure),
+        limited: true
+      }))
+      if (trouble !== undefined) return [{ ...checkOf(trouble), ok: false }, ...limitations]
+      if (detached == null) return address === null ? [] : [check, ...limitations]
+      return [
+        {
+          ...check,
+          ok: false,
+          detail: detached,
+          remedy: `remove the cause, and see \`violin network show ${name}\``
+        }
+      ]
+    }
+  )
 }
 
 /** Returns limitations, because the operator may want a firewall to drop that traffic. */

@@ -35,6 +35,7 @@ export function withBoundAccess(spec: Spec, former: Spec | null): Spec {
     throw invalid(`${spec.name} is no private network`, 'remove `access:`, or add `admit: members`')
   checkWords(access, spec)
   checkSites(access, spec)
+  checkRoutes(access)
   const { keys: _, ...written } = access
   const keys = bindNames(access, currentKeys(spec), former?.access)
   const bound = {
@@ -126,6 +127,19 @@ function checkSites(access: Access, spec: Spec): void {
     )
 }
 
+function checkRoutes({ routes = {} }: Access): void {
+  for (const [router, subnets] of Object.entries(routes)) {
+    if (reservedWords.includes(router))
+      throw invalid(`\`routes:\` contains ${router}`, 'name the member or the group that routes the subnet')
+    const wrong = subnets.find((subnet) => !isSiteSubnet(subnet))
+    if (wrong !== undefined)
+      throw invalid(
+        `${wrong} in \`routes:\` is not the subnet of a site`,
+        'write a private subnet, such as 192.168.7.0/24'
+      )
+  }
+}
+
 /** Returns each name with its key. A name that the former rules used keeps its key. */
 function bindNames(
   access: Access,
@@ -135,7 +149,7 @@ function bindNames(
   const { groups = {}, rules = [], tests = [], vswitch = [] } = access
   const words = [...Object.keys(groups), ...[...rules, ...tests].flatMap(({ from, to }) => [from, to].flat())]
   const names = new Set(
-    [...words, ...vswitch, ...Object.keys(access.sites ?? {})]
+    [...words, ...vswitch, ...Object.keys({ ...access.sites, ...access.routes })]
       .flatMap((word) => namesIn(access, word))
       .filter(isName)
   )

@@ -67,13 +67,17 @@ export function describeDecision({ allowed, rule, reason }: AccessDecision): str
 /** Returns each setting of the rules in one line, for a plan. */
 export function accessTexts(access: Access | undefined): Record<string, string> {
   if (access === undefined) return {}
-  const { groups = {}, sites = {}, rules = [], tests = [], vswitch, keys = {} } = access
+  const { groups = {}, sites = {}, rules = [], tests = [], routes, vswitch, keys = {} } = access
   const testText = ({ from, to, allow = [], deny = [] }: AccessTest): string =>
     `${from} to ${to}: ${[...allow.map((port) => `allow ${port}`), ...deny.map((port) => `deny ${port}`)].join(', ')}`
   return Object.fromEntries([
     ['access default', 'deny'],
     ...Object.entries(groups).map(([group, names]) => [`group ${group}`, names.join(', ')] as const),
     ...Object.entries(sites).map(([router, subnets]) => [`site of ${router}`, subnets.join(', ')] as const),
+    ...(routes === undefined ? [] : [['access routes', 'only listed ones'] as const]),
+    ...Object.entries(routes ?? {}).map(
+      ([router, subnets]) => [`routes of ${router}`, subnets.join(', ')] as const
+    ),
     ...rules.map((rule, index) => [`rule ${index + 1}`, describeRule(rule)] as const),
     ...tests.map((test, index) => [`test ${index + 1}`, testText(test)] as const),
     ...(vswitch === undefined ? [] : [['access vswitch', vswitch.join(', ')] as const]),

@@ -4,9 +4,9 @@ import { withoutPrefixLength } from '../layout/addresses.ts'
 import { ruleKeyOf } from '../networks/devices.ts'
 import { isAttached } from '../layout/doors.ts'
 import { exitsOf } from '../networks/exits.ts'
-import { offeredRoutes } from '../layout/networks.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
+import { permittedRoutes } from './routes.ts'
 
 /** The port of a member, a device or a machine. */
 export interface BoundPort {
@@ -37,7 +37,7 @@ export function boundPorts(spec: Spec): BoundPort[] {
         key: keyOf(entity),
         hosts: entity.hosts,
         addresses: ips.map(withoutPrefixLength),
-        routes: offeredRoutes(entity),
+        routes: permittedRoutes(spec.access, entity),
         isExit: exits.has(entity.name)
       }))
   )

@@ -62,6 +62,20 @@ export class RuleSet {
     )
   }
 
+  /**
+   * Returns false if no connection between two ends is allowed. An end is the key of a port, or addresses outside of the
+   * private network. Rules that deny only some ports or addresses are ignored.
+   */
+  mayConnect(from: string | AddressRange, to: string | AddressRange): boolean {
+    if (typeof from !== 'string' && !this.#sites.some((site) => intersects(site, from))) return false
+    const deciding = this.#rules.find((rule) =>
+      rule.allows
+        ? matchesSome(rule.from, from) && matchesSome(rule.to, to)
+        : rule.ports === null && matchesAll(rule.from, from) && matchesAll(rule.to, to)
+    )
+    return deciding?.allows === true
+  }
+
   /** Returns whether a result of {@link decide} allows the connection. */
   allows(rule: number): boolean {
     return rule === builtInRule || this.#rules[rule]?.allows === true
@@ -106,6 +120,19 @@ function sideOf(access: Access, words: readonly string[]): Side {
 function matches(side: Side, end: string | bigint): boolean {
   if (typeof end === 'string') return side.hasAllMembers || side.keys.has(end)
   return includesAddress(side.ranges, end) || (side.hasInternet && isPublic(end))
+}
+
+function matchesSome(side: Side, end: string | AddressRange): boolean {
+  return typeof end === 'string' ? matches(side, end) : side.ranges.some((range) => intersects(range, end))
+}
+
+function matchesAll(side: Side, end: string | AddressRange): boolean {
+  if (typeof end === 'string') return matches(side, end)
+  return side.ranges.some(({ first, last }) => first <= end.first && end.last <= last)
+}
+
+function intersects(a: AddressRange, b: AddressRange): boolean {
+  return a.first <= b.last && b.first <= a.last
 }
 
 /** Returns whether a connection tests an exit, or asks its name server. */

@@ -1,6 +1,6 @@
 /** Applies `sites:` of the access rules to the routes that members offer. */
 import { overlapsText } from '../ip/networks.ts'
-import { offeredRoutes, withOfferedRoutes } from '../layout/networks.ts'
+import { offeredRoutes } from '../layout/networks.ts'
 import type { Access } from '../spec/access/words.ts'
 import type { Spec } from '../spec/spec.ts'
 import { sitesOf } from './rule-set.ts'
@@ -11,18 +11,6 @@ export function isAtSite(access: Access | undefined, network: string, router?: s
     ({ subnet, routers }) =>
       (router === undefined || routers.includes(router)) && overlapsText(subnet, network)
   )
-}
-
-/** Returns a spec without the offers of routes into the site of another member. The filter would drop their packets. */
-export function withRoutersOfSites(spec: Spec): Spec {
-  const { access } = spec
-  if (access?.sites === undefined) return spec
-  const entities = spec.entities.map((entity) => {
-    const offered = offeredRoutes(entity)
-    const own = offered.filter((to) => !isAtSite(access, to) || isAtSite(access, to, entity.hosts[0]))
-    return own.length === offered.length ? entity : withOfferedRoutes(entity, own)
-  })
-  return { ...spec, entities }
 }
 
 /** Returns a line for each route that competes with an earlier one of another member, or only those that concern one member. */

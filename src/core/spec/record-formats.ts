@@ -30,7 +30,9 @@ export const recordFormats = {
   hostUsr: 20,
   /** Access rules for the hosts of a site. */
   siteRules: 21,
-  renamedMachines: 22
+  renamedMachines: 22,
+  /** Access rules that say who may offer which routes. */
+  routeRules: 23
 } as const
 
 export type RecordFormat = keyof typeof recordFormats

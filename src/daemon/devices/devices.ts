@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { accessWarnings } from '#core/access/bind.ts'
 import { mayUseExit } from '#core/access/exit-users.ts'
 import { currentKeys } from '#core/access/ports.ts'
-import { withRoutersOfSites } from '#core/access/sites.ts'
+import { withPermittedRoutes } from '#core/access/routes.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -230,7 +230,7 @@ export class Devices {
         `choose another: violin network device set ${violin} ${entity.name} --portal HOST`
       )
     const lan = findByName(spec?.lans ?? [], entity.nics[0]?.lan ?? '') as SpecLan
-    const routes = acceptableRoutes(withRoutersOfSites(spec as Spec), '').filter(({ via }) =>
+    const routes = acceptableRoutes(withPermittedRoutes(spec as Spec), '').filter(({ via }) =>
       overlapsText(via, lan.subnet ?? '')
     )
     const sites = tunnelledSites(

@@ -2,7 +2,7 @@
  * Keeps the portals of this host as the operator's permissions and the owners' records say. A portal admits the keys of
  * the devices that list this host. It reports a device that sends while its port is on another portal.
  */
-import { withRoutersOfSites } from '#core/access/sites.ts'
+import { withPermittedRoutes } from '#core/access/routes.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -231,7 +231,7 @@ export class Portals implements DevicePorts {
       await running.portal.setPeers(peers, permission.endpoints)
       const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
       await running.portal.setSiteRoutes(
-        spec === null ? [] : acceptableRoutes(withRoutersOfSites(spec), '', isDead)
+        spec === null ? [] : acceptableRoutes(withPermittedRoutes(spec), '', isDead)
       )
       for (const entity of devices)
         await running.portal.setExit(entity.name, this.#exitOf(violin, spec as Spec, entity))

@@ -60,6 +60,12 @@ export async function ownRoutes(family: '-4' | '-6'): Promise<readonly OwnRoute[
   })
 }
 
+/** Returns the next hop of this host's default route for IPv4, or else its interface; null: it has none. Throws ViolinError. */
+export async function defaultGateway(): Promise<string | null> {
+  const [route] = routeRows.parse(await ipJson('-4', 'route', 'show', 'default'))
+  return route?.gateway ?? route?.dev ?? null
+}
+
 /** Returns the routes through an interface, without those that every interface has. Throws ViolinError. */
 export async function routesThrough(device: string): Promise<readonly OwnRoute[]> {
   const routes = await Promise.all([ownRoutes('-4'), ownRoutes('-6')])

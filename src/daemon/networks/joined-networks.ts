@@ -1,5 +1,6 @@
 /** Keeps this host attached to its private networks, and applies the names and routes from their records. */
-import { isAtSite, withRoutersOfSites } from '#core/access/sites.ts'
+import { canUseRoute, hiddenWayWarnings, withPermittedRoutes } from '#core/access/routes.ts'
+import { isAtSite } from '#core/access/sites.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { InstalledRoute } from '#api/results.ts'
 import { exitProbe } from '#core/networks/exits.ts'
@@ -140,6 +141,15 @@ export class JoinedNetworks {
           `${router.name}, a router of ${offeredRoutes(router).join(', ')}, answers no probe; run \`violin status\` on ${router.name}`
       )
     ]
+  }
+
+  /** Returns the accepted routes that hide a way of this host, each as `problem; remedy`. */
+  routeWarningsOf(id: ViolinId): string[] {
+    const member = this.#joined().find(({ violin }) => violin.id === id)
+    if (member === undefined) return []
+    const diverted = this.#forwarding.diverted.get(this.#parts.doors.deviceOf(id, member.entity) ?? '')
+    if (diverted === undefined) return []
+    return hiddenWayWarnings(member.violin.spec as Spec, diverted.routes, diverted.gateway)
   }
 
   close(): void {
@@ -405,7 +415,9 @@ export class JoinedNetworks {
     const entry = entryOf(violin.spec, this.#parts.host.identity.id)
     const isJoined = isWithin(subnets)
     const { peers, records } = this.#parts
-    const offers = routeOffers(withRoutersOfSites(this.#withoutFormerMembers(violin)), entity)
+    const offers = routeOffers(withPermittedRoutes(this.#withoutFormerMembers(violin)), entity).filter(
+      ({ to }) => entry !== undefined && canUseRoute(violin.spec?.access, entry, to)
+    )
     return [
       ...(entry === undefined ? [] : routesToOtherLans(entry)),
       ...offers.map(({ to, via, host }) => ({

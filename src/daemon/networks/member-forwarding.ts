@@ -2,6 +2,7 @@
 import { forwardRules, type ForwardSide, forwardTableOf } from '#core/doors/forward-rules.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
+import type { SpecRoute } from '#core/spec/spec.ts'
 import {
   besideOwnRoutes,
   chooseRoutes,
@@ -10,7 +11,7 @@ import {
   type RouteCandidate
 } from '#core/networks/routers.ts'
 import { readRoutes, setAcceptedRoutes } from '../doors/accepted-routes.ts'
-import { ownRoutes } from '../doors/attached.ts'
+import { defaultGateway, ownRoutes } from '../doors/attached.ts'
 import { containerBridges } from '../doors/container-bridges.ts'
 import { MarkingTable } from '../doors/marking-table.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
@@ -33,6 +34,9 @@ export interface ForwardPlan extends Omit<ForwardSide, keyof Routed | 'bridges'>
 export class MemberForwarding {
   /** What each interface forwards. */
   readonly sides: Map<string, ForwardSide> = new Map()
+  /** The accepted routes of each interface, if their packets would otherwise take a default route. */
+  readonly diverted: Map<string, { readonly routes: readonly SpecRoute[]; readonly gateway: string }> =
+    new Map()
   readonly #steps: Steps
   readonly #onChange: () => void
   /** Has an entry for each interface until its table is removed. */
@@ -79,6 +83,7 @@ export class MemberForwarding {
       if (this.#isClosed || plans.some((plan) => plan.device === device)) continue
       probes.stop()
       this.sides.delete(device)
+      this.diverted.delete(device)
       this.#steps.setFailure(`routes ${device}`, null)
       await this.#steps.attempt(`filter ${device}`, async () => {
         await this.#load(device, [])
@@ -110,6 +115,9 @@ export class MemberForwarding {
     const probed = planProbes(usable)
     await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...probed.routes])
     if (!this.#isClosed) probes.setRoutes(address, probed.routes, contestsOf(chosen, usable))
+    const gateway = chosen.length === 0 ? null : await defaultGateway()
+    if (gateway === null) this.diverted.delete(device)
+    else this.diverted.set(device, { routes: chosen, gateway })
     return { accepted: chosen.map(({ to }) => to), excepted, probed: probed.subnets }
   }
 

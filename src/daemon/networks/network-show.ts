@@ -1,5 +1,6 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
 import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
+import { canUseRoute, forbiddenRouteWarnings } from '#core/access/routes.ts'
 import { overlapWarnings } from '#core/access/sites.ts'
 import { nullOn, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -8,7 +9,7 @@ import { dnsWarnings } from '#core/names/bind.ts'
 import { exitWarnings } from '#core/networks/devices.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import { joinedSubnets, lanOfMember, unjoinedWarnings } from '#core/networks/joined-subnets.ts'
-import { entryOf, offeredRoutes, ownAddress, routesToOtherLans } from '#core/layout/networks.ts'
+import { entryOf, offeredRoutes, ownAddress, routeOffers, routesToOtherLans } from '#core/layout/networks.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import { missingVswitchProblem } from '#core/status/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -38,7 +39,10 @@ interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slice
   readonly admission: NetworkAdmission
   readonly reconciler: Reconciler
   readonly frameContacts: FrameContacts
-  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'failuresOf' | 'nameWarnings' | 'installedRoutes'>
+  readonly joined: Pick<
+    JoinedNetworks,
+    'detachedReason' | 'failuresOf' | 'routeWarningsOf' | 'nameWarnings' | 'installedRoutes'
+  >
   readonly exits: Pick<Exits, 'show'>
 }
 
@@ -94,6 +98,8 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     ...consentWarnings(parts, violin),
     ...accessWarnings(violin.spec as Spec),
     ...overlapWarnings(violin.spec as Spec),
+    ...forbiddenRouteWarnings(violin.spec as Spec),
+    ...unusableRouteWarnings(parts, violin),
     ...exitWarnings(violin.spec as Spec),
     ...dnsWarnings(violin.spec as Spec),
     ...parts.joined.nameWarnings(violin.id)
@@ -123,6 +129,15 @@ function consentWarnings({ memberships, host }: Parts, { id, name, spec }: Violi
   ]
 }
 
+/** Returns a line for each route that this host would accept, if the access rules gave it a use. */
+function unusableRouteWarnings({ memberships, host }: Parts, { id, spec }: ViolinView): string[] {
+  const entry = entryOf(spec, host.identity.id)
+  if (spec === null || entry === undefined || memberships.get(id)?.acceptsRoutes !== true) return []
+  return [...new Set(routeOffers(spec, entry.name).map(({ to }) => to))]
+    .filter((to) => !canUseRoute(spec.access, entry, to))
+    .map((to) => `the route to ${to} is not used; an owner must add a rule from ${entry.name} to it`)
+}
+
 function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
   const { peers, joined, memberships, host } = parts
   const entities = violin.spec?.entities ?? []
@@ -134,6 +149,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
       : (joined.detachedReason(violin.id, name) ?? missingVswitch(violin.spec as Spec))
   const detached = ownEntity === undefined ? null : detachedReason(ownEntity)
   const failures = joined.failuresOf(violin.id)
+  const routeWarnings = joined.routeWarningsOf(violin.id)
   const trouble = detached === null ? vswitchTrouble(violin, parts) : null
   return {
     name: violin.name,
@@ -148,6 +164,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
     detached,
     ...(trouble === null ? {} : { trouble }),
     ...(failures.length === 0 ? {} : { failures }),
+    ...(routeWarnings.length === 0 ? {} : { routeWarnings }),
     members: entities.filter(isAttached).length,
     open: true
   }

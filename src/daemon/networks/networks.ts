@@ -5,6 +5,7 @@
 import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
+import { forbiddenRouteWarnings } from '#core/access/routes.ts'
 import { overlapWarnings } from '#core/access/sites.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -324,7 +325,11 @@ export class Networks {
     const spec = records.view.violins.get(id)?.spec
     for (const text of spec == null
       ? []
-      : [...overlapWarnings(spec, entity), ...siteWarnings(row, spec, host.identity.id)])
+      : [
+          ...overlapWarnings(spec, entity),
+          ...forbiddenRouteWarnings(spec, entity),
+          ...siteWarnings(row, spec, host.identity.id)
+        ])
       yield { kind: 'warning', text }
     for (const text of this.#parts.joined.failuresOf(id)) yield { kind: 'warning', text }
     for (const text of await doors.firewalls.warnings(id)) yield { kind: 'warning', text }

@@ -31,6 +31,9 @@ export function recordVersionOf(
     ...(spec.checkpoints !== undefined || spec.entities.some(({ rollback }) => rollback !== undefined)
       ? [{ version: recordFormats.checkpoints, word: 'checkpoints' }]
       : []),
+    ...(spec.access?.routes === undefined
+      ? []
+      : [{ version: recordFormats.routeRules, word: '`access: routes:`' }]),
     ...(isShared ? [{ version: recordFormats.sharedViolins, word: 'a shared VIOLIN' }] : []),
     ...(packed === undefined ? [] : [{ version: packing, word: 'a record of this size' }])
   ].toSorted((a, b) => b.version - a.version)

@@ -42,6 +42,8 @@ export interface Access {
   readonly groups?: Readonly<Record<string, readonly string[]>>
   /** The subnets whose hosts can open connections, by the member or group that routes them. */
   readonly sites?: Readonly<Record<string, readonly string[]>>
+  /** The subnets within which each member or group may offer routes, besides its `sites`. Absent: all may offer any. */
+  readonly routes?: Readonly<Record<string, readonly string[]>>
   readonly rules?: readonly AccessRule[]
   readonly tests?: readonly AccessTest[]
   readonly vswitch?: readonly string[]
@@ -66,6 +68,11 @@ const port = text('is not one port: write `22`, `53/udp` or `icmp`', isSinglePor
 const key = text('is not a key: write it as `violin network export` prints it', (value) =>
   /^[\w@-]{1,160}$/.test(value)
 )
+const subnetsByRouter = {
+  kind: 'named',
+  of: list(text('is not a subnet: write it as 192.168.7.0/24', isPrefix)),
+  max: accessLimits.names
+} as const
 
 const accessRuleWords: Words<AccessRule> = {
   from: {
@@ -118,13 +125,15 @@ export const accessWords: Words<Access> = {
     format
   },
   sites: {
-    type: {
-      kind: 'named',
-      of: list(text('is not a subnet: write it as 192.168.7.0/24', isPrefix)),
-      max: accessLimits.names
-    },
+    type: subnetsByRouter,
     brief: 'Subnets whose hosts can open connections, by the member that routes them with `--site-to-site`',
     format: recordFormats.siteRules
+  },
+  routes: {
+    type: subnetsByRouter,
+    brief:
+      'Subnets within which a member or group may offer routes, besides its `sites` (default: all may offer any)',
+    format: recordFormats.routeRules
   },
   rules: {
     type: list({ kind: 'map', words: accessRuleWords } as const, accessLimits.rules),

@@ -1,0 +1,79 @@
+/** Applies the access rules to the routes that members offer: who may offer a route, and who has a use for it. */
+import { containsText } from '../ip/networks.ts'
+import { offeredRoutes, ownAddress, withOfferedRoutes } from '../layout/networks.ts'
+import type { Access } from '../spec/access/words.ts'
+import type { Spec, SpecEntity, SpecRoute } from '../spec/spec.ts'
+import { rangesOf } from './addresses.ts'
+import { keysIn, RuleSet } from './rule-set.ts'
+import { isAtSite } from './sites.ts'
+
+/** Returns whether `routes:` or `sites:` lists a subnet for a member that contains the whole route. */
+function isListed(access: Access | undefined, { hosts: [router] }: SpecEntity, route: string): boolean {
+  if (access === undefined || router === undefined) return false
+  return [...Object.entries(access.routes ?? {}), ...Object.entries(access.sites ?? {})].some(
+    ([name, subnets]) =>
+      subnets.some((subnet) => containsText(subnet, route)) && keysIn(access, [name]).includes(router)
+  )
+}
+
+/** Returns the offered routes of a member that `routes:` permits; without that keyword, all. */
+export function permittedRoutes(access: Access | undefined, member: SpecEntity): readonly string[] {
+  return offeredRoutes(member).filter((to) => access?.routes === undefined || isListed(access, member, to))
+}
+
+/** Returns a spec without the offers that `routes:` forbids, or that lead into the site of another member. */
+export function withPermittedRoutes(spec: Spec): Spec {
+  const { access } = spec
+  if (access?.sites === undefined && access?.routes === undefined) return spec
+  const entities = spec.entities.map((entity) => {
+    const own = permittedRoutes(access, entity).filter(
+      (to) => !isAtSite(access, to) || isAtSite(access, to, entity.hosts[0])
+    )
+    return own.length === offeredRoutes(entity).length ? entity : withOfferedRoutes(entity, own)
+  })
+  return { ...spec, entities }
+}
+
+const ruleSets = new WeakMap<Access, RuleSet>()
+
+/**
+ * Returns whether the rules allow any connection between a subnet and a member, or the member's own site. If they allow
+ * none, a route to the subnet would only cut off the way that the host has.
+ */
+export function canUseRoute(access: Access | undefined, member: SpecEntity, route: string): boolean {
+  if (access === undefined) return true
+  const rules = ruleSets.get(access) ?? new RuleSet(access)
+  ruleSets.set(access, rules)
+  const ownEnds = [...member.hosts, ...rangesOf(offeredRoutes(member))]
+  return rangesOf([route]).some((far) =>
+    ownEnds.some((own) => rules.mayConnect(own, far) || rules.mayConnect(far, own))
+  )
+}
+
+/** Returns a line for each offer that `routes:` forbids, or only for those of one member. */
+export function forbiddenRouteWarnings({ entities, access }: Spec, only?: string): string[] {
+  return entities
+    .filter(({ name }) => (only ?? name) === name)
+    .flatMap((member) =>
+      offeredRoutes(member)
+        .filter((to) => !permittedRoutes(access, member).includes(to))
+        .map(
+          (to) =>
+            `${member.name} may not route ${to}; an owner must add \`${member.name}: ${to}\` to \`routes:\` of \`access:\``
+        )
+    )
+}
+
+/** Returns a line for each installed route that takes traffic from a default route, unless the owner has listed it. */
+export function hiddenWayWarnings(
+  { name, entities, access }: Spec,
+  installed: readonly SpecRoute[],
+  gateway: string
+): string[] {
+  return installed.flatMap(({ to, via }) => {
+    const router = entities.find((one) => ownAddress(one) === via && offeredRoutes(one).includes(to))
+    if (router === undefined || isListed(access, router, to)) return []
+    const remedy = `an owner confirms it with \`routes:\` (docs/guides/access-rules.md), or run: violin network join ${name} --no-accept-routes`
+    return `the route of ${router.name} to ${to} hides the way through ${gateway}; ${remedy}`
+  })
+}
