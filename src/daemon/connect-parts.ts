@@ -107,7 +107,7 @@ function openDoors(
 }
 
 function openSlices(
-  { dir, host, settings, imageStore, programs, generation, log }: OpenHost,
+  { dir, host, records, settings, imageStore, programs, generation, log }: OpenHost,
   doors: Doors,
   onEvent: SlicesOptions['onEvent']
 ): Slices {
@@ -120,7 +120,11 @@ function openSlices(
     images: imageStore.folder,
     program: programs.slice,
     generation,
-    groups: new ControlGroups(self, () => settings.groupLimits(slices.all().length + 1)),
+    groups: new ControlGroups(
+      self,
+      () => settings.groupLimits(slices.all().length + 1),
+      (violin) => records.view.violins.get(violin)?.ownerHost ?? null
+    ),
     runsWithoutJail: () => host.runsWithoutJail(),
     door: (violin, request) => doors.open(violin, request),
     onEvent,

@@ -10,10 +10,24 @@ import {
   limitsProcessorTime
 } from '#core/run/control-groups.ts'
 import { missingLimits } from '#core/run/missing-limits.ts'
+import { ownerPath, ownerPathIn } from '#core/run/owner-groups.ts'
 
-const ids = { host: '12D3KooWSelfabcdefghijkl' as HostId, violin: 'a1'.repeat(32) as ViolinId }
+const ids = {
+  host: '12D3KooWSelfabcdefghijkl' as HostId,
+  violin: 'a1'.repeat(32) as ViolinId,
+  owner: [],
+  all: []
+}
 const limits = { violins: 3, cpus: 1.5, memoryMiB: 1_024, ownerMemoryMiB: 512 }
-const none: GroupSupport = { isRoot: true, version1: [], version2: null, hasSystemd: false, hasQuota: true }
+const none: GroupSupport = {
+  isRoot: true,
+  version1: [],
+  version2: null,
+  hasSystemd: false,
+  hasQuota: true,
+  memoryMiB: 8_192,
+  tasks: 80_000
+}
 const all = ['cpu', 'memory', 'pids'] as const
 
 /** Returns the missing limits with their remedies, one a line. */
@@ -50,14 +64,41 @@ test('version 2: systemd creates a scope for each VIOLIN, in a slice with the li
   const slice = 'violin-abcdefghijkl.slice'
   const scope = 'violin-abcdefghijkl-a1a1a1a1a1a1a1a1.scope'
   assert.deepEqual(planUnits(support, ids, limits), {
-    slice: { name: slice, properties: ['CPUQuota=150%', 'MemoryMax=1073741824'] },
+    slices: [{ name: slice, properties: ['CPUQuota=150%', 'MemoryMax=1073741824'] }],
     scope: { name: scope, properties: ['MemoryMax=872415232', 'MemorySwapMax=0', 'TasksMax=16384'] },
     folder: `violin.slice/${slice}/${scope}`
   })
   const unlimited = planUnits(support, ids, { ...limits, cpus: null, memoryMiB: null })
-  assert.deepEqual(unlimited?.slice.properties, ['CPUQuota=', 'MemoryMax=infinity'])
+  assert.deepEqual(unlimited?.slices[0]?.properties, ['CPUQuota=', 'MemoryMax=infinity'])
   assert.equal(planGroups(support, ids, limits), null)
   assert.equal(planUnits({ ...support, version1: ['cpu'] }, ids, limits), null)
+})
+
+test('version 2: each owner has a slice unit, and other owners leave the host a reserve', () => {
+  const support = { ...none, version2: all, hasSystemd: true }
+  const [own, owner] = [ownerPath(ids.host, ids.host), ownerPath(ids.host, 'Member' as HostId)]
+  const [host, unset] = ['violin-abcdefghijkl', { ...limits, memoryMiB: null }]
+  const plan = planUnits(
+    support,
+    { ...ids, owner, all: [own, owner, owner] },
+    { ...unset, isOwnerMemorySet: true }
+  )
+  assert.deepEqual(
+    plan?.slices.slice(1).map(({ name, properties }) => [name, ...properties]),
+    [
+      [`${host}-others.slice`, 'CPUWeight=200', `MemoryMax=${7_168 * 2 ** 20}`, 'TasksMax=70000'],
+      [`${host}-others-Member.slice`, 'CPUWeight=200', `MemoryMax=${896 * 2 ** 20}`, 'TasksMax=60000']
+    ]
+  )
+  assert.equal(
+    plan.folder,
+    ['violin.slice', ...plan.slices.map(({ name }) => name), plan.scope.name].join('/')
+  )
+  for (const path of [own, owner, []]) {
+    const alone = planUnits(support, { ...ids, owner: path, all: [path] }, unset)
+    assert.deepEqual(ownerPathIn(`0::/${alone?.folder}/slice\n`, host), path)
+    assert.ok(alone?.slices.every(({ properties }) => properties.includes('MemoryMax=infinity')))
+  }
 })
 
 test('version 2 without systemd: only the limits of the operator are enforced', () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test, type TestContext } from 'node:test'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { GroupLimits } from '#core/run/control-groups.ts'
@@ -73,3 +74,68 @@ test(
     assert.equal(ran(prefix, 512), 'SIGKILL')
   }
 )
+
+/** Returns the groups of a host on which the first letter of a VIOLIN's id names its owner. The host itself is `0`. */
+function hostWithOwners(context: TestContext, limits: GroupLimits) {
+  const self = `owners${process.pid}` as HostId
+  const groups = new ControlGroups(
+    self,
+    () => limits,
+    ([owner]) => (owner === '0' ? self : (owner as HostId))
+  )
+  const folder = `/sys/fs/cgroup/memory/violin-${self.slice(-12)}`
+  const children: ChildProcess[] = []
+  context.after(async () => {
+    for (const child of children) child.kill('SIGKILL')
+    await groups.removeAll()
+    assert.equal(existsSync(folder), false)
+  })
+  /** Starts a program that keeps its memory, and answers each line. */
+  const start = async (name: string, mib: number): Promise<ChildProcess> => {
+    const { prefix } = groups.open(name.repeat(32) as ViolinId, null)
+    const script = `${allocate(mib)}; process.stdin.on('data', () => console.log(all.length))`
+    const child = spawn('/usr/bin/env', [...prefix, process.execPath, '-e', script])
+    children.push(child)
+    child.stdin.on('error', () => undefined)
+    await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
+    return child
+  }
+  return { groups, folder, start }
+}
+
+async function countAlive(...children: readonly ChildProcess[]): Promise<number> {
+  for (const child of children) {
+    if (child.signalCode !== null || child.stdout === null) continue
+    child.stdin?.write('\n')
+    await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
+  }
+  return children.filter(({ signalCode }) => signalCode === null).length
+}
+
+for (const isOwnerMemorySet of [true, false])
+  test(
+    `the VIOLINs of an owner share ${isOwnerMemorySet ? 'a limit that is set' : 'no default limit'}`,
+    options,
+    async (context) => {
+      const { start } = hostWithOwners(context, { ...free, ownerMemoryMiB: 64, isOwnerMemorySet })
+      const [other, ...same] = [await start('b1', 200), await start('a1', 200), await start('a2', 200)]
+      assert.deepEqual([await countAlive(other), await countAlive(...same)], [1, isOwnerMemorySet ? 1 : 2])
+    }
+  )
+
+test('a slice outside the group of its owner keeps its group and its limit', options, async (context) => {
+  const { groups, folder, start } = hostWithOwners(context, { ...free, ownerMemoryMiB: 64 })
+  using child = spawn('sleep', ['100'])
+  const former = `${folder}/${violin.slice(0, 16)}`
+  mkdirSync(former, { recursive: true })
+  writeFileSync(`${former}/cgroup.procs`, String(child.pid))
+  groups.adopt(violin, child.pid as number)
+  await groups.removeOthers(new Set([violin]))
+  assert.equal(groups.open(violin, null).machines.get('memory'), former)
+  assert.equal(Number(readFileSync(`${former}/memory.limit_in_bytes`, 'utf8')), 328 * 2 ** 20)
+  child.kill()
+  await groups.remove(violin)
+  const next = await start('a1', 0)
+  assert.equal(existsSync(former), false)
+  assert.match(readFileSync(`/proc/${next.pid}/cgroup`, 'utf8'), /pids:.*\/others\/a\/a1/)
+})

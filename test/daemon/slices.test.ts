@@ -255,8 +255,8 @@ test(
     const group = `/sys/fs/cgroup/memory/violin-${basename(host.folder).slice(-12)}`
     await mkdir(join(group, '0123456789abcdef'))
     await host.restart()
-    assert.deepEqual(await foldersOf(group), [first.slice(0, 16)])
-    assert.deepEqual(await foldersOf(join(group, first.slice(0, 16))), ['entity-a', 'entity-b'])
+    assert.deepEqual(await foldersOf(group), ['own'])
+    assert.deepEqual(await foldersOf(join(group, 'own', first.slice(0, 16))), ['entity-a', 'entity-b'])
     await host.slices.remove(first)
     assert.equal(existsSync(group), false)
   }

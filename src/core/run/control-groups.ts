@@ -1,10 +1,12 @@
 /**
  * Decides which control groups of the kernel (cgroups(7)) limit a VIOLIN on a host. One group contains all VIOLINs and
- * has the limits of the host's operator. Inside it, each VIOLIN has a group, with equal weight for processor time.
- * Inside a VIOLIN's group, each entity has one. In version 2 these groups belong to systemd: it creates a slice unit for
- * all VIOLINs, and a scope unit for each. So they are independent of the daemon's service, which can restart. Pure.
+ * has the limits of the host's operator. Inside it, each owner has a group (owner-groups.ts). Inside that, each VIOLIN
+ * has one, with equal weight for processor time. Inside a VIOLIN's group, each entity has one. In version 2 these groups
+ * belong to systemd: it creates a scope unit for each VIOLIN, and slice units above it. So they are independent of the
+ * daemon's service, which can restart. Pure.
  */
 import type { HostId, ViolinId } from '../base/ids.ts'
+import { type OwnerGroup, ownerGroups, type OwnerPath } from './owner-groups.ts'
 
 export const controllers = ['cpu', 'memory', 'pids'] as const
 export type Controller = (typeof controllers)[number]
@@ -17,6 +19,8 @@ export const sliceOverheadMiB = 256
 const machineOverhead = 1 / 8
 /** Weight of a process, or of a group, for processor time. */
 const standardShares = 1_024
+/** The same in version 2, and its maximum. */
+const weights = { standard: 100, max: 10_000 } as const
 /** The kernel measures processor time in periods of this length, µs. */
 const periodUs = 100_000
 
@@ -31,6 +35,9 @@ export interface GroupSupport {
   readonly hasSystemd: boolean
   /** The `cpu` controller can limit processor time, not only share it (CONFIG_CFS_BANDWIDTH). */
   readonly hasQuota: boolean
+  readonly memoryMiB: number
+  /** Processes and threads that the kernel permits. */
+  readonly tasks: number
 }
 
 export interface GroupLimits {
@@ -41,6 +48,17 @@ export interface GroupLimits {
   readonly memoryMiB: number | null
   /** Memory of the entities of one owner, MiB. */
   readonly ownerMemoryMiB: number
+  /** Whether the operator has set that limit. The default limits each VIOLIN, but not their sum. */
+  readonly isOwnerMemorySet?: boolean
+}
+
+/** The place of a VIOLIN among the groups of a host. */
+interface GroupPlace {
+  readonly host: HostId
+  readonly violin: ViolinId
+  readonly owner: OwnerPath
+  /** The owner of each slice of the host, including this one. */
+  readonly all: readonly OwnerPath[]
 }
 
 /** A file of the kernel, and what to write to it. A kernel without the file's feature lacks the file. */
@@ -66,8 +84,8 @@ export interface Unit {
 
 /** Units to create for a VIOLIN with systemd. */
 export interface UnitPlan {
-  /** Contains the scopes of all VIOLINs of the host. */
-  readonly slice: Unit
+  /** The units above the scope, from the host's to the owner's. */
+  readonly slices: readonly Unit[]
   readonly scope: Unit
   /** The scope's group, relative to the folder of all hierarchies. */
   readonly folder: string
@@ -97,9 +115,9 @@ export function sliceFolder(host: HostId): string {
   return `violin.slice/${sliceUnit(host)}`
 }
 
-/** Returns the name of the slice unit that contains all VIOLINs of a host. */
-export function sliceUnit(host: HostId): string {
-  return `${hostGroupName(host)}.slice`
+/** Returns the name of the slice unit that contains all VIOLINs of a host, or those of an owner. */
+export function sliceUnit(host: HostId, owner: OwnerPath = []): string {
+  return `${[hostGroupName(host), ...owner].join('-')}.slice`
 }
 
 /** Returns the folders of all groups of this host's VIOLINs, without those of systemd, which it removes itself. */
@@ -116,12 +134,9 @@ export function groupName(violin: ViolinId): string {
 }
 
 /** Returns the units of a VIOLIN; null: this host creates its groups without systemd. */
-export function planUnits(
-  support: GroupSupport,
-  { host, violin }: { readonly host: HostId; readonly violin: ViolinId },
-  limits: GroupLimits
-): UnitPlan | null {
+export function planUnits(support: GroupSupport, place: GroupPlace, limits: GroupLimits): UnitPlan | null {
   if (!support.isRoot || support.version1.length > 0 || !support.hasSystemd) return null
+  const { host, violin } = place
   const { cpus, memoryMiB } = limits
   const name = hostGroupName(host)
   const slice = {
@@ -136,38 +151,34 @@ export function planUnits(
     // Programs would exceed each limit of memory by the size of the swap space.
     properties: [`MemoryMax=${bytesOf(violinMemoryMiB(limits))}`, 'MemorySwapMax=0', `TasksMax=${maxTasks}`]
   }
-  return { slice, scope, folder: `${sliceFolder(host)}/${scope.name}` }
+  const owners = groupsAbove(support, place, limits).map((one) => ({
+    name: sliceUnit(host, one.path),
+    properties: [
+      `CPUWeight=${Math.min(weights.standard * one.violins, weights.max)}`,
+      `MemoryMax=${bytesOf(one.memoryMiB) ?? 'infinity'}`,
+      `TasksMax=${one.tasks}`
+    ]
+  }))
+  const folder = [sliceFolder(host), ...owners.map((one) => one.name), scope.name].join('/')
+  return { slices: [slice, ...owners], scope, folder }
+}
+
+function groupsAbove(support: GroupSupport, { owner, all }: GroupPlace, limits: GroupLimits): OwnerGroup[] {
+  return ownerGroups(owner, all, {
+    memoryMiB: Math.min(limits.memoryMiB ?? Infinity, support.memoryMiB),
+    ownerMiB: limits.isOwnerMemorySet === true ? violinMemoryMiB(limits) : null,
+    tasks: support.tasks
+  })
 }
 
 /**
  * Returns the groups of a VIOLIN with those above them; null: the kernel enforces nothing, or {@link planUnits}
  * applies.
  */
-export function planGroups(
-  support: GroupSupport,
-  { host, violin }: { readonly host: HostId; readonly violin: ViolinId },
-  limits: GroupLimits
-): GroupPlan | null {
-  const parents = hostGroups(support, host)
+export function planGroups(support: GroupSupport, place: GroupPlace, limits: GroupLimits): GroupPlan | null {
+  const parents = hostGroups(support, place.host)
   if (parents.length === 0) return null
-  const name = groupName(violin)
-  if (support.version1.length > 0) {
-    const groups = support.version1.flatMap((controller, index) => {
-      const parent = parents[index] as string
-      const [above, own] = version1Files(controller, limits)
-      return [group(parent, above), group(`${parent}/${name}`, own)]
-    })
-    // Only a VIOLIN's machines enter its group for processor time, so that its forwarder does not wait for them.
-    const enter = support.version1.flatMap((controller, index) => {
-      const parent = parents[index] as string
-      if (controller === 'cpu') return limits.cpus === null ? [] : [parent]
-      return [`${parent}/${name}`]
-    })
-    const machines = support.version1.flatMap((controller, index) =>
-      controller === 'pids' ? [] : [[controller, `${parents[index]}/${name}`] as const]
-    )
-    return { groups, enter, machines: new Map(machines) }
-  }
+  if (support.version1.length > 0) return planVersion1(support, place, limits)
   // Without systemd, only the operator's limits apply in version 2.
   const [parent] = parents as [string]
   const { cpus, memoryMiB } = limits
@@ -178,6 +189,33 @@ export function planGroups(
     ['memory.swap.max', memoryMiB === null ? 'max' : '0']
   ] as const
   return { groups: [group(parent, files)], enter: [parent], machines: new Map() }
+}
+
+function planVersion1(support: GroupSupport, place: GroupPlace, limits: GroupLimits): GroupPlan {
+  const groups: GroupPlan['groups'][number][] = []
+  const enter: string[] = []
+  const machines = new Map<string, string>()
+  for (const controller of support.version1) {
+    const parent = `${controller}/${hostGroupName(place.host)}`
+    // Processor time is shared between VIOLINs, not between owners.
+    const owners = (controller === 'cpu' ? [] : groupsAbove(support, place, limits)).map((one) =>
+      group([parent, ...one.path].join('/'), ownerFiles(controller, one))
+    )
+    const folder = `${owners.at(-1)?.folder ?? parent}/${groupName(place.violin)}`
+    const [above, own] = version1Files(controller, limits)
+    groups.push(group(parent, above), ...owners, group(folder, own))
+    // Only a VIOLIN's machines enter its group for processor time, so that its forwarder does not wait for them.
+    if (controller !== 'cpu') enter.push(folder)
+    else if (limits.cpus !== null) enter.push(parent)
+    if (controller !== 'pids') machines.set(controller, folder)
+  }
+  return { groups, enter, machines }
+}
+
+function ownerFiles(controller: Controller, { memoryMiB, tasks }: OwnerGroup): Files {
+  return controller === 'pids'
+    ? [['pids.max', String(tasks)]]
+    : [['memory.limit_in_bytes', bytesOf(memoryMiB) ?? '-1']]
 }
 
 /**

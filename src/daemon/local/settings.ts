@@ -190,7 +190,8 @@ export class Settings {
       violins: slices,
       cpus: cpus === undefined ? null : this.#limits.cpus,
       memoryMiB: memoryMiB === undefined ? null : this.#limits.memoryMiB + slices * sliceOverheadMiB,
-      ownerMemoryMiB: this.#limits.ownerMemoryMiB
+      ownerMemoryMiB: this.#limits.ownerMemoryMiB,
+      isOwnerMemorySet: this.#file.ownerMemoryMiB !== undefined
     }
   }
 

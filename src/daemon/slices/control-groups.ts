@@ -13,7 +13,7 @@ import {
   readFileSync,
   writeFileSync
 } from 'node:fs'
-import { availableParallelism } from 'node:os'
+import { availableParallelism, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { programPath } from '#process/programs.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -25,12 +25,16 @@ import {
   groupName,
   type GroupPlan,
   type GroupSupport,
+  hostGroupName,
   hostGroups,
   limitsProcessorTime,
   planGroups,
   planUnits,
   sliceUnit
 } from '#core/run/control-groups.ts'
+import { type OwnerPath, ownerPath, ownerPathIn, ownGroup } from '#core/run/owner-groups.ts'
+import { readOrEmpty } from '#process/files/read.ts'
+import { readProc } from '#process/process-id.ts'
 import { groupsRoot, removeGroup, removeIfEmpty } from '#process/confinement/control-groups.ts'
 import { canCreateScopes, Scopes } from './scopes.ts'
 
@@ -39,6 +43,10 @@ import { canCreateScopes, Scopes } from './scopes.ts'
  * outside these groups.
  */
 const enterGroups = 'while [ "$1" != -- ]; do echo 0 > "$1" || exit; shift; done; shift; exec "$@"'
+
+const violinGroupPattern = /^[0-9a-f]{16}$/
+/** The default of `pid_max` (proc_sys_kernel(5)). */
+const defaultTasks = 32_768
 
 /** Resource limits of a slice. */
 export interface SliceGroup {
@@ -62,8 +70,14 @@ export function groupSupport(): GroupSupport {
     // systemd enables the controllers that a unit needs.
     version2: isVersion2 ? controllersIn(hasSystemd ? 'cgroup.controllers' : 'cgroup.subtree_control') : null,
     hasSystemd,
-    hasQuota: !lacksFile('cpu.shares', 'cpu.cfs_quota_us') && !lacksFile('cpu.weight', 'cpu.max')
+    hasQuota: !lacksFile('cpu.shares', 'cpu.cfs_quota_us') && !lacksFile('cpu.weight', 'cpu.max'),
+    memoryMiB: Math.floor(totalmem() / 2 ** 20),
+    tasks: Math.min(kernelTasks('pid_max'), kernelTasks('threads-max'))
   }
+}
+
+function kernelTasks(setting: string): number {
+  return Number(readOrEmpty(`/proc/sys/kernel/${setting}`)) || defaultTasks
 }
 
 /** Returns whether the kernel lacks an optional file of a controller: a group has its `usual` file, but not this one. */
@@ -91,12 +105,25 @@ function isWritable(hierarchy: string): boolean {
 export class ControlGroups {
   readonly #host: HostId
   readonly #limits: () => GroupLimits
+  readonly #ownerOf: (violin: ViolinId) => HostId | null
+  /** A slice stays in the groups in which it started, even if its VIOLIN gets another owner. */
+  readonly #owners = new Map<ViolinId, OwnerPath>()
   #support: GroupSupport | null = null
   readonly #scopes = new Scopes()
 
-  constructor(host: HostId, limits: () => GroupLimits) {
+  constructor(
+    host: HostId,
+    limits: () => GroupLimits,
+    ownerOf: (violin: ViolinId) => HostId | null = () => host
+  ) {
     this.#host = host
     this.#limits = limits
+    this.#ownerOf = ownerOf
+  }
+
+  /** Finds the groups of a slice that an earlier daemon started. */
+  adopt(violin: ViolinId, pid: number): void {
+    this.#owners.set(violin, ownerPathIn(readProc(pid, 'cgroup') ?? '', hostGroupName(this.#host)))
   }
 
   /**
@@ -105,10 +132,12 @@ export class ControlGroups {
    */
   open(violin: ViolinId, user: number | null, name: string = groupName(violin)): SliceGroup {
     const limits = this.#limits()
-    const ids = { host: this.#host, violin }
+    const owner = this.#owners.get(violin) ?? ownerPath(this.#host, this.#ownerOf(violin))
+    this.#owners.set(violin, owner)
+    const place = { host: this.#host, violin, owner, all: [...this.#owners.values()] }
     const support = this.#findSupport()
     const affinity = (): readonly string[] => (limitsProcessorTime(support) ? [] : affinityCommand(limits))
-    const units = planUnits(support, ids, limits)
+    const units = planUnits(support, place, limits)
     if (units !== null && user !== null) {
       const machines = join(groupsRoot, units.folder, 'machines')
       const folders = [
@@ -117,7 +146,7 @@ export class ControlGroups {
       ] as const
       return { prefix: [...this.#scopes.open(units, user, name), ...affinity()], machines: new Map(folders) }
     }
-    const plan = planGroups(support, ids, limits)
+    const plan = planGroups(support, place, limits)
     if (plan !== null && isCreated(plan)) {
       const machines = new Map(Array.from(plan.machines, ([kind, group]) => [kind, join(groupsRoot, group)]))
       for (const folder of machines.values())
@@ -129,6 +158,11 @@ export class ControlGroups {
     return { prefix: affinityCommand(limits), machines: new Map() }
   }
 
+  /** Returns whether a VIOLIN is the only one of this host itself, so that its start has made the reserve necessary. */
+  isOnlyOwn(violin: ViolinId): boolean {
+    return [...this.#owners].every(([other, [name]]) => (name === ownGroup) === (other === violin))
+  }
+
   /** Removes all groups of this host, whose slices have ended. */
   async removeAll(): Promise<void> {
     await this.removeOthers(new Set())
@@ -137,19 +171,14 @@ export class ControlGroups {
 
   /** Removes the groups of a VIOLIN whose processes have ended. */
   async remove(violin: ViolinId): Promise<void> {
-    for (const parent of this.#folders()) {
-      await removeGroup(join(parent, groupName(violin)))
-      if (subgroups(parent).length === 0) removeIfEmpty(parent)
-    }
+    this.#owners.delete(violin)
+    for (const parent of this.#folders()) await removeBelow(parent, (name) => name === groupName(violin))
   }
 
   /** Removes the groups that a killed daemon left, except those of the given VIOLINs. */
   async removeOthers(violins: ReadonlySet<ViolinId>): Promise<void> {
     const names = new Set(Array.from(violins, groupName))
-    for (const parent of this.#folders()) {
-      for (const name of subgroups(parent)) if (!names.has(name)) await removeGroup(join(parent, name))
-      if (subgroups(parent).length === 0) removeIfEmpty(parent)
-    }
+    for (const parent of this.#folders()) await removeBelow(parent, (name) => !names.has(name))
   }
 
   /** Returns the support of this machine. systemd may not answer while the machine boots, so ask again until it does. */
@@ -170,9 +199,18 @@ function affinityCommand({ cpus }: GroupLimits): readonly string[] {
   return [programPath('taskset'), '-c', `0-${Math.min(Math.ceil(cpus), availableParallelism()) - 1}`]
 }
 
+/** Removes the groups of ended VIOLINs, and each group above them that has no other VIOLIN. */
+async function removeBelow(folder: string, hasEnded: (name: string) => boolean): Promise<void> {
+  for (const name of subgroups(folder)) {
+    if (!violinGroupPattern.test(name)) await removeBelow(join(folder, name), hasEnded)
+    else if (hasEnded(name)) await removeGroup(join(folder, name))
+  }
+  if (subgroups(folder).length === 0) removeIfEmpty(folder)
+}
+
 function subgroups(folder: string): readonly string[] {
   if (!existsSync(folder)) return []
-  return readdirSync(folder).filter((name) => /^[0-9a-f]{16}$/.test(name))
+  return readdirSync(folder, { withFileTypes: true }).flatMap((one) => (one.isDirectory() ? one.name : []))
 }
 
 /** Creates the groups and writes their limits; returns false if the kernel permits none. */

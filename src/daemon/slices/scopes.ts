@@ -60,12 +60,13 @@ export class Scopes {
   readonly #updates = new SerialQueue()
 
   /** Applies the limits to the existing units; returns the prefix of a command that starts in the scope. */
-  open({ slice, scope, folder }: UnitPlan, user: number, name: string): readonly string[] {
+  open({ slices, scope, folder }: UnitPlan, user: number, name: string): readonly string[] {
     const group = join(groupsRoot, folder)
-    this.#setProperties(slice)
+    for (const slice of slices) this.#setProperties(slice)
+    const parent = slices.at(-1) as Unit
     if (existsSync(group)) this.#setProperties(scope)
     const limits = ['Delegate=yes', ...scope.properties].flatMap((property) => ['--property', property])
-    const unit = [`--unit=${scope.name}`, `--slice=${slice.name}`, `--description=VIOLIN ${name}`, ...limits]
+    const unit = [`--unit=${scope.name}`, `--slice=${parent.name}`, `--description=VIOLIN ${name}`, ...limits]
     return [
       programPath('systemd-run'),
       ...scopeOptions,

@@ -117,6 +117,7 @@ export class Slices {
       const existing = this.#slices.get(violin)
       if (existing !== undefined) return existing
       const slice = await Slice.start({ ...this.#sliceOptions(violin), name }, threads, this.#users())
+      if (this.#options.groups?.isOnlyOwn(violin) === true) this.applyLimits()
       this.#add(slice)
       return slice
     })
@@ -168,8 +169,11 @@ export class Slices {
       }
       const violin = record.violin as ViolinId
       const slice = await this.#queue.runFor(violin, () => Slice.adopt(this.#sliceOptions(violin)))
-      if (slice !== null) this.#add(slice)
-      else await this.closeKeptFolder(violin)
+      if (slice === null) await this.closeKeptFolder(violin)
+      else {
+        this.#options.groups?.adopt(violin, slice.pid)
+        this.#add(slice)
+      }
       return slice
     } catch (error: unknown) {
       // A slice that refuses the daemon must not delay the others.

@@ -43,9 +43,12 @@ export function removeIfEmpty(folder: string): boolean {
   }
 }
 
-/** Stops a slice unit of systemd, which would stay active without processes, and removes its properties. */
+/** Stops a slice unit of systemd, which would stay active without processes, with the units in it. Removes their properties. */
 export async function removeSliceUnit(name: string): Promise<void> {
   await run(programPath('systemctl'), ['stop', name])
   // `systemctl revert` would also make systemd reload all units of the machine.
-  await rm(join(runtimeProperties, `${name}.d`), { recursive: true, force: true })
+  const innerPrefix = name.replace(/\.slice$/, '-')
+  for (const entry of existsSync(runtimeProperties) ? readdirSync(runtimeProperties) : [])
+    if (entry === `${name}.d` || entry.startsWith(innerPrefix))
+      await rm(join(runtimeProperties, entry), { recursive: true, force: true })
 }
