@@ -51,6 +51,29 @@ test("the host's own interface on a vLAN counts for no limit of machines", () =>
   assert.deepEqual(refusedWith({ vms: 1, ownerMemoryMiB: 64 }), [])
 })
 
+test("the host's own machines get its reserve from the owner who takes most", () => {
+  const claim = (violin: string, owner: string, count: number, running: boolean): ResourceClaim => ({
+    ...claimOf(
+      violin,
+      owner,
+      Array.from({ length: count }, (_, at) => entity(`${violin}${at}`, 100))
+    ),
+    self: 'me' as HostId,
+    running
+  })
+  const full = [claim('a', 'x', 3, true), claim('b', 'x', 2, true), claim('c', 'y', 3, true)]
+  for (const limit of [{ vms: 8 }, { memoryMiB: 800 }]) {
+    const limits = { ...machine(8_000), ...limit }
+    const refusedWith = (...added: ResourceClaim[]): string[] =>
+      [...refusals([...full, ...added], limits).values()].flatMap((reasons) => [...reasons.keys()])
+    assert.deepEqual(refusedWith(), [], 'others can use a reserve that the host does not need')
+    assert.deepEqual(refusedWith(claim('d', 'z', 1, false)), ['d0'])
+    assert.deepEqual(refusedWith(claim('d', 'me', 2, false)), ['b1', 'd1'])
+    assert.ok(freeMemoryMiB(full, claim('d', 'me', 0, false), limits) >= 100)
+    assert.equal(freeMemoryMiB(full, claim('d', 'z', 0, false), limits), 0)
+  }
+})
+
 const owners = ['x', 'y', 'z'] as const
 const anyClaims = fc
   .uniqueArray(

@@ -1,6 +1,7 @@
 /** Applies the limits of a host's operator. Each host enforces its own limits, whatever a record says. */
 import { hostBridge } from '../spec/host-interface.ts'
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
+import { reserveOf } from './reserve.ts'
 import { driverTraits } from '../spec/drivers.ts'
 import { kernelImageName, tinyImage } from '../spec/image.ts'
 import { maxHostNics } from '../spec/limits.ts'
@@ -229,21 +230,14 @@ function jetwayRefusal(claim: Owners, { mode, bridge }: Jetway, limits: Limits):
   return null
 }
 
-/**
- * Returns the refused entities with their reasons: those that exceed a limit of the host or of its owner. Running
- * entities take precedence. Otherwise the order of the VIOLINs' ids decides, so that the result is the same after every
- * restart.
- */
+/** Returns the refused entities with their reasons: those that exceed a limit of the host or of its owner. */
 export function refusals(
   claims: readonly ResourceClaim[],
   limits: Limits
 ): ReadonlyMap<ViolinId, ReadonlyMap<string, string>> {
   const used: UsedCapacity = { vms: 0, memoryMiB: 0, byOwner: new Map(), nicsByViolin: new Map() }
   const refused = new Map<ViolinId, Map<string, string>>()
-  const inOrder = claims.toSorted(
-    (a, b) => Number(b.running === true) - Number(a.running === true) || (a.violin < b.violin ? -1 : 1)
-  )
-  for (const claim of inOrder) {
+  for (const claim of byPrecedence(claims, limits)) {
     const ownerReason = ownerRefusal(claim, limits)
     const reasons = refused.get(claim.violin) ?? new Map<string, string>()
     for (const entity of claim.entities) {
@@ -269,6 +263,45 @@ function jailRefusal({ unjailedOn }: Owners, entity: EntitySize): string | null 
 function machineRefusal({ driver, usr }: EntitySize, limits: Limits): string | null {
   if (driver === 'netns' && !limits.netns) return 'the operator of this host allows no `netns` machines'
   return usr === 'host' && !limits.shareUsr ? 'the operator of this host does not share its /usr' : null
+}
+
+/**
+ * Returns the claims in the order in which they get capacity: the host's own entities within its reserve, running
+ * entities, new ones. Among running entities, those of the owner who takes most are last. Otherwise the ids of the
+ * VIOLINs decide, so that the result is the same after every restart.
+ */
+function byPrecedence(claims: readonly ResourceClaim[], limits: Limits): ResourceClaim[] {
+  const scarce = demandOf(claims).vms > limits.vms ? 'vms' : 'memoryMiB'
+  const byOwner = Map.groupBy(
+    claims.filter(({ running }) => running === true),
+    ({ ownerHost }) => ownerHost
+  )
+  const taken = new Map(Array.from(byOwner, ([owner, ofOwner]) => [owner, demandOf(ofOwner)[scarce]]))
+  const rankOf = ({ running, ownerHost }: ResourceClaim): number =>
+    running === true ? (taken.get(ownerHost) ?? 0) : Number.MAX_SAFE_INTEGER
+  const inOrder = claims.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.violin < b.violin ? -1 : 1))
+  const left = { vms: reserveOf(limits.vms), memoryMiB: reserveOf(limits.memoryMiB) }
+  const reserved: ResourceClaim[] = []
+  const rest = inOrder.map((claim) => {
+    if (claim.ownerHost !== claim.self) return claim
+    let fitting = 0
+    for (const entity of claim.entities) {
+      if (!isHostItself(entity)) {
+        left.vms--
+        left.memoryMiB -= memoryOf(entity)
+      }
+      if (left.vms < 0 || left.memoryMiB < 0) break
+      fitting++
+    }
+    reserved.push({ ...claim, entities: claim.entities.slice(0, fitting) })
+    return { ...claim, entities: claim.entities.slice(fitting) }
+  })
+  return [...reserved, ...rest]
+}
+
+function demandOf(claims: readonly ResourceClaim[]): Pick<Limits, 'vms' | 'memoryMiB'> {
+  const guests = claims.flatMap(({ entities }) => entities.filter((entity) => !isHostItself(entity)))
+  return { vms: guests.length, memoryMiB: guests.reduce((sum, entity) => sum + memoryOf(entity), 0) }
 }
 
 interface UsedCapacity {
@@ -316,13 +349,14 @@ function isHostItself({ kind, ...entity }: ResourceClaim['entities'][number]): b
 export function freeMemoryMiB(claims: readonly ResourceClaim[], asking: Owners, limits: Limits): number {
   if (ownerRefusal(asking, limits) !== null) return 0
   const refused = refusals(claims, limits)
-  const entities = claims.flatMap((claim) =>
-    claim.entities
-      .filter((entity) => !isHostItself(entity) && refused.get(claim.violin)?.has(entity.name) !== true)
-      .map((entity) => ({ sizeMiB: memoryOf(entity), isOwn: claim.ownerHost === asking.ownerHost }))
-  )
-  const used = (all: typeof entities): number => all.reduce((sum, { sizeMiB }) => sum + sizeMiB, 0)
-  if (entities.length >= limits.vms) return 0
-  const ownFree = limits.ownerMemoryMiB - used(entities.filter(({ isOwn }) => isOwn))
-  return Math.max(0, Math.min(ownFree, limits.memoryMiB - used(entities)))
+  const accepted = claims.map((claim) => ({
+    ...claim,
+    entities: claim.entities.filter(({ name }) => refused.get(claim.violin)?.has(name) !== true)
+  }))
+  const all = demandOf(accepted)
+  const ofOwner = demandOf(accepted.filter(({ ownerHost }) => ownerHost === asking.ownerHost))
+  const unusedMiB = all.vms < limits.vms ? limits.memoryMiB - all.memoryMiB : 0
+  const hasReserve = asking.ownerHost === asking.self && ofOwner.vms < reserveOf(limits.vms)
+  const reservedMiB = hasReserve ? reserveOf(limits.memoryMiB) - ofOwner.memoryMiB : 0
+  return Math.max(0, Math.min(limits.ownerMemoryMiB - ofOwner.memoryMiB, Math.max(unusedMiB, reservedMiB)))
 }
