@@ -5,6 +5,7 @@
  *
  * Slices outlive daemons: all requests are idempotent, and `configure` always carries the whole desired state.
  */
+import type { DiskRule } from '#core/files/kept-files.ts'
 import type { LanAccess } from '#core/access/policy.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { PingOutcome, PingRoute } from '#core/status/ping.ts'
@@ -135,6 +136,8 @@ export interface SliceSpec {
   readonly relays?: false
   /** Most space for the files of a machine with `keep:` that starts from now on, MiB. */
   readonly keptMiB?: number
+  /** Absent: unchanged. */
+  readonly diskRule?: DiskRule
   /** Hosts to which this host always maintains trunks. Elections and shortcuts add others. */
   readonly peers: readonly HostId[]
 }

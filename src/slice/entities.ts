@@ -8,6 +8,7 @@ import type { ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { printable } from '#core/base/printable.ts'
 import { isCorrection } from '#core/files/corrections.ts'
+import { defaultDiskRule } from '#core/files/kept-files.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
 import { afterFailure, restartDelayMs } from '#core/run/restarts.ts'
@@ -80,6 +81,7 @@ export class Entities {
   #names: SliceSpec['names'] = []
   #version = 0
   #keptMiB = defaultKeptMiB
+  #diskRule = defaultDiskRule
   /**
    * Without a daemon, entities of the driver `tap` stop unless they have a lease: nothing else could close these
    * connections to the real network.
@@ -116,8 +118,11 @@ export class Entities {
     entities,
     names,
     version,
-    keptMiB
-  }: Pick<SliceSpec, 'entities' | 'names' | 'version' | 'keptMiB'>): void {
+    keptMiB,
+    diskRule
+  }: Pick<SliceSpec, 'entities' | 'names' | 'version' | 'keptMiB' | 'diskRule'>): void {
+    this.#diskRule = diskRule ?? this.#diskRule
+    this.#options.shared.diskRule = this.#diskRule
     this.#keptMiB = keptMiB ?? this.#keptMiB
     const namesChanged = !isDeepEqual(this.#names, names)
     // Machines compare the lists by identity.
@@ -387,7 +392,7 @@ export class Entities {
       (one) => one !== null
     ))
       void watchUsage(
-        watched,
+        { ...watched, diskRule: () => this.#diskRule },
         () => entry.run === run,
         (work) => this.hold.whilePaused((one) => one === run, work)
       ).then(stop)

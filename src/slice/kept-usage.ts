@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
-import { growthSlackMiB, reservedDiskMiB, usageProblem } from '#core/files/kept-files.ts'
+import { defaultDiskRule, type DiskRule, growthSlackMiB, usageProblem } from '#core/files/kept-files.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 
@@ -28,6 +28,8 @@ export interface KeptUsage {
   readonly limitMiB: number
   /** Size of the files when the machine started. */
   readonly atStartMiB: number
+  /** Returns the current rule of the VIOLIN; absent: the default. */
+  readonly diskRule?: () => DiskRule
 }
 
 /** Measures the files of a machine that is about to start. Throws an error with the reason if it must not. */
@@ -58,30 +60,39 @@ export async function watchUsage(
   whilePaused: WhilePaused,
   tooLarge?: string
 ): Promise<string | null> {
-  const { folder, name, except, limitMiB, atStartMiB } = usage
+  const { folder, name, except, limitMiB, atStartMiB, diskRule = () => defaultDiskRule } = usage
   let measuredAt = performance.now()
   let exactAt = measuredAt
   /** The most free space since the last exact measurement. */
   let mostFreeMiB = 0
   let usedMiB = atStartMiB
+  let atShortageMiB: number | undefined
+  /** The rule that was violated at the last exact measurement. */
+  let checkedRule: DiskRule | null = null
   for (; isRunning(); await setTimeout(checkMs, undefined, { ref: false }))
     try {
       const freeMiB = mib(await freeBytes(folder))
       mostFreeMiB = Math.max(mostFreeMiB, freeMiB)
-      const roomMiB = Math.max(growthSlackMiB, freeMiB < reservedDiskMiB ? 0 : limitMiB - usedMiB)
-      const hasShrunk = mostFreeMiB - freeMiB >= roomMiB
-      if (!hasShrunk && performance.now() - measuredAt < measureMs) continue
+      const rule = diskRule()
+      const isShort = freeMiB < rule.minFreeMiB
+      const isViolated = isShort || rule.exceededMiB !== null
+      if (!isShort) atShortageMiB = undefined
+      const roomMiB = Math.max(growthSlackMiB, isViolated ? 0 : limitMiB - usedMiB)
+      const isUrgent = mostFreeMiB - freeMiB >= roomMiB || (isViolated && rule !== checkedRule)
+      if (!isUrgent && performance.now() - measuredAt < measureMs) continue
       measuredAt = performance.now()
       const problemAt = (sizeMiB: number): string | null =>
-        usageProblem({ usedMiB: sizeMiB, freeMiB }, atStartMiB, limitMiB)
+        usageProblem({ usedMiB: sizeMiB, freeMiB, atShortageMiB }, atStartMiB, limitMiB, diskRule())
       const { bytes, isExact } = await measureGuestFiles(folder, name, except)
-      const mayWait = !hasShrunk && problemAt(mib(bytes)) === null && measuredAt - exactAt < maxInexactMs
+      const mayWait = !isUrgent && problemAt(mib(bytes)) === null && measuredAt - exactAt < maxInexactMs
       if (!isExact && mayWait) continue
       usedMiB = mib(isExact ? bytes : await measurePaused(usage, whilePaused))
       mostFreeMiB = freeMiB
       exactAt = measuredAt
+      checkedRule = isViolated ? rule : null
+      if (isShort) atShortageMiB ??= usedMiB
       const problem = problemAt(usedMiB)
-      if (problem !== null) return tooLarge ?? problem
+      if (problem !== null) return rule.exceededMiB === null ? (tooLarge ?? problem) : problem
     } catch (error: unknown) {
       if (isRunning()) return `${notMeasured(error)}; use violin restart, or violin reset`
     }

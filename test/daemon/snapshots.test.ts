@@ -25,7 +25,7 @@ async function beginsCopy(t: TestContext, state: string, isConnected: boolean): 
     records,
     mesh,
     dir: folder.path,
-    trash: { all: () => [] },
+    trash: { yieldingBytes: () => 0 },
     limitMiB: () => 64,
     folder: folder.path,
     runsHere: () => true

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { execFileSync } from 'node:child_process'
 import type { ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
-import { itemsToEvict, type TrashItem } from '#core/files/trash.ts'
+import type { TrashItem } from '#core/files/trash.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
 import { originOf, Trash } from '#daemon/files/trash.ts'
 import { needs, program } from '../abilities.ts'
@@ -83,36 +83,3 @@ test(
     assert.match(eventLog.last?.text ?? '', /the disk is full/)
   }
 )
-
-test('the oldest item gives way to growing machines, and to a write that can fit', () => {
-  const mib = 2 ** 20
-  const items = [2, 1].map((at): TrashItem => ({
-    id: '',
-    kind: 'shared',
-    name: '',
-    violin,
-    at,
-    bytes: 100 * mib
-  }))
-  const evicted = (freeMiB: number, neededMiB: number): number | undefined =>
-    itemsToEvict(items, { freeBytes: freeMiB * mib, totalBytes: 1_000 * mib }, neededMiB * mib)[0]?.at
-  assert.deepEqual([evicted(306, 0), evicted(305, 0)], [undefined, 1])
-  assert.deepEqual(
-    [100, 101, 300, 301].map((needed) => evicted(356, needed)),
-    [undefined, 1, 1, undefined]
-  )
-})
-
-test('small items stay on a nearly full disk until their space is needed', () => {
-  const mib = 2 ** 20
-  const items = [10, 100, 20].map((size, at) => ({ at, bytes: size * mib }))
-  const evicted = (freeMiB: number, neededMiB: number, among = items): number[] =>
-    itemsToEvict(among, { freeBytes: freeMiB * mib, totalBytes: 100_000 * mib }, neededMiB * mib).map(
-      ({ at }) => at
-    )
-  assert.deepEqual(
-    [evicted(300, 0), evicted(50, 0), evicted(300, 150), evicted(300, 500)],
-    [[1], [1], [1, 0], [1]]
-  )
-  assert.deepEqual(evicted(0, 0, items.slice(0, 1)), [0])
-})

@@ -172,24 +172,41 @@ export const reservedDiskMiB = 256
 /** A machine that starts above a limit can grow by this much, so that its user can log in and delete files. */
 export const growthSlackMiB = 16
 
+/** Says when the growing machines of a VIOLIN stop, apart from their own limit (disk-shares.ts). */
+export interface DiskRule {
+  /** Free space that they leave. Below {@link reservedDiskMiB}, they are spared because another owner may take more. */
+  readonly minFreeMiB: number
+  /** The budget that the files of their owner exceed; null: none. */
+  readonly exceededMiB: number | null
+}
+
+export const defaultDiskRule: DiskRule = { minFreeMiB: reservedDiskMiB, exceededMiB: null }
+
 export interface DiskUsage {
   readonly usedMiB: number
   /** Free space of the host's disk. */
   readonly freeMiB: number
+  /** Size of the files when the free space fell below that of the rule; default: `usedMiB`. */
+  readonly atShortageMiB?: number | undefined
 }
 
 /** Returns why a machine with these files must not run; null: it may. `atStartMiB`: their size when it started. */
 export function usageProblem(
-  { usedMiB, freeMiB }: DiskUsage,
+  { usedMiB, freeMiB, atShortageMiB = usedMiB }: DiskUsage,
   atStartMiB: number,
-  limitMiB: number
+  limitMiB: number,
+  { minFreeMiB, exceededMiB }: DiskRule = defaultDiskRule
 ): string | null {
   const hasGrown = usedMiB > atStartMiB + growthSlackMiB
   const tooLarge = `its files have ${usedMiB} MiB, above the limit of ${limitMiB} MiB on this host`
   if (usedMiB > 2 * limitMiB) return `${tooLarge}; raise keptMiB in its settings.json, or use violin reset`
   if (hasGrown && usedMiB > limitMiB)
     return `${tooLarge}; use violin restart, and delete files in the machine`
-  if (hasGrown && freeMiB < reservedDiskMiB)
+  if (hasGrown && exceededMiB !== null)
+    return `the files of its owner exceed ${exceededMiB} MiB on this host (ownerDiskMiB); use violin restart, and delete files`
+  // Another owner can fill the disk between two checks. That must not stop a spared machine.
+  const fillsDisk = minFreeMiB < reservedDiskMiB ? usedMiB > atShortageMiB + growthSlackMiB : hasGrown
+  if (fillsDisk && freeMiB < minFreeMiB)
     return `the disk of its host has only ${freeMiB} MiB free; free some space there, and use violin restart`
   return null
 }

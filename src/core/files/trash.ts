@@ -1,4 +1,4 @@
-/** Decides what stays in the trash of a host, which hosts may use an item, and where it can be restored. */
+/** Decides how long an item stays in the trash of a host, which hosts may use it, and where it can be restored. */
 import { ViolinError } from '../base/errors.ts'
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
 import { announcedOwners } from '../records/format/bodies.ts'
@@ -6,15 +6,10 @@ import { isCreatorKey, may } from '../records/sharing/rights.ts'
 import type { MeshView } from '../records/view.ts'
 import { hasAccepted } from '../records/sharing/consent.ts'
 import type { Checkpoint, Spec, SpecEntity } from '../spec/spec.ts'
-import { reservedDiskMiB } from './kept-files.ts'
 import { keptBindsOf } from './kept-binds.ts'
 
 const trashMs = 7 * 86_400_000
 export const trashDays: number = trashMs / 86_400_000
-/** Free space beyond the reserve that the trash leaves for growing machines: a share of the disk, with an upper limit. */
-const headroom = { share: 0.05, maxMiB: 2_048 } as const
-/** The smallest items, up to this size together, do not yield to the headroom. */
-const smallItemsMiB = 64
 /** Part of each warning of files that the trash cannot keep. */
 export const evictionNotice = 'will be deleted for good'
 
@@ -42,6 +37,8 @@ export interface TrashOrigin {
   readonly keys: readonly PublicKey[]
   /** The hosts that have accepted the role owner. */
   readonly hosts: readonly HostId[]
+  /** The host for which its files count; absent: the record was missing, or release 0.4.0 stored the item. */
+  readonly owner?: HostId
 }
 
 export type TrashItem = TrashContent & {
@@ -70,50 +67,6 @@ export function describeItem({
 
 export function expiryOf({ at }: TrashItem): number {
   return at + trashMs
-}
-
-export interface Disk {
-  readonly freeBytes: number
-  readonly totalBytes: number
-}
-
-export function hasRoomForTrash({ freeBytes, totalBytes }: Disk): boolean {
-  return (
-    freeBytes - reservedDiskMiB * 2 ** 20 >= Math.min(totalBytes * headroom.share, headroom.maxMiB * 2 ** 20)
-  )
-}
-
-type Sized = Pick<TrashItem, 'at' | 'bytes'>
-
-/**
- * Returns the items to delete for space, in order: the oldest first, and small ones last. Small items yield only if that
- * lets a write of `neededBytes` leave the reserve free.
- */
-export function itemsToEvict<T extends Sized>(items: readonly T[], disk: Disk, neededBytes: number): T[] {
-  const mostFreeBytes = items.reduce((sum, { bytes }) => sum + bytes, disk.freeBytes)
-  const wantedBytes = neededBytes + reservedDiskMiB * 2 ** 20
-  // The daemon itself needs the last space of a full disk.
-  const small = smallestItems(items, Math.min(smallItemsMiB * 2 ** 20, mostFreeBytes / 2))
-  const evicted: T[] = []
-  let { freeBytes } = disk
-  for (const item of items.toSorted((a, b) => Number(small.has(a)) - Number(small.has(b)) || a.at - b.at)) {
-    // A write that fails anyway must not empty the trash.
-    const isNeeded = freeBytes < wantedBytes && wantedBytes <= mostFreeBytes
-    if (!isNeeded && (small.has(item) || hasRoomForTrash({ ...disk, freeBytes }))) break
-    evicted.push(item)
-    freeBytes += item.bytes
-  }
-  return evicted
-}
-
-function smallestItems(items: readonly Sized[], maxBytes: number): Set<Sized> {
-  const small = new Set<Sized>()
-  let sum = 0
-  for (const item of items.toSorted((a, b) => a.bytes - b.bytes || b.at - a.at)) {
-    sum += item.bytes
-    if (sum <= maxBytes) small.add(item)
-  }
-  return small
 }
 
 /** Returns whether a member owns a VIOLIN. Without the record, its last known owners count. */

@@ -6,6 +6,8 @@ import { imageFolder } from '../local/build.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { CheckpointSteps } from './checkpoints/steps.ts'
 import { CheckpointStore } from './checkpoints/store.ts'
+import { DiskRules } from './disk-rules.ts'
+import { OwnerUsage } from './owner-usage.ts'
 import { FileLosses } from './file-losses.ts'
 import { FrozenMachines, type FrozenMachinesParts } from './frozen-machines.ts'
 import { KeptFiles } from './kept-files.ts'
@@ -55,6 +57,7 @@ export interface Files {
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
   readonly replacedEdits: ReplacedEdits
+  readonly diskRules: DiskRules
   readonly trash: Trash
   readonly trashForecast: TrashForecast
   readonly trashRequests: TrashRequests
@@ -67,7 +70,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const sentFiles = new SentFiles()
   const common = {
     ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
-    trash: cleanup.adopt(new Trash({ ...needs, folder: join(dir, 'trash') }), (one) => one.close()),
+    ...openTrash(needs, cleanup),
     specOf: needs.specOf,
     hasDiskImage: needs.hasDiskImage,
     limitMiB: (): number => settings.keptMiB,
@@ -123,10 +126,24 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
   const stores = { keptFiles, sharedFiles, checkpoints, replacedEdits: new ReplacedEdits(common) }
-  const trashParts = {
+  const diskParts = {
     trash: common.trash,
+    diskRules: new DiskRules(common),
     trashForecast: new TrashForecast({ ...common, keptFolder, checkpointsFolder }),
     trashRequests: new TrashRequests({ ...common, ...stores })
   }
-  return { ...stores, ...trashParts, movedFiles, frozenMachines, sentFiles, checkpointSteps }
+  return { ...stores, ...diskParts, movedFiles, frozenMachines, sentFiles, checkpointSteps }
+}
+
+function openTrash(needs: Needs, cleanup: AsyncDisposableStack): { trash: Trash; usage: OwnerUsage } {
+  const { dir, host, records, settings } = needs
+  const usage = new OwnerUsage({
+    dir,
+    records,
+    self: host.identity.id,
+    budgetMiB: () => settings.ownerDiskMiB
+  })
+  const trash = new Trash({ ...needs, usage, folder: join(dir, 'trash') })
+  cleanup.defer(() => trash.close())
+  return { trash, usage }
 }

@@ -9,7 +9,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
-import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/files/kept-files.ts'
+import { expectedKeeper, type KeptState, locateKeptFiles } from '#core/files/kept-files.ts'
 import { inherits, type SpecEntity } from '#core/spec/spec.ts'
 import { type FilesFormat, filesToReclaim, type TrashItem } from '#core/files/trash.ts'
 import { freeBytes } from '#process/folder-jail.ts'
@@ -403,12 +403,12 @@ export class KeptFiles {
         `its files have ${neededMiB} MiB, above the limit of ${this.limitMiB} MiB on this host`,
         'delete files in the machine, or raise keptMiB in settings.json'
       )
-    await this.#parts.trash.makeRoom(bytes)
+    const minFreeMiB = await this.#parts.trash.admit(id.violin, bytes)
     const freeMiB = Math.floor((await freeBytes(this.#parts.store.entryOf(id).folder)) / 2 ** 20)
-    if (freeMiB < neededMiB + reservedDiskMiB)
+    if (freeMiB < neededMiB + minFreeMiB)
       throw new ViolinError(
         'too-large',
-        `its files need ${neededMiB + reservedDiskMiB} MiB of free space, and the disk of this host has ${freeMiB}`,
+        `its files need ${neededMiB + minFreeMiB} MiB of free space, and the disk of this host has ${freeMiB}`,
         'free some space there'
       )
   }

@@ -113,9 +113,9 @@ export class MachineFiles {
   /** Returns the space that this host has for an archive of a machine. The trash yields to it. */
   async roomFor({ memoryMiB }: SpecEntity): Promise<Room> {
     const { dir, limitMiB, trash } = this.#parts
-    const trashed = trash.all().reduce((sum, { bytes }) => sum + bytes, 0)
-    const free = (await freeBytes(dir)) + trashed - reservedDiskMiB * 2 ** 20
     const mostBytes = maxCopyFactor * Math.max(memoryMiB, limitMiB()) * 2 ** 20
+    const trashed = await trash.yieldingBytes(mostBytes)
+    const free = (await freeBytes(dir)) + trashed - reservedDiskMiB * 2 ** 20
     return {
       maxBytes: Math.max(minRoomBytes, Math.min(free, mostBytes)),
       free: (bytes) => trash.makeRoom(bytes)

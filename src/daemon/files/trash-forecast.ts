@@ -3,7 +3,9 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { describeItem, evictionNotice, hasRoomForTrash, itemsToEvict, ownsViolin } from '#core/files/trash.ts'
+import { describeItem, evictionNotice, ownsViolin } from '#core/files/trash.ts'
+import { exceedsBudget } from '#core/files/disk-shares.ts'
+import { hasRoomForTrash, itemsToEvict, type SizedItem } from '#core/files/trash-eviction.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import { keptName, type Spec } from '#core/spec/spec.ts'
@@ -12,6 +14,7 @@ import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
+import type { OwnerUsage } from './owner-usage.ts'
 import { copiesOf } from './shared-files.ts'
 import type { Trash } from './trash.ts'
 
@@ -23,7 +26,10 @@ const question = z.strictObject({
   violin: z.string().regex(hex256),
   files: z.array(z.strictObject({ kind: z.enum(['kept', 'shared', 'checkpoint']), entry: entryName }))
 })
-const protocol = jsonProtocol('trash-forecast', question, z.array(entryName))
+const answer = z.strictObject({ entries: z.array(entryName), isOverBudget: z.boolean() })
+type Answer = z.infer<typeof answer>
+const nothing: Answer = { entries: [], isOverBudget: false }
+const protocol = jsonProtocol('trash-forecast', question, answer)
 
 export interface StoredFiles {
   readonly kind: 'kept' | 'shared' | 'checkpoint'
@@ -45,6 +51,7 @@ type Entries = readonly Omit<StoredFiles, 'name'>[]
 interface Parts extends HostParts<'records' | 'mesh'> {
   readonly self: HostId
   readonly trash: Trash
+  readonly usage: OwnerUsage
   readonly keptFolder: string
   readonly checkpointsFolder: string
   /** Returns the specification with the files of its entities. */
@@ -60,7 +67,9 @@ export class TrashForecast {
     this.#parts = parts
     protocol.serve(parts.mesh, async ({ violin, files }, from) => {
       const id = violin as ViolinId
-      return ownsViolin(parts.records.view, from, { id, keys: [], hosts: [] }) ? this.#evicted(id, files) : []
+      return ownsViolin(parts.records.view, from, { id, keys: [], hosts: [] })
+        ? this.#evicted(id, files)
+        : nothing
     })
   }
 
@@ -73,7 +82,7 @@ export class TrashForecast {
     if (spec === null || givenUp.length === 0) return forecast
     const files = givenUp.map(({ kind, entry }) => ({ kind, entry }))
     const ask = async (host: HostId): Promise<void> => {
-      const entries = await (host === self
+      const { entries, isOverBudget } = await (host === self
         ? this.#evicted(violin.id, files)
         : protocol.ask(mesh, host, { violin: violin.id, files }, answerTimeout(askTimeoutMs)))
       const deleted = givenUp.filter(({ entry }) => entries.includes(entry))
@@ -83,28 +92,34 @@ export class TrashForecast {
         maxNamed
       )
       forecast.deleted.push(...deleted)
-      forecast.warnings.push(
-        `${what} ${evictionNotice}: the disk of ${nameOf(host)} is too full for the trash`
-      )
+      const why = isOverBudget
+        ? `the owner exceeds ownerDiskMiB on ${nameOf(host)}`
+        : `the disk of ${nameOf(host)} is too full for the trash`
+      forecast.warnings.push(`${what} ${evictionNotice}: ${why}`)
     }
     const hosts = [...new Set(namedHosts(spec))].filter((host) => host === self || isConnected(host))
     await Promise.allSettled(hosts.map(ask))
     return forecast
   }
 
-  async #evicted(violin: ViolinId, files: Entries): Promise<string[]> {
-    const { trash, keptFolder, checkpointsFolder } = this.#parts
-    const disk = await trash.disk()
-    if (hasRoomForTrash(disk)) return []
-    const added: { readonly entry: string; readonly at: number; readonly bytes: number }[] = []
+  async #evicted(violin: ViolinId, files: Entries): Promise<Answer> {
+    const { records, trash, usage, keptFolder, checkpointsFolder } = this.#parts
+    const owner = records.view.violins.get(violin)?.ownerHost
+    if (owner === undefined) return nothing
+    usage.invalidate(violin)
+    // The files already count for their owner, so their move to the trash changes no sum.
+    const { items, disk } = await trash.onDisk()
+    const isOverBudget = exceedsBudget(disk, owner)
+    if (hasRoomForTrash(disk) && !isOverBudget) return nothing
+    const added: (SizedItem & { readonly entry: string })[] = []
     for (const [entry, kind] of new Map(files.map((one) => [one.entry, one.kind]))) {
       const folder =
         kind === 'checkpoint' ? join(checkpointsFolder, violin) : keptFilesFolder(keptFolder, violin)
       const { bytes } = await measureGuestFiles(folder, entry).catch(() => ({ bytes: 0 }))
-      if (bytes > 0) added.push({ entry, bytes, at: Date.now() })
+      if (bytes > 0) added.push({ entry, kind, owner, bytes, at: Date.now() })
     }
-    const evicted = itemsToEvict([...trash.all(), ...added], disk, 0)
-    return added.filter((one) => evicted.includes(one)).map(({ entry }) => entry)
+    const evicted = new Set(itemsToEvict([...items, ...added], disk))
+    return { entries: added.filter((one) => evicted.has(one)).map(({ entry }) => entry), isOverBudget }
   }
 }
 

@@ -7,25 +7,31 @@
  */
 import { randomBytes } from 'node:crypto'
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
-import { chown, stat, statfs } from 'node:fs/promises'
+import { chown, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { codeOf, errorData, ViolinError } from '#core/base/errors.ts'
-import { hex256, type ViolinId } from '#core/base/ids.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { grantedRole } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import {
   describeItem,
-  type Disk,
   expiryOf,
-  itemsToEvict,
   type TrashContent,
   trashDays,
   type TrashItem,
   type TrashOrigin
 } from '#core/files/trash.ts'
+import {
+  exceedsBudget,
+  largestOwner,
+  type SharedDisk,
+  sparedFreeMiB,
+  withTaken
+} from '#core/files/disk-shares.ts'
+import { itemsToEvict, reservedItems } from '#core/files/trash-eviction.ts'
 import { type Checkpoint, operationIdPattern } from '#core/spec/spec.ts'
 import { hasAccepted } from '#core/records/sharing/consent.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
@@ -37,6 +43,7 @@ import type { EventLog } from '../events/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { type KeptEntry, removeEntry, treeFormat } from './kept-formats.ts'
+import { type OwnerUsage, usageWithoutRecords } from './owner-usage.ts'
 
 /** Interval at which the free space is read while the trash has items. */
 const sweepMs = 1_000
@@ -65,7 +72,8 @@ const common = {
     name: text,
     version: count,
     keys: z.array(text),
-    hosts: z.array(text)
+    hosts: z.array(text),
+    owner: text.exactOptional()
   })
 }
 const format = z.object({ driver: text, users: z.boolean(), disk: text.nullable() })
@@ -85,6 +93,17 @@ export interface TrashParts {
   readonly records: Pick<Records, 'clockIsWrong'>
   readonly eventLog: Pick<EventLog, 'add'>
   readonly log: Log
+  /** Absent: no daemon runs. */
+  readonly usage?: OwnerUsage
+}
+
+interface TrashOnDisk {
+  /** The items that are not in use. */
+  readonly items: readonly (TrashItem & { readonly owner: HostId })[]
+  /** Counts all items for their owners. */
+  readonly disk: SharedDisk
+  /** False: an item was moved or deleted meanwhile, so its files can be missed or counted twice. */
+  readonly isExact: boolean
 }
 
 export function originOf(id: ViolinId, view: ViolinView | undefined): TrashOrigin {
@@ -96,6 +115,7 @@ export function originOf(id: ViolinId, view: ViolinView | undefined): TrashOrigi
     name,
     version,
     keys,
+    owner: view.ownerHost,
     hosts: ownerHosts.filter((host) => grantedRole(view, host) === 'owner' && hasAccepted(view, host))
   }
 }
@@ -106,12 +126,16 @@ export class Trash {
   /** Items that are being read or restored. */
   readonly #inUse = new Set<string>()
   readonly #sweeps = new SerialQueue()
+  readonly #usage: OwnerUsage
+  /** Counts the moves and deletions of items. */
+  readonly #changes = { begun: 0, ended: 0 }
   #evicted: readonly TrashItem[] = []
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
 
   constructor(parts: TrashParts) {
     this.#parts = parts
+    this.#usage = parts.usage ?? usageWithoutRecords(dirname(parts.folder))
     const names = existsSync(parts.folder) ? readdirSync(parts.folder) : []
     const interrupted: string[] = []
     for (const id of names.filter((name) => trashId.safeParse(name).success)) {
@@ -140,9 +164,29 @@ export class Trash {
     return this.#evicted
   }
 
-  async disk(): Promise<Disk> {
-    const { bavail, blocks, bsize } = await statfs(dirname(this.folder))
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
+  /** Returns what decides on evictions before a write of this size. */
+  async onDisk(neededBytes: number = 0): Promise<TrashOnDisk> {
+    const { ended } = this.#changes
+    const owned = (): TrashOnDisk['items'] =>
+      this.all().map((item) => ({ ...item, owner: this.#usage.ownerOfItem(item.violin) }))
+    const disk = await this.#usage.read(
+      neededBytes,
+      owned().map(({ owner }) => owner)
+    )
+    const items = owned()
+    return {
+      items: items.filter(({ id }) => !this.#inUse.has(id)),
+      disk: withTaken(disk, items),
+      isExact: this.#changes.begun === ended
+    }
+  }
+
+  /** Returns the space that the trash would give up for a write of at most this size. */
+  async yieldingBytes(neededBytes: number): Promise<number> {
+    if (this.#items.size === 0) return 0
+    const { items, disk } = await this.onDisk(neededBytes)
+    const reserved = reservedItems(items, disk)
+    return items.reduce((sum, item) => sum + (reserved.has(item) ? 0 : item.bytes), 0)
   }
 
   /** Moves the folder of a class into the trash. It belongs to no VIOLIN, so no other host can list it. */
@@ -157,6 +201,7 @@ export class Trash {
     await this.makeRoom(0)
     const item = { ...content, id: randomBytes(5).toString('hex'), violin, at: Date.now(), bytes }
     const target = this.#entryOf(item.id)
+    using _ = this.#beginChange(violin.id)
     try {
       await makeFolder(target.folder, 0o700)
       const { uid, gid } = await stat(source.folder)
@@ -192,6 +237,7 @@ export class Trash {
   /** Removes an item after `take` has moved or copied its files. */
   async restoreWith(item: TrashItem, take: (entry: KeptEntry) => Promise<void>): Promise<void> {
     using entry = this.open(item)
+    using _ = this.#beginChange(item.violin.id)
     await take(entry)
     await this.#erase(item.id)
     this.#parts.eventLog.add('trash-restored', item.violin, `restored ${describeItem(item)} (${item.id})`)
@@ -199,15 +245,39 @@ export class Trash {
 
   async delete(item: TrashItem, why: string): Promise<void> {
     if (!this.#items.has(item.id)) return
-    using _ = this.open(item)
+    using _entry = this.open(item)
+    using _ = this.#beginChange(item.violin.id)
     await this.#erase(item.id)
     this.#logDeletion(item, why)
   }
 
-  /** Deletes the expired items, and then the oldest until a write of this size fits. Never rejects. */
-  async makeRoom(bytes: number): Promise<void> {
+  /**
+   * Makes room for new files of a VIOLIN. Returns the free space that they must leave, MiB. Throws ViolinError `too-large`
+   * if they exceed the budget of its owner.
+   */
+  async admit(violin: ViolinId, bytes: number): Promise<number> {
+    const owner = this.#usage.ownerOf(violin)
+    const disk = await this.#usage.read(bytes)
+    if (exceedsBudget(disk, owner, bytes))
+      throw new ViolinError(
+        'too-large',
+        `the files of its owner would exceed ${disk.budgetMiB} MiB on this host`,
+        'delete files or checkpoints, or raise ownerDiskMiB there'
+      )
+    return this.#makeRoomFor(owner, bytes)
+  }
+
+  /** Returns the free space that the write must leave, MiB. Only the host itself can use the reserve for new files. */
+  async #makeRoomFor(owner: HostId, bytes: number): Promise<number> {
+    await this.makeRoom(bytes, owner)
+    const disk = await this.#usage.read(bytes, [owner])
+    return owner === disk.self && largestOwner(disk) !== owner ? sparedFreeMiB.own : reservedDiskMiB
+  }
+
+  /** Deletes the expired items, and then others until a write of this size fits. Never rejects. */
+  async makeRoom(bytes: number, writer?: HostId): Promise<void> {
     await this.#sweeps
-      .run(() => this.#sweep(bytes))
+      .run(() => this.#sweep(bytes, writer))
       .catch((error: unknown) =>
         this.#parts.log.warn('trash not swept', { reason: errorData(error).message })
       )
@@ -224,8 +294,8 @@ export class Trash {
     const { kind, bytes } = item
     const hasSameIds = (await stat(from.folder)).uid === (await stat(to.folder)).uid
     if (hasSameIds && (await renameEntry(from, to))) return
-    await this.makeRoom(bytes)
-    if ((await freeBytes(to.folder)) < bytes + reservedDiskMiB * 2 ** 20)
+    const minFreeMiB = await this.#makeRoomFor(this.#usage.ownerOfItem(item.violin), bytes)
+    if ((await freeBytes(to.folder)) < bytes + minFreeMiB * 2 ** 20)
       throw new ViolinError('disk-full', 'its disk has no space for a copy', 'free some space there')
     const layer = item.kind === 'kept' && item.format?.users === true ? 'layer with owners' : 'layer'
     const isDisk = !lstatSync(join(from.folder, from.name)).isDirectory()
@@ -235,16 +305,31 @@ export class Trash {
     await removeContent(from)
   }
 
-  async #sweep(neededBytes: number): Promise<void> {
-    const unused = (): TrashItem[] => this.all().filter(({ id }) => !this.#inUse.has(id))
-    for (const item of unused())
+  #beginChange(violin: ViolinId): Disposable {
+    this.#changes.begun++
+    return {
+      [Symbol.dispose]: () => {
+        this.#changes.ended++
+        this.#usage.invalidate(violin)
+      }
+    }
+  }
+
+  async #sweep(bytes: number, writer: HostId | undefined): Promise<void> {
+    for (const item of this.all().filter(({ id }) => !this.#inUse.has(id)))
       if (expiryOf(item) <= Date.now() && !this.#parts.records.clockIsWrong)
         await this.delete(item, `${trashDays} days have passed`)
     while (this.#items.size > 0) {
-      const disk = await this.disk()
-      const [item] = itemsToEvict(unused(), disk, neededBytes)
-      if (item === undefined) return
-      await this.delete(item, 'the space is needed')
+      const { items, disk, isExact } = await this.onDisk(bytes)
+      // The next sweep decides, unless a write waits for this one, or the daemon itself lacks space.
+      if (!isExact && bytes === 0 && disk.freeBytes > 0) return
+      const [next] = itemsToEvict(items, disk, { bytes, isOwn: writer === disk.self })
+      if (next === undefined) return
+      const { owner, ...item } = next
+      await this.delete(
+        item,
+        exceedsBudget(disk, owner) ? 'its owner exceeds ownerDiskMiB' : 'the space is needed'
+      )
       this.#noteEviction(item)
     }
   }

@@ -30,6 +30,7 @@ export interface SettingsFile {
   readonly ownerMemoryMiB?: number
   readonly imagesMiB?: number
   readonly keptMiB?: number
+  readonly ownerDiskMiB?: number
   readonly publicImages?: readonly string[]
   readonly insecureRegistries?: readonly string[]
   readonly cpus?: number
@@ -95,6 +96,10 @@ const fields = {
   keptMiB: z.int().min(16).max(4_194_304).exactOptional().meta({
     description:
       'Space for the files of one machine with `keep:`, or of one shared folder, MiB; default: 8192. A virtual machine keeps the disk size of its first start'
+  }),
+  ownerDiskMiB: z.int().min(16).exactOptional().meta({
+    description:
+      'Space for the kept files, shared folders, checkpoints, snapshots and trash of one owner, MiB; default: no limit. Above it, the trash of that owner is deleted, and its growing machines stop'
   }),
   publicImages: z
     .array(z.string().max(64).refine(isImageWord, 'neither a name nor a hash'))

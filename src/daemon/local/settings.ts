@@ -94,6 +94,7 @@ export class Settings {
       ...limits,
       cpus,
       keptMiB,
+      ownerDiskMiB: this.ownerDiskMiB,
       insecureRegistries,
       relay,
       mapPorts,
@@ -147,6 +148,11 @@ export class Settings {
   /** Returns the space for the files of one machine with `keep:`, MiB. */
   get keptMiB(): number {
     return this.#file.keptMiB ?? defaultKeptMiB
+  }
+
+  /** Returns the space for all files of one owner, MiB; null: no limit. */
+  get ownerDiskMiB(): number | null {
+    return this.#file.ownerDiskMiB ?? null
   }
 
   /** Returns for how long paths must be shorter before a vSwitch or a router moves. */

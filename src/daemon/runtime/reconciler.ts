@@ -22,6 +22,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
 import type { CheckpointStore } from '../files/checkpoints/store.ts'
+import type { DiskRules } from '../files/disk-rules.ts'
 import type { FrozenMachines } from '../files/frozen-machines.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
@@ -49,6 +50,7 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
   readonly frozenMachines: FrozenMachines
+  readonly diskRules: DiskRules
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
@@ -494,6 +496,7 @@ export class Reconciler {
     const record = this.#parts.records.view.violins.get(violin)?.spec ?? null
     this.#parts.images.topologyFiles.provide(slice.contentsFolder, part.entities, record)
     await slice.configure({ ...part, keptMiB: this.#parts.keptFiles.limitMiB })
+    this.#parts.diskRules.watch()
     // A machine can begin to wait during its restart, while the slice still reads its contents.
     const claimed = this.#parts.claims.entities(violin)
     const waiting = (record?.entities ?? []).filter(

@@ -5,6 +5,9 @@ import { setTimeout } from 'node:timers/promises'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
+import { defaultDiskRule, type DiskRule } from '#core/files/kept-files.ts'
+import { isMachine } from '#core/spec/drivers.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import { hungAfterMs } from '#core/run/slice-silence.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
@@ -68,6 +71,10 @@ export class Slice {
   /** The peers whose trunks are up. */
   #peers = new Set<HostId>()
   #isEnding = false
+  /** The last desired state that this daemon has sent. */
+  #spec: SliceSpec | null = null
+  /** The rule that the slice has; null: unknown. */
+  #diskRule: DiskRule | null = null
 
   constructor(options: SliceOptions, jail: JailRecord) {
     this.violin = options.violin
@@ -124,6 +131,10 @@ export class Slice {
     return this.#isAwaited
   }
 
+  get hasMachines(): boolean {
+    return this.#spec?.entities.some(isMachine) === true
+  }
+
   /** The slice's answer to this daemon's hello. */
   get hello(): SliceStatus {
     if (this.#hello === null) throw new Error('this slice has not sent its first message')
@@ -145,6 +156,7 @@ export class Slice {
     await makeFolders(options, user)
     const jail = await spawnJail(options, threads, user)
     const slice = new Slice(options, jail)
+    slice.#diskRule = defaultDiskRule
     try {
       await slice.#connect()
       return slice
@@ -231,7 +243,15 @@ export class Slice {
       showView(join(home, 'daemon'), 'qemu')
       linkQemuKernel(join(this.#options.images, 'tiny'), join(home, 'tiny'))
     }
+    this.#spec = spec
     await this.#request('configure', spec)
+  }
+
+  /** Sends a rule if it has changed. It is part of the desired state, because a slice of release 0.4.0 disconnects at an unknown request. */
+  setDiskRule(diskRule: DiskRule): void {
+    if (this.#spec === null || !this.hasMachines || isDeepEqual(diskRule, this.#diskRule)) return
+    this.#diskRule = diskRule
+    this.#request('configure', { ...this.#spec, diskRule }).catch(() => (this.#diskRule = null))
   }
 
   /**

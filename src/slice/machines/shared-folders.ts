@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { chmod, copyFile, mkdir, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
-import { reservedDiskMiB } from '#core/files/kept-files.ts'
+import { defaultDiskRule, type DiskRule, reservedDiskMiB } from '#core/files/kept-files.ts'
 import { sizeOfFile, parentFolders } from '#core/spec/stored-files.ts'
 import { renewalMark, type SharedFolder } from '#core/spec/spec.ts'
 import { placeFolder } from '#process/durable.ts'
@@ -22,6 +22,7 @@ export interface OpenFolder {
 }
 
 export class SharedFolders {
+  diskRule: DiskRule = defaultDiskRule
   readonly #folder: string
   readonly #copies = new Map<string, Promise<OpenFolder>>()
 
@@ -73,7 +74,12 @@ export class SharedFolders {
     const remedy = 'use violin restart, and delete files in it'
     return {
       path,
-      problem: watchUsage(usage, () => isCurrent() && existsSync(path), whilePaused, `${tooLarge}; ${remedy}`)
+      problem: watchUsage(
+        { ...usage, diskRule: () => this.diskRule },
+        () => isCurrent() && existsSync(path),
+        whilePaused,
+        `${tooLarge}; ${remedy}`
+      )
     }
   }
 }

@@ -154,6 +154,7 @@ export class CheckpointSteps {
     else if (request.step === 'pause') {
       // The memory is on the disk twice until the checkpoint is sealed.
       await checkpoints.assertSpace(
+        running.violin,
         dir,
         2 * withMemory.reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0)
       )

@@ -23,7 +23,6 @@ import {
   stagedName
 } from '#core/files/checkpoints.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
-import { reservedDiskMiB } from '#core/files/kept-files.ts'
 import { keptName, type SpecEntity } from '#core/spec/spec.ts'
 import type { TrashContent, TrashItem } from '#core/files/trash.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -143,7 +142,7 @@ export class CheckpointStore {
         const saved = archives.find((one) => one.entity === machine.name && one.kind === kind)
         if (saved === undefined) throw damagedError(machine.name)
         const entry = this.#stagedEntry(violin, stagedName(machine.name, id, kind))
-        await this.assertSpace(entry.folder, saved.bytes)
+        await this.assertSpace(violin, entry.folder, saved.bytes)
         const format = (saved.isTree ? treeFormat : packedFormat)(
           kind === 'memory' ? 'folder' : keptKindOf(machine)
         )
@@ -180,11 +179,11 @@ export class CheckpointStore {
     })
   }
 
-  /** Throws ViolinError `disk-full` unless these bytes leave the reserve of the disk free. */
-  async assertSpace(folder: string, bytes: number): Promise<void> {
-    await this.#parts.trash.makeRoom(bytes)
+  /** Throws ViolinError unless these bytes fit the budget of the VIOLIN's owner, and leave the reserve of the disk free. */
+  async assertSpace(violin: ViolinId, folder: string, bytes: number): Promise<void> {
+    const minFreeMiB = await this.#parts.trash.admit(violin, bytes)
     const freeMiB = Math.floor((await freeBytes(folder)) / 2 ** 20)
-    const neededMiB = Math.ceil(bytes / 2 ** 20) + reservedDiskMiB
+    const neededMiB = Math.ceil(bytes / 2 ** 20) + minFreeMiB
     if (freeMiB >= neededMiB) return
     throw new ViolinError(
       'disk-full',
@@ -300,7 +299,7 @@ export class CheckpointStore {
     for await (const chunk of input) {
       signal.throwIfAborted()
       if (bytes >= checkAt) {
-        await this.assertSpace(folder, spaceCheckBytes)
+        await this.assertSpace(violin, folder, spaceCheckBytes)
         checkAt = bytes + spaceCheckBytes
       }
       bytes += chunk.length
