@@ -7,6 +7,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { GroupLimits } from '#core/run/control-groups.ts'
 import { ControlGroups, groupSupport } from '#daemon/slices/control-groups.ts'
 import { needs } from '../abilities.ts'
+import { until } from '../until.ts'
 
 /** Uses the CPU for a second, and prints the CPU time that it got and the number of available CPUs. */
 const busy = `const end = performance.now() + 1000; while (performance.now() < end);
@@ -92,10 +93,11 @@ function hostWithOwners(context: TestContext, limits: GroupLimits) {
   })
   /** Starts a program that keeps its memory, and answers each line. */
   const start = async (name: string, mib: number): Promise<ChildProcess> => {
-    const { prefix } = groups.open(name.repeat(32) as ViolinId, null)
+    const { prefix, machines } = groups.open(name.repeat(32) as ViolinId, null)
     const script = `${allocate(mib)}; process.stdin.on('data', () => console.log(all.length))`
     const child = spawn('/usr/bin/env', [...prefix, process.execPath, '-e', script])
     children.push(child)
+    writeFileSync(`${machines.get('cpu')}/cgroup.procs`, String(child.pid))
     child.stdin.on('error', () => undefined)
     await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
     return child
@@ -139,3 +141,18 @@ test('a slice outside the group of its owner keeps its group and its limit', opt
   assert.equal(existsSync(former), false)
   assert.match(readFileSync(`/proc/${next.pid}/cgroup`, 'utf8'), /pids:.*\/others\/a\/a1/)
 })
+
+test(
+  'if memory runs out, the owner who takes most loses a program, although the host has the largest',
+  options,
+  async (context) => {
+    const { start } = hostWithOwners(context, { ...free, memoryMiB: 512 })
+    const member = [await start('a1', 96), await start('a2', 96), await start('a3', 96)] as const
+    const first = await start('01', 0)
+    const score = async (): Promise<number> =>
+      Number(readFileSync(`/proc/${member[0].pid}/oom_score_adj`, 'utf8'))
+    await until('the daemon has compared the owners', score, (value) => value >= 900)
+    assert.equal(await countAlive(first, await start('02', 200)), 2)
+    assert.ok((await countAlive(...member)) < member.length)
+  }
+)

@@ -163,9 +163,14 @@ export function planUnits(support: GroupSupport, place: GroupPlace, limits: Grou
   return { slices: [slice, ...owners], scope, folder }
 }
 
+/** Returns the memory for all VIOLINs of a host. */
+export function capacityMiB(support: GroupSupport, limits: GroupLimits): number {
+  return Math.min(limits.memoryMiB ?? Infinity, support.memoryMiB)
+}
+
 function groupsAbove(support: GroupSupport, { owner, all }: GroupPlace, limits: GroupLimits): OwnerGroup[] {
   return ownerGroups(owner, all, {
-    memoryMiB: Math.min(limits.memoryMiB ?? Infinity, support.memoryMiB),
+    memoryMiB: capacityMiB(support, limits),
     ownerMiB: limits.isOwnerMemorySet === true ? violinMemoryMiB(limits) : null,
     tasks: support.tasks
   })

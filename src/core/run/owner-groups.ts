@@ -72,3 +72,23 @@ export function ownerGroups(owner: OwnerPath, all: readonly OwnerPath[], capacit
     }
   })
 }
+
+/**
+ * Returns the owner whose programs the kernel should kill first; null: memory is not short, or has one owner. The host's
+ * reserve does not count. `takenMiB`: by the names of the owners' groups. `availableMiB`: of the whole computer.
+ */
+export function firstToYieldMemory(
+  takenMiB: ReadonlyMap<string, number>,
+  capacityMiB: number,
+  availableMiB: number
+): string | null {
+  const freeMiB = Math.min(
+    availableMiB,
+    [...takenMiB.values()].reduce((left, mib) => left - mib, capacityMiB)
+  )
+  // Programs allocate faster than the daemon checks, so the order is set early.
+  if (takenMiB.size < 2 || freeMiB > capacityMiB / 2) return null
+  const counted = (owner: string): number =>
+    (takenMiB.get(owner) ?? 0) - (owner === ownGroup ? reserveOf(capacityMiB) : 0)
+  return [...takenMiB.keys()].toSorted((a, b) => counted(b) - counted(a))[0] ?? null
+}

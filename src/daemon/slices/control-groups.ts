@@ -18,6 +18,7 @@ import { join } from 'node:path'
 import { programPath } from '#process/programs.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import {
+  capacityMiB,
   type Controller,
   controllers,
   type GroupFile,
@@ -36,6 +37,7 @@ import { type OwnerPath, ownerPath, ownerPathIn, ownGroup } from '#core/run/owne
 import { readOrEmpty } from '#process/files/read.ts'
 import { readProc } from '#process/process-id.ts'
 import { groupsRoot, removeGroup, removeIfEmpty } from '#process/confinement/control-groups.ts'
+import { MemoryRanking } from './memory-ranking.ts'
 import { canCreateScopes, Scopes } from './scopes.ts'
 
 /**
@@ -110,6 +112,7 @@ export class ControlGroups {
   readonly #owners = new Map<ViolinId, OwnerPath>()
   #support: GroupSupport | null = null
   readonly #scopes = new Scopes()
+  readonly #ranking = new MemoryRanking(() => capacityMiB(this.#findSupport(), this.#limits()))
 
   constructor(
     host: HostId,
@@ -131,9 +134,20 @@ export class ControlGroups {
    * shows `name` for a slice that starts.
    */
   open(violin: ViolinId, user: number | null, name: string = groupName(violin)): SliceGroup {
-    const limits = this.#limits()
     const owner = this.#owners.get(violin) ?? ownerPath(this.#host, this.#ownerOf(violin))
     this.#owners.set(violin, owner)
+    const group = this.#create(violin, owner, user, name)
+    const [memory, machines] = ['memory', 'cpu'].map(
+      (kind) => group.machines.get('unified') ?? group.machines.get(kind)
+    )
+    const ownerName = owner.at(-1)
+    if (ownerName !== undefined && memory !== undefined && machines !== undefined)
+      this.#ranking.set(violin, { owner: ownerName, memory, machines })
+    return group
+  }
+
+  #create(violin: ViolinId, owner: OwnerPath, user: number | null, name: string): SliceGroup {
+    const limits = this.#limits()
     const place = { host: this.#host, violin, owner, all: [...this.#owners.values()] }
     const support = this.#findSupport()
     const affinity = (): readonly string[] => (limitsProcessorTime(support) ? [] : affinityCommand(limits))
@@ -172,6 +186,7 @@ export class ControlGroups {
   /** Removes the groups of a VIOLIN whose processes have ended. */
   async remove(violin: ViolinId): Promise<void> {
     this.#owners.delete(violin)
+    this.#ranking.set(violin, null)
     for (const parent of this.#folders()) await removeBelow(parent, (name) => name === groupName(violin))
   }
 
