@@ -193,6 +193,8 @@ export function memberInputRules(table: string, device: string, networks: readon
   return chain(`inet ${table}`, 'input', 'filter hook input priority -5', [
     `iifname != "${device}" accept`,
     ...[...open, ...matching('daddr', ofLink)].map((packets) => `${packets} accept`),
+    // A DNS query that is redirected to an exit gets its answer at the address of the LAN.
+    'ct direction reply accept',
     // The operator may translate an open address to another one of this host.
     ...open.map((packets) => `ct status dnat ct original ${packets} accept`),
     'drop'
