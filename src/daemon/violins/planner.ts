@@ -250,18 +250,8 @@ export class Planner {
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder))
     ]
     const inputs = { loaded, readings, inherited: last.inherited }
-    return {
-      ...inputs,
-      existing,
-      spec,
-      changes,
-      quality,
-      skipped: readers.skipped,
-      notes,
-      warnings,
-      unchosen,
-      away
-    }
+    const remarks = { skipped: readers.skipped, notes, warnings, unchosen, away }
+    return { ...inputs, ...remarks, existing, spec, changes, quality }
   }
 
   async #placementHosts({ entities, lans, chosenHosts = [] }: Topology): Promise<readonly PlacementHost[]> {
