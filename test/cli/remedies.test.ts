@@ -31,7 +31,9 @@ function mistakesIn(words: readonly string[], target = root): string[] {
     .flatMap((word) => /^--([a-z][a-z0-9-]*)/.exec(word)?.[1] ?? [])
     .map((name) => name.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase()))
   const isKnown = (name: string): boolean =>
-    globalFlags.includes(name) || name in flags || name.replace(/^no/, '').toLowerCase() in flags
+    globalFlags.includes(name) ||
+    name in flags ||
+    name.replace(/^no(.)/, (_, first: string) => first.toLowerCase()) in flags
   const required = Object.entries(flags).flatMap(([name, flag]) =>
     flag.kind === 'boolean' || flag.optional === true || flag.default !== undefined ? [] : name
   )
