@@ -114,7 +114,12 @@ export class FolderSync {
     // A reader that had opened the former database deletes the new journal when it ends.
     touched.push(...lostJournals(findTouched(), (path) => existsSync(local.fileOf(path))))
     const torn = [...new Set(touched.map((path) => local.fileOf(databaseOf(path))))]
-    return { changed, skipped, torn, isComplete: isReadOnly || failures.length + state.unread.length === 0 }
+    return {
+      changed,
+      skipped,
+      ...(torn.length > 0 && { torn }),
+      isComplete: isReadOnly || failures.length + state.unread.length === 0
+    }
   }
 
   /** Judges the user's edits while the machines are frozen, and writes everything else to the lab's folder. */
