@@ -43,6 +43,17 @@ test('a machine that fits nowhere else goes to an ephemeral host with a warning,
   assert.throws(() => settle(one, [full, host('B', { unchosen: 'refused' })]), /is refused on this host/)
 })
 
+test('a stopped machine does not start again on a refused host', () => {
+  const former = settle(one, [host('B')])
+  const stopped = {
+    ...former,
+    entities: former.entities.map((each) => ({ ...each, stopped: true as const }))
+  }
+  assert.deepEqual(settle(one, [host('A'), host('B', { unchosen: 'refused' })], stopped).entities[0]?.hosts, [
+    id('A')
+  ])
+})
+
 test('the copy of a class prefers an idle ephemeral host only if the teacher has named it', () => {
   const hosts = [host('A', { load: 9 }), host('B', { unchosen: 'ephemeral' })]
   const among = hosts.map(({ name }) => name)

@@ -88,6 +88,7 @@ test("a host that came by a network's invite gets machines only when `allow` nam
 })
 
 test('`--no-lend` ends the machines of others, and the host stays in its network', async () => {
+  refused(await laptop.runViolin(['network', 'join', 'hmoe', '--no-lend']), /no connected member has/)
   const { stderr } = succeeded(await laptop.runViolin(['network', 'join', 'home', '--no-lend']))
   assert.match(stderr, /--no-lend stops far\/[ab](, far\/b)? on this host/)
   assert.match(stderr, /home belongs to office/)

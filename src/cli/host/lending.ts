@@ -49,10 +49,7 @@ export async function chooseLending(
 
 /** Applies the flag to a running host. Throws ViolinError. */
 export async function changeLending(context: Context, flags: LendFlag & JsonFlag): Promise<void> {
-  if (flags.lend === undefined) return
-  // This fails with the remedy for a folder without a host or a daemon.
-  await context.service.about({})
-  await storeChoice(context, flags.lend, flags)
+  if (flags.lend !== undefined) await storeChoice(context, flags.lend, flags)
 }
 
 /** Tells the operator of a host that has joined a mesh that it lends, unless its settings have a choice. */
@@ -61,14 +58,15 @@ export async function reportLending(context: Context): Promise<void> {
 }
 
 async function storeChoice(context: Context, lends: boolean, flags: JsonFlag): Promise<void> {
-  const allow = lends ? (await runDaemonTask('settings', context.dir, {})).values['allow'] : null
-  if (Array.isArray(allow) && allow.length > 0)
-    return say('this host still lends only to the owners in its setting `allow`')
+  const { allow } = (await runDaemonTask('settings', context.dir, {})).values
+  const listed = Array.isArray(allow) ? allow.join() : ''
+  if (lends && listed !== '') return say('this host still lends only to the owners in its setting `allow`')
   const change = { name: 'allow', value: lends ? 'null' : '[]' }
   const hasDaemon = (await findDaemon(context)) !== null
   if (hasDaemon) await confirmStops((await context.service.previewSetting(change)).stops, flags)
   await runDaemonTask('settings', context.dir, { change })
   if (hasDaemon) await context.service.reloadSettings({})
+  if (listed !== '') say(`to lend to the former owners again: violin settings set allow ${listed}`)
 }
 
 async function confirmStops(stops: readonly string[], flags: JsonFlag): Promise<void> {

@@ -183,11 +183,13 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
     if (!isInvite) {
       if (via.length > 0) await dialVia(this, via)
       await warnOfOtherName(this, flags)
-      await changeLending(this, flags)
     }
     const joining = this.service.joinNetwork({ ...request, ...invited })
     await showProgress(joining, flags.json === true, 'looking for the private network')
-    if (!isInvite) await reportOwnerOf(this.service, what)
+    if (isInvite) return
+    await reportOwnerOf(this.service, what)
+    // This can stop machines, so a mistyped name must fail first.
+    await changeLending(this, flags)
   }
 })
 

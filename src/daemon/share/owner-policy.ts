@@ -186,10 +186,13 @@ export async function reloadSettings(parts: Omit<Parts, 'revocations' | 'leftove
     if (notice !== previousNotice) eventLog.add('settings', null, notice)
     return false
   })
-  if (!isChanged) return
-  eventLog.add('settings', null, 'reloaded the settings of this host')
-  reconciler.reconcile()
-  for (const warning of await removeRefusedSpares(parts)) eventLog.add('settings', null, warning)
+  if (isChanged) {
+    eventLog.add('settings', null, 'reloaded the settings of this host')
+    reconciler.reconcile()
+  }
+  // Also without a change, because a machine may have left a refused host since the last call.
+  const warnings = await removeRefusedSpares(parts)
+  if (isChanged) for (const warning of warnings) eventLog.add('settings', null, warning)
 }
 
 /** Returns the reference to store for an owner key, a host's name or id, or the owner of a VIOLIN. */

@@ -2,7 +2,7 @@
 import { errorData } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { withoutSpares } from '#core/layout/edits.ts'
-import { isRefusedHost } from '#core/layout/placement/unchosen-hosts.ts'
+import { isRefusedHost, isUnbound } from '#core/layout/placement/unchosen-hosts.ts'
 import { hostAsOwner } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { expectedKeeper } from '#core/files/kept-files.ts'
@@ -19,7 +19,8 @@ export interface RefusedSparesParts extends HostParts<'host' | 'records' | 'sett
 
 /** Returns a warning for each VIOLIN that could not be changed, and for each host that lacks the change. */
 export async function removeRefusedSpares(parts: RefusedSparesParts): Promise<string[]> {
-  const { records, violins, changes } = parts
+  const { records, settings, violins, changes } = parts
+  if (settings.limits.refuse.length === 0) return []
   const warnings: string[] = []
   const edit = (spec: Spec, violin: ViolinView): Spec => withoutRefused(parts, spec, violin)
   for (const violin of records.view.violins.values()) {
@@ -45,14 +46,10 @@ function withoutRefused(
   const isRefused = (id: HostId): boolean =>
     id !== host.identity.id &&
     isRefusedHost({ id, ownerKeys: hostAsOwner(violin, records.view, id).owners }, settings.limits)
-  return withoutSpares(
-    spec,
-    (entity, id) =>
-      isRefused(id) &&
-      ![
-        expectedRunner(runs, entity) ?? entity.hosts[0],
-        hostWithFiles(runs, entity),
-        expectedKeeper(entity, runs)
-      ].includes(id)
-  )
+  return withoutSpares(spec, (entity, id) => {
+    if (!isRefused(id)) return false
+    if (isUnbound(entity) && !entity.hosts.every(isRefused)) return true
+    const runner = expectedRunner(runs, entity) ?? entity.hosts[0]
+    return ![runner, hostWithFiles(runs, entity), expectedKeeper(entity, runs)].includes(id)
+  })
 }

@@ -27,7 +27,7 @@ import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity, TopologyLan } from '../../spec/spec.ts'
 import { bySwitchDelay, type RoundTrip, shortenPaths } from './shorten-paths.ts'
 import { type Located, roundTripsBetween } from './distances.ts'
-import { type Unchosen, unchosenReasons } from './unchosen-hosts.ts'
+import { isUnbound, type Unchosen, unchosenReasons } from './unchosen-hosts.ts'
 
 /** A member as input of the placement. */
 export interface PlacementHost extends Located {
@@ -165,7 +165,8 @@ function releaseFormer(
     const room = rooms.find(({ host }) => host.id === runner)
     if (room === undefined) continue
     const entity = findByName(topology.entities, former.name)
-    const isFree = entity !== undefined && entity.on === undefined
+    const leaves = room.host.unchosen === 'refused' && isUnbound(former)
+    const isFree = entity !== undefined && entity.on === undefined && !leaves
     const sizeMiB = isFree ? Math.min(memoryOf(former), memoryOf(entity)) : 0
     room.freeMiB += memoryOf(former) - sizeMiB
     room.load -= 1

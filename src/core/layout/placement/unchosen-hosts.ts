@@ -1,5 +1,6 @@
 /** Keeps an owner's machines from hosts on which it would not expect them. The operator of a host can read all that runs there. */
 import type { HostId, PublicKey } from '../../base/ids.ts'
+import type { SpecEntity } from '../../spec/spec.ts'
 import type { Limits } from '../limits.ts'
 import { listFirst } from '../../base/list-first.ts'
 import type { Placement } from '../resolve.ts'
@@ -29,6 +30,11 @@ export function isRefusedHost(
   { refuse }: Pick<Limits, 'refuse'>
 ): boolean {
   return [id, ...ownerKeys].some((one) => refuse.includes(one))
+}
+
+/** Returns whether a machine has neither programs nor kept files on its host, so that it leaves a refused one. */
+export function isUnbound({ stopped, keptSince }: SpecEntity): boolean {
+  return stopped === true && keptSince === undefined
 }
 
 /** Returns undefined for a host that may get any machine of the host `self`, which has these limits. */
