@@ -49,7 +49,8 @@ export class Host {
   refusal(...args: readonly string[]): string {
     const { status, stderr } = this.try(...args)
     assert.notEqual(status, 0)
-    assert.match(stderr, /^violin: .*\n$/)
+    // A command that takes two seconds also prints its progress.
+    assert.match(stderr, /^(.* \(\d+ s\)\n)*violin: .*\n$/)
     return stderr
   }
 
