@@ -87,6 +87,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
     changes,
     topologies,
     trash,
+    trashForecast: runtime.trashForecast,
     onLeft,
     shutdown
   })

@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, statfsSync, writeFileSync } from 'node:fs'
+import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Lab } from '#lab/lab.ts'
 import { Disks } from '../model/disks.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, clientOf, inside, nearMs, succeeded } from './world.ts'
+import { apply, clientOf, inside, nearMs, succeeded, until } from './world.ts'
 
 const disks = new Disks()
 const lab = await Lab.create(['p1', 'p2'].map((name) => ({ name, delayMs: nearMs })))
@@ -22,12 +23,21 @@ const [home, cwd] = [lab.host('p1'), disks.path('p1')]
 /** Leaves the reserve of 256 MiB, but not the headroom of the trash. */
 const nearlyFullMiB = 268
 
-function leaveFree(freeMiB: number): void {
-  for (const { name } of lab.hosts) {
+function leaveFree(freeMiB: number, hosts: Lab['hosts'] = lab.hosts): void {
+  for (const { name } of hosts) {
     const { blocks, bavail, bsize } = statfsSync(disks.path(name))
     const size = (blocks - bavail) * bsize + freeMiB * 2 ** 20
     execFileSync('mount', ['-o', `remount,size=${size}`, disks.path(name)])
   }
+}
+
+/** Waits until a nearly full disk has regained the space of a large file. */
+async function untilDeleted(host: string): Promise<void> {
+  await until(
+    `free space on ${host}`,
+    () => statfs(disks.path(host)),
+    ({ bavail, bsize }) => bavail * bsize > (nearlyFullMiB + 50) * 2 ** 20
+  )
 }
 
 async function run(line: string, input: string = ''): Promise<string> {
@@ -53,6 +63,49 @@ test('`down` announces a bound folder that the trash cannot keep', async () => {
   await inside(home, 'lab/n', 'sh', '-ec', 'cd /var/lib/app; mkdir .git; fallocate -l 70000000 .git/large')
   leaveFree(nearlyFullMiB)
   assert.match(await run('down lab --yes'), /n:\/var\/lib\/app of lab will be deleted for good/)
+  leaveFree(1_000)
+})
+
+test('`migrate` and `drain` announce the former copy of a bound folder before the machine moves', async () => {
+  await run('apply lab --driver netns --pull never')
+  await run('migrate lab/n --to p2')
+  await inside(home, 'lab/n', 'sh', '-ec', 'cd /var/lib/app; mkdir .git; yes | head -c 70000000 >.git/large')
+  for (const [from, line, firstStep] of [
+    ['p2', 'migrate lab/n --to p1', 'is stored'],
+    ['p1', 'drain', 'accepts no new entities']
+  ] as const) {
+    leaveFree(1_000)
+    leaveFree(nearlyFullMiB, [lab.host(from)])
+    assert.doesNotMatch(await run('plan lab --driver netns'), /deleted/)
+    const warning = `former copy of the shared folder n:/var/lib/app of lab will be deleted for good: the disk of ${from}`
+    assert.match(await run(`${line} --json`), new RegExp(`${warning}.*${firstStep}`))
+    await untilDeleted(from)
+    await inside(home, 'lab/n', 'test', '-s', '/var/lib/app/.git/large')
+  }
+  await run('drain --off')
+  await run('down lab --yes --no-trash')
+  await run('trash empty --yes')
+  leaveFree(1_000)
+})
+
+test('a plan that moves machines announces their shared folder, unless one of them stays', async () => {
+  const placed = (a: string, b: string): string => {
+    const machines = Object.entries({ a, b }).map(
+      ([name, host]) => `${name}: { lan: l, on: ${host}, shared: { /data: "" } }`
+    )
+    return `name: pair\ndriver: netns\nlans: { l: {} }\nhosts: { ${machines.join()} }\n`
+  }
+  await run('apply -', placed('p2', 'p2'))
+  await inside(home, 'pair/a', 'fallocate', '-l', '70000000', '/data/large')
+  leaveFree(nearlyFullMiB, [lab.host('p2')])
+  assert.doesNotMatch(await run('plan -', placed('p1', 'p2')), /deleted/)
+  for (const line of ['plan -', 'apply -'])
+    assert.match(
+      await run(line, placed('p1', 'p1')),
+      /\/data of pair will be deleted for good: the disk of p2/
+    )
+  await untilDeleted('p2')
+  await run('down pair --yes --no-trash')
   leaveFree(1_000)
 })
 

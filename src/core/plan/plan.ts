@@ -10,6 +10,7 @@ import type { WordTable } from '../spec/word-types.ts'
 import { entityWords, lanWords, violinWords } from '../spec/words.ts'
 import { hasNewMtu, isLiveChange, type MachineSpec, restartCauses } from '../run/machine-change.ts'
 import { machineSpecOf } from '../run/reconcile.ts'
+import { leavesHost } from '../run/claims.ts'
 import { lostSharedPaths } from '../run/shared-folders.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
 
@@ -136,8 +137,7 @@ function withSharedLosses(
 ): Change {
   if (change.kind !== 'restart') return change
   const host = runner ?? before.keptOn ?? (before.hosts[0] as HostId)
-  const moves = before.generation === after.generation ? !after.hosts.includes(host) : after.hosts[0] !== host
-  const paths = lostSharedPaths(before, after, moves).join(', ')
+  const paths = lostSharedPaths(before, after, leavesHost(before, after, host)).join(', ')
   if (paths === '') return change
   const { keptFiles, ...rest } = change
   return keptFiles === 'kept'

@@ -212,6 +212,15 @@ export function expectedRunner(
   return publishedClaimHolder(runs, entity) ?? entity.hosts[0] ?? null
 }
 
+/** Returns whether a change moves an entity away from the host that runs it. */
+export function leavesHost(
+  before: Pick<ClaimInput, 'generation'>,
+  after: Pick<ClaimInput, 'hosts' | 'generation'>,
+  host: HostId
+): boolean {
+  return before.generation === after.generation ? !after.hosts.includes(host) : after.hosts[0] !== host
+}
+
 /** Returns the host that has the files of a machine. During a move that is not the host with the highest claim. */
 export function hostWithFiles(
   runs: ReadonlyMap<HostId, RunsRecord>,

@@ -252,13 +252,10 @@ export class SharedFiles {
     if (spec !== null && store.all().some((id) => id.violin === violin && id.since > version))
       return () => true
     if (spec === undefined) return () => hasSlice
-    const users = (spec?.entities ?? []).filter((one) => one.hosts.includes(self) || one.keptOn === self)
+    const users = usersOn(self, spec?.entities ?? [])
     // Only the file sets, which this host lacks, say which folders these machines name.
     if (users.some(({ fileSets }) => fileSets !== undefined)) return () => true
-    const needed = new Set(users.map(bindStoreName))
-    for (const user of users)
-      for (const folder of user.shared ?? [])
-        if (hasSlice || keeps(user) || isLabFolder(folder)) needed.add(sharedName(folder))
+    const needed = copiesNeededBy(users, hasSlice)
     return (name) => needed.has(name)
   }
 
@@ -327,6 +324,20 @@ function keeps({ keptSince }: SpecEntity): boolean {
 function mayShare(entity: SpecEntity | undefined): boolean {
   if (entity === undefined) return false
   return (entity.shared ?? entity.fileSets) !== undefined || bindStoreName(entity) !== null
+}
+
+/** Returns the machines for which a host keeps copies. */
+export function usersOn(host: HostId, entities: readonly SpecEntity[]): SpecEntity[] {
+  return entities.filter(({ hosts, keptOn }) => hosts.includes(host) || keptOn === host)
+}
+
+/** Returns the names of the copies that a host keeps for these machines. */
+export function copiesNeededBy(users: readonly SpecEntity[], hasSlice: boolean): Set<string> {
+  const needed = new Set(users.flatMap((user) => bindStoreName(user) ?? []))
+  for (const user of users)
+    for (const folder of user.shared ?? [])
+      if (hasSlice || keeps(user) || isLabFolder(folder)) needed.add(sharedName(folder))
+  return needed
 }
 
 /** Returns the copies of a machine, with the paths by which the trash lists them. */

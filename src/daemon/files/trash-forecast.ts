@@ -8,14 +8,14 @@ import { exceedsBudget } from '#core/files/disk-shares.ts'
 import { hasRoomForTrash, itemsToEvict, type SizedItem } from '#core/files/trash-eviction.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
-import { keptName, type Spec } from '#core/spec/spec.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
+import type { GivenUp, StoredFiles } from './given-up-files.ts'
 import type { OwnerUsage } from './owner-usage.ts'
-import { copiesOf } from './shared-files.ts'
 import type { Trash } from './trash.ts'
 
 const askTimeoutMs = 5_000
@@ -31,14 +31,6 @@ type Answer = z.infer<typeof answer>
 const nothing: Answer = { entries: [], isOverBudget: false }
 const protocol = jsonProtocol('trash-forecast', question, answer)
 
-export interface StoredFiles {
-  readonly kind: 'kept' | 'shared' | 'checkpoint'
-  /** As in the trash. */
-  readonly name: string
-  /** Their name on the disk of a host. */
-  readonly entry: string
-}
-
 interface Forecast {
   /** The files that would be deleted at once. */
   readonly deleted: StoredFiles[]
@@ -46,7 +38,7 @@ interface Forecast {
   readonly warnings: string[]
 }
 
-type Entries = readonly Omit<StoredFiles, 'name'>[]
+type Entries = readonly Pick<StoredFiles, 'kind' | 'entry'>[]
 
 interface Parts extends HostParts<'records' | 'mesh'> {
   readonly self: HostId
@@ -74,21 +66,25 @@ export class TrashForecast {
   }
 
   /** Omits the files of hosts that do not answer, or lack the protocol. */
-  async of(violin: ViolinView, isGivenUp: (files: StoredFiles) => boolean): Promise<Forecast> {
+  async of(violin: ViolinView, findGivenUp: (spec: Spec) => GivenUp): Promise<Forecast> {
     const { self, mesh, specOf, nameOf, isConnected } = this.#parts
     const forecast: Forecast = { deleted: [], warnings: [] }
     const spec = specOf(violin)
-    const givenUp = spec === null ? [] : storedFilesOf(spec).filter(isGivenUp)
-    if (spec === null || givenUp.length === 0) return forecast
-    const files = givenUp.map(({ kind, entry }) => ({ kind, entry }))
+    if (spec === null) return forecast
+    const givenUpOn = findGivenUp(spec)
     const ask = async (host: HostId): Promise<void> => {
+      const givenUp = givenUpOn(host)
+      if (givenUp.length === 0) return
+      const files = givenUp.map(({ kind, entry }) => ({ kind, entry }))
       const { entries, isOverBudget } = await (host === self
         ? this.#evicted(violin.id, files)
         : protocol.ask(mesh, host, { violin: violin.id, files }, answerTimeout(askTimeoutMs)))
       const deleted = givenUp.filter(({ entry }) => entries.includes(entry))
       if (deleted.length === 0) return
       const what = listFirst(
-        deleted.map((one) => describeItem({ ...one, violin })),
+        deleted.map(
+          (one) => `${one.isFormerCopy ? 'the former copy of ' : ''}${describeItem({ ...one, violin })}`
+        ),
         maxNamed
       )
       forecast.deleted.push(...deleted)
@@ -121,21 +117,4 @@ export class TrashForecast {
     const evicted = new Set(itemsToEvict([...items, ...added], disk))
     return { entries: added.filter((one) => evicted.has(one)).map(({ entry }) => entry), isOverBudget }
   }
-}
-
-/** Returns a function that finds the files which a new spec no longer names. Checkpoints outlive a new topology. */
-export function givenUpBy(next: Spec): (files: StoredFiles) => boolean {
-  const renamed = next.entities.flatMap(({ keptAs = [] }) => keptAs)
-  const named = new Set([...storedFilesOf(next).map(({ entry }) => entry), ...renamed])
-  return ({ kind, entry }) => kind !== 'checkpoint' && !named.has(entry)
-}
-
-function storedFilesOf({ entities, checkpoints = [] }: Spec): StoredFiles[] {
-  const files: StoredFiles[] = checkpoints.map(({ name, id }) => ({ kind: 'checkpoint', name, entry: id }))
-  for (const entity of entities) {
-    const { name, keptSince } = entity
-    if (keptSince !== undefined) files.push({ kind: 'kept', name, entry: keptName(name, keptSince) })
-    for (const copy of copiesOf(entity)) files.push({ kind: 'shared', name: copy.path, entry: copy.name })
-  }
-  return [...new Map(files.map((one) => [one.entry, one])).values()]
 }

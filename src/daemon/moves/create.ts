@@ -16,7 +16,7 @@ export type DepartureCallbacks = Pick<DepartureParts, 'onLeft' | 'shutdown'>
 interface Needs
   extends
     HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
-    Pick<Runtime, 'reconciler' | 'handoffs' | 'sentFiles' | 'checkpointSteps'>,
+    Pick<Runtime, 'reconciler' | 'handoffs' | 'sentFiles' | 'checkpointSteps' | 'trashForecast'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting'>,
     Pick<Editing, 'changes' | 'topologies' | 'trash'>,
     DepartureCallbacks {

@@ -18,6 +18,8 @@ import { publishHostRecord } from '../peers/host.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Topologies } from '../violins/topologies.ts'
 import { type Move, MoveProgress, moveTimeoutMs, progressCheckMs } from './move-progress.ts'
+import { givenUpByDrain } from '../files/given-up-files.ts'
+import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
@@ -36,6 +38,7 @@ export interface DepartureParts extends HostParts<'host' | 'records' | 'slices' 
   readonly violins: Violins
   readonly topologies: Topologies
   readonly trash: Pick<TrashCommands, 'reporting' | 'leave'>
+  readonly trashForecast: TrashForecast
   readonly handoffs: Handoffs
   readonly statuses: Statuses
   readonly sentFiles: SentFiles
@@ -63,6 +66,7 @@ export class Departure {
   async *drain(timeoutMs: number): AsyncGenerator<Progress, void, void> {
     this.#assertNoOlderSpare()
     yield* this.#warnOfSharedFolders()
+    yield* this.#warnOfFullTrash()
     this.draining = true
     await this.#publishState()
     yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new entities` }
@@ -136,6 +140,20 @@ export class Departure {
       if (machine === undefined || this.#objectionToMove(violin, entity) !== null) continue
       for (const text of sharedMoveWarnings(machine, name, host.identity.name))
         yield { kind: 'warning', text }
+    }
+  }
+
+  async *#warnOfFullTrash(): AsyncGenerator<Progress, void, void> {
+    const { records, reconciler, trashForecast, host } = this.#parts
+    for (const violin of records.view.violins.values()) {
+      const { moving = [], staying = [] } = Object.groupBy(reconciler.entitiesToRun(violin.id), (name) =>
+        this.#objectionToMove(violin.id, name) === null ? 'moving' : 'staying'
+      )
+      if (moving.length === 0) continue
+      const { warnings } = await trashForecast.of(violin, (spec) =>
+        givenUpByDrain(spec, host.identity.id, moving, staying)
+      )
+      for (const text of warnings) yield { kind: 'warning', text }
     }
   }
 

@@ -17,6 +17,8 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
 import { waitKind } from '#core/status/reasons.ts'
+import { givenUpBy } from '../files/given-up-files.ts'
+import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { Images } from '../images/images.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { HandoffResult, Handoffs } from '../runtime/handoff.ts'
@@ -37,6 +39,7 @@ export interface MovesParts {
   readonly loads: Loads
   readonly images: Pick<Images, 'needsOf' | 'topologyFiles'>
   readonly handoffs: Handoffs
+  readonly trashForecast: TrashForecast
 }
 
 export class Moves {
@@ -59,6 +62,7 @@ export class Moves {
     const before = violins.findOwned(name)
     entityOf(before.spec as Spec, entityName)
     const { target, members } = await this.#findTarget(to)
+    yield* this.#warnOfFullTrash(before, entityName, target)
     let formerHosts: readonly HostId[] = []
     const violin = await changes.change(name, async (spec, { runs }) => {
       const entity = entityOf(spec, entityName)
@@ -122,6 +126,21 @@ export class Moves {
       kind: 'done',
       text: `${name} is stopped; it will start on ${peers.nameOf(target)} (violin start ${violin}/${name})`
     }
+  }
+
+  async *#warnOfFullTrash(
+    violin: ViolinView,
+    name: string,
+    target: PlacementHost
+  ): AsyncGenerator<Progress, void, void> {
+    const entity = entityOf(violin.spec as Spec, name)
+    const source = hostWithFiles(violin.runs, entity)
+    const { warnings } = await this.#parts.trashForecast.of(violin, (spec) =>
+      givenUpBy(spec, withMove(spec, name, target.id, source), violin.runs)
+    )
+    // A refused move deletes nothing.
+    if (warnings.length > 0) await this.#assertMovable(entity, target)
+    for (const text of warnings) yield { kind: 'warning', text }
   }
 
   *#warnOfSharedFolders(violin: ViolinView, name: string, target: HostId): Generator<Progress, void, void> {

@@ -12,7 +12,8 @@ import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import { asText } from '#store/codecs.ts'
 import { Table } from '#store/table.ts'
-import { givenUpBy, type TrashForecast } from '../files/trash-forecast.ts'
+import { givenUpBy } from '../files/given-up-files.ts'
+import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
@@ -251,7 +252,9 @@ export class Topologies {
     this.#editor.assertOwnerValid(existing)
     const planned = await this.#planner.resolve(opened, existing, update)
     if (existing === null) return planned
-    const { deleted, warnings } = await this.#parts.trashForecast.of(existing, givenUpBy(planned.loaded))
+    const { deleted, warnings } = await this.#parts.trashForecast.of(existing, (spec) =>
+      givenUpBy(spec, planned.loaded, existing.runs)
+    )
     const machines = deleted.filter(({ kind }) => kind === 'kept').map(({ name }) => name)
     return {
       ...planned,

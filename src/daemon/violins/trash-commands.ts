@@ -23,6 +23,7 @@ import {
 } from '#core/files/trash.ts'
 import type { Checkpoint } from '#core/spec/spec.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
+import { storedFilesOf } from '../files/given-up-files.ts'
 import type { TrashForecast } from '../files/trash-forecast.ts'
 import { type TrashQuestion, type TrashRequests, wrongKindError } from '../files/trash-requests.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -77,10 +78,13 @@ export class TrashCommands {
 
   async forecast({ violin: name, only }: Request<'forecastTrash'>): ReturnType<Service['forecastTrash']> {
     const { violins, trashForecast } = this.#parts
-    const { warnings } = await trashForecast.of(
-      violins.findOwned(name),
-      (files) => only === undefined || (files.kind === only.kind && files.name === (only.name ?? files.name))
-    )
+    const { warnings } = await trashForecast.of(violins.findOwned(name), (spec) => {
+      const givenUp = storedFilesOf(spec).filter(
+        (files) =>
+          only === undefined || (files.kind === only.kind && files.name === (only.name ?? files.name))
+      )
+      return () => givenUp
+    })
     return { warnings }
   }
 
