@@ -164,4 +164,7 @@ test('the plan of `class update` announces the deletion of a folder that only th
   writeExercise('')
   const { stderr } = await home.runViolin(['class', 'update', 'big'], { cwd })
   assert.match(stderr, /\/data of big-bob will be deleted for good/)
+  const [ofAda = '', ofBob = ''] = stderr.split('for bob:')
+  assert.match(ofAda, /a loses \/data, which goes to the trash/)
+  assert.match(ofBob, /a loses \/data\n/)
 })

@@ -9,6 +9,7 @@ import type { PendingWork } from '#core/class/carry.ts'
 import { findRenames } from '#core/class/renames.ts'
 import { deletionNotice } from '#core/plan/plan.ts'
 import { correctionsFolder } from '#core/files/corrections.ts'
+import { evictionNotice } from '#core/files/trash.ts'
 import { shortened } from '#core/plan/value-changes.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { readPendingWork } from '#store/classes/machine-records.ts'
@@ -84,6 +85,7 @@ export async function planUpdate(
   const notes = new Set([
     ...Array.from(pending.keys(), (name) => `${name} gets its stored work back`),
     ...machines.flatMap((one) => one.notes),
+    ...droppedFolders(planned, shared),
     ...shared.notes,
     ...lossesOf({ ...planned, steps }, copy, staying)
   ])
@@ -154,6 +156,13 @@ function nextMounts(entities: Topology['entities'], copy: Show, { steps }: Plan)
     const stays = isRunning(copy, name) && hosts.some((one) => one === present)
     return shared.map((folder) => ({ machine, host: stays ? present : (hosts[0] ?? present), folder }))
   })
+}
+
+/** Promises no trash if the plan warns of deletions, because that warning does not list every folder. */
+function droppedFolders({ notes = [] }: Plan, { dropped }: SharedUpdate): string[] {
+  const isTrashFull = notes.some((note) => note.includes(evictionNotice))
+  const fate = isTrashFull ? '' : ', which goes to the trash unless another machine has it'
+  return dropped.map(({ machine, folder }) => `${machine} loses ${folder.path}${fate}`)
 }
 
 function lossesOf({ steps }: Plan, copy: Show, staying: ReadonlySet<string>): string[] {

@@ -33,6 +33,8 @@ export class SharedUpdate {
   /** Those of them that write to a folder which is carried. */
   readonly freezing: Set<string> = new Set()
   readonly carriages: Carriage[] = []
+  /** The present mounts that their machine loses. */
+  readonly dropped: Mount[] = []
   /** What happens to the work, where it does not simply stay. */
   readonly notes: string[] = []
   readonly #parts: Correcting
@@ -53,10 +55,7 @@ export class SharedUpdate {
       }))
     )
     const { folders, dropped } = findOrigins(present, next, sharedIdentity)
-    for (const { machine, folder } of dropped)
-      this.notes.push(
-        `${machine} loses ${folder.path}, which goes to the trash unless another machine has it`
-      )
+    this.dropped.push(...dropped)
     for (const folder of folders) await this.#planFolder(folder)
   }
 
