@@ -116,9 +116,16 @@ export async function applyCopy(
       if (row.kind === 'warning') warn(row.text)
     }
   } catch (error: unknown) {
-    if (!(error instanceof ViolinError) || error.code !== 'no-placement') throw error
-    if (!namesFullHost(error.message)) throw error
-    const remedy = 'add a host, or raise `ownerMemoryMiB` and `vms` with `violin settings set` on the hosts'
-    throw new ViolinError(error.code, error.message, remedy)
+    throw withClassRemedy(error)
   }
+}
+
+/** Adapts the remedy of a failed plan or `apply` to a class. `violin up` would start the exercise as another VIOLIN. */
+export function withClassRemedy(error: unknown): unknown {
+  if (!(error instanceof ViolinError)) return error
+  const remedy =
+    error.code === 'no-placement' && namesFullHost(error.message)
+      ? 'add a host, or raise `ownerMemoryMiB` and `vms` with `violin settings set` on the hosts'
+      : error.remedy.replace('`violin up FILE`', 'this command')
+  return remedy === error.remedy ? error : new ViolinError(error.code, error.message, remedy)
 }

@@ -205,3 +205,19 @@ test('the plan does not promise to keep an edit in a shared folder that becomes 
   assert.match(stderr, /pc loses \/site, which goes to the trash/)
   assert.doesNotMatch(stderr, /keeps the student's/)
 })
+
+test('the remedy for a changed `driver:` or `users:` works for a class', async () => {
+  const update = (settings: string) => {
+    writeExercise('kind', `pc: { lan: l, ${settings} }`)
+    return run('update', 'kind', '--yes')
+  }
+  writeExercise('kind', 'pc: { lan: l, users: true }')
+  succeeded(await run('start', 'kind.violin.yaml', 'roster.csv'))
+  for (const settings of ['users: false', 'driver: uml'])
+    assert.match((await update(settings)).stderr, /run this command once with `keep: false`/)
+  succeeded(await update('driver: uml, keep: false'))
+  succeeded(await update('driver: uml'))
+  const [pc] = (await show(teacher, 'kind-ada')).entities
+  assert.deepEqual([pc?.driver, pc?.keep, pc?.state], ['uml', true, 'running'])
+  assert.match(await teacher.violin('trash'), /kind-ada/)
+})

@@ -14,6 +14,7 @@ import { shortened } from '#core/plan/value-changes.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { readPendingWork } from '#store/classes/machine-records.ts'
 import { getCopy } from '../copies.ts'
+import { withClassRemedy } from '../exercise.ts'
 import { gradable } from '../measure.ts'
 import type { CopyVersions, CurrentVersion } from '../versions.ts'
 import { type Correcting, isRunning } from './machine.ts'
@@ -104,7 +105,9 @@ function withRestarts(copy: Show, pending: ReadonlyMap<string, PendingWork>): Sh
 }
 
 async function planOf(service: Service, topology: Topology): Promise<Plan> {
-  const plan = await service.plan({ topology })
+  const plan = await service.plan({ topology }).catch((error: unknown) => {
+    throw withClassRemedy(error)
+  })
   if (plan.refused === undefined) return plan
   throw new ViolinError('refused', plan.refused.message, plan.refused.remedy)
 }
