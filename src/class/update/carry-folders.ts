@@ -59,6 +59,12 @@ export async function hasWrittenFiles(machine: Machine, path: string): Promise<b
   return (await runScript(machine, `list ${path}`, script)).length > 0
 }
 
+/** Returns the paths of the FIFOs below a folder. Throws ViolinError. */
+export async function findFifos(machine: Machine, path: string): Promise<string[]> {
+  const output = await runScript(machine, `list ${path}`, `find ${quote(`${path}/`)} -type p -print0 || :`)
+  return output.toString().split('\0').slice(0, -1).toSorted()
+}
+
 /** No program may write to the folder. Throws ViolinError. */
 export async function carryFolder(
   { service, violin }: Omit<Machine, 'entity'>,

@@ -5,6 +5,7 @@
 import { hashOf } from '#client/lab-folder/entries.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { printable } from '#core/base/printable.ts'
 import { quote } from '#core/base/shell.ts'
 import { type CorrectedFile, correctedFiles } from '#core/class/corrected-files.ts'
 import {
@@ -16,7 +17,7 @@ import {
 } from '#core/class/folder-origins.ts'
 import { sharedIdentity } from '#core/run/shared-folders.ts'
 import type { EntityFile, SharedFolder } from '#core/spec/spec.ts'
-import { type Carriage, hasWrittenFiles } from './carry-folders.ts'
+import { type Carriage, findFifos, hasWrittenFiles } from './carry-folders.ts'
 import { forecastConflicts } from './forecast.ts'
 import { type Correcting, isReadable, isRunning, machineOf } from './machine.ts'
 import { joinFunctions } from './shell-functions.ts'
@@ -108,7 +109,8 @@ export class SharedUpdate {
       return []
     }
     const name = stepName(copy.version, this.carriages.length)
-    for (const { machine: to, folder } of this.#ablest(keepers))
+    const carriers = this.#ablest(keepers)
+    for (const { machine: to, folder } of carriers)
       this.carriages.push({ from, path, isHidden, to, archive: archivePath(folder.path, name) })
     for (const { machine } of origin) {
       this.freezing.add(machine)
@@ -117,6 +119,7 @@ export class SharedUpdate {
     this.notes.push(
       `the shared ${next.path} of ${heir} gets the files in ${path} of ${from}; those whose names are taken go to ${next.path}/from-${from}`
     )
+    await this.#noteLostFifos(from, path, carriers)
     const corrected = await this.#compare(origin, next)
     const lines = [
       joinFunctions,
@@ -127,6 +130,18 @@ export class SharedUpdate {
       `join ${quote(`from-${from}`)}`
     ]
     return stepOf(name, lines, corrected)
+  }
+
+  /** QEMU creates no FIFO in a folder of its host, and the tar of busybox ignores that failure. */
+  async #noteLostFifos(from: string, path: string, carriers: readonly Mount[]): Promise<void> {
+    const { entities } = this.#parts.applied
+    const unable = carriers.find(({ machine }) => findByName(entities, machine)?.driver === 'qemu')
+    if (unable === undefined) return
+    const fifos = await findFifos(machineOf(this.#parts, from), path)
+    if (fifos.length === 0) return
+    this.notes.push(
+      `${unable.machine} has \`driver: qemu\`, and cannot copy these FIFOs of ${from} to a shared folder: ${printable(listFirst(fifos, maxNamed))}`
+    )
   }
 
   /** Returns the machine's own folder that a new mount hides, with the exercise's files there; null: it has no work. */
