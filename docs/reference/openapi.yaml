@@ -980,7 +980,8 @@ paths:
       operationId: show
       summary: Shows a VIOLIN
       description: Shows a VIOLIN. With `here`, throws if this host knows no entities of the VIOLIN; the remedy
-        names its hosts.
+        names its hosts. `brief` implies `here`, and leaves out the paths and counters of slices that do not
+        answer at once.
       requestBody:
         required: true
         content:
@@ -993,6 +994,8 @@ paths:
                   minLength: 1
                   maxLength: 256
                 here:
+                  type: boolean
+                brief:
                   type: boolean
               required:
                 - name
@@ -8568,6 +8571,12 @@ components:
           type: array
           items:
             type: string
+        late:
+          description: "Only with `brief`: the hosts whose paths and counters are left out. Their slices may merely be
+            busy."
+          type: array
+          items:
+            type: string
         framesOnly:
           description: Those of `stale` whose frames pass. Their entities have the state that they last published.
             Absent like `roles`.
@@ -9569,6 +9578,12 @@ components:
                     $ref: "#/components/schemas/RoleRow"
                 stale:
                   description: Hosts that did not answer; fields known only to them are null.
+                  type: array
+                  items:
+                    type: string
+                late:
+                  description: "Only with `brief`: the hosts whose paths and counters are left out. Their slices may merely be
+                    busy."
                   type: array
                   items:
                     type: string

@@ -203,8 +203,11 @@ export interface Service extends ClassService, DeviceService, TrashService {
   }): Promise<Topology>
   /** Lists the VIOLINs that this host knows. */
   list(request: Record<string, never>): Promise<readonly ListRow[]>
-  /** Shows a VIOLIN. With `here`, throws if this host knows no entities of the VIOLIN; the remedy names its hosts. */
-  show(request: { readonly name: string; readonly here?: boolean }): Promise<Show>
+  /**
+   * Shows a VIOLIN. With `here`, throws if this host knows no entities of the VIOLIN; the remedy names its hosts.
+   * `brief` implies `here`, and leaves out the paths and counters of slices that do not answer at once.
+   */
+  show(request: { readonly name: string; readonly here?: boolean; readonly brief?: boolean }): Promise<Show>
   /** Returns the state of a VIOLIN that this host knows, then its changes, until it is deleted. */
   watch(request: { readonly name: string }): AsyncIterable<WatchRow>
   /** Returns the counters of the vNICs, vLANs and trunks of a VIOLIN. */

@@ -234,7 +234,11 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     Request<'topology'>
   >),
   list: noFields,
-  show: z.strictObject({ name, here: z.boolean().exactOptional() } satisfies Shape<Request<'show'>>),
+  show: z.strictObject({
+    name,
+    here: z.boolean().exactOptional(),
+    brief: z.boolean().exactOptional()
+  } satisfies Shape<Request<'show'>>),
   watch: z.strictObject({ name } satisfies Shape<Request<'watch'>>),
   stats: z.strictObject({ name } satisfies Shape<Request<'stats'>>),
   config: z.strictObject({ name } satisfies Shape<Request<'config'>>),

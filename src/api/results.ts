@@ -456,6 +456,8 @@ export interface Show {
   readonly roles?: readonly RoleRow[]
   /** Hosts that did not answer; fields known only to them are null. */
   readonly stale: readonly string[]
+  /** Only with `brief`: the hosts whose paths and counters are left out. Their slices may merely be busy. */
+  readonly late?: readonly string[]
   /**
    * Those of `stale` whose frames pass. Their entities have the state that they last published. Absent like `roles`.
    */

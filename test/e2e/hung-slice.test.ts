@@ -37,6 +37,7 @@ async function assertNamed(host: LabHost, evidence: string): Promise<void> {
   for (const viewer of [owner, host]) {
     const { stdout } = await viewer.runViolin(['status', '--json'])
     assert.ok(stdout.includes(`its slice on ${host.name} does not answer: ${evidence}`), stdout)
+    assert.doesNotMatch(stdout, /its slice does not answer/, 'the silence is reported once')
   }
 }
 
@@ -55,6 +56,25 @@ function freeze(pid: number): Disposable {
     }
   }
 }
+
+test('`status` does not wait for a slice that has just frozen, here or on another host', async (context) => {
+  const host = lab.host('frozen')
+  for (const viewer of [owner, host]) {
+    const timeStatus = async () => {
+      const startedAt = performance.now()
+      await viewer.runViolin(['status'])
+      return performance.now() - startedAt
+    }
+    await becomes(host, 'running')
+    const usualMs = Math.min(await timeStatus(), await timeStatus())
+    using _frozen = freeze(sliceOf(host))
+    for (const turn of ['first', 'second']) {
+      const delayMs = (await timeStatus()) - usualMs
+      context.diagnostic(`${turn} on ${viewer.name}: ${Math.round(delayMs)} ms more`)
+      recordTime(`delay of the ${turn} status on ${viewer.name} by a frozen slice`, delayMs, 400)
+    }
+  }
+})
 
 describe('a slice that does not answer', { concurrency: true }, () => {
   test('is named, and replaced after a minute if a signal has stopped it', async () => {

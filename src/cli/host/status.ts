@@ -5,6 +5,7 @@ import { errorData, errorFrom } from '#core/base/errors.ts'
 import { oldestPeer } from '#core/spec/capabilities.ts'
 import { olderHostRemedy } from '#core/spec/releases.ts'
 import { describeExposure } from '#core/status/exposure.ts'
+import { silentSliceReason } from '#core/status/reasons.ts'
 import { unwellHosts } from '#core/status/unwell-hosts.ts'
 import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
@@ -62,8 +63,12 @@ export async function readStatus(context: Context): Promise<Status> {
     service.list({}),
     service.networks({})
   ])
+  // The daemon of another release may reject the field.
+  const haste = about.version === version ? { brief: true } : {}
   // A VIOLIN can be deleted meanwhile.
-  const shows = await Promise.all(violins.map(({ id }) => service.show({ name: id }).catch(() => null)))
+  const shows = await Promise.all(
+    violins.map(({ id }) => service.show({ name: id, ...haste }).catch(() => null))
+  )
   const paths = shows.flatMap((show) => show?.paths ?? [])
   const labs = shows.filter((_, index) => violins[index]?.isLab).filter((show) => show !== null)
   const restart = daemonRemedies(dir).restart
@@ -182,9 +187,11 @@ export function violinProblems({ name, entities, jetways, trouble, lost }: Show)
   const faults = [...entities, ...jetways].filter(
     ({ state, reason }) => reason !== '' && !['running', 'stopped', 'open', 'shut'].includes(state)
   )
+  // `trouble` names each silent slice, with the evidence.
+  const unexplained = faults.filter(({ reason }) => reason !== silentSliceReason)
   const details = [
     ...[trouble ?? [], lost ?? []].flat(),
-    ...faults.map((one) => `${one.name} is ${one.state}: ${one.reason}`),
+    ...unexplained.map((one) => `${one.name} is ${one.state}: ${one.reason}`),
     ...entities.flatMap((one) => (one.warnings ?? []).map((text) => `${one.name}: ${text}`))
   ]
   const omitted = details.length > maxNamed ? [`and ${details.length - maxNamed} more`] : []

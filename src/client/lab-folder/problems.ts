@@ -28,6 +28,7 @@ export async function labFolderProblems(service: Service, dir: string, show: Sho
     problems.push({ detail: `${lab.folder} is not being kept in sync`, remedy: `violin save ${show.name}` })
   const oneOfEachHost = new Map(machines.map(({ host, name }) => [host, name]))
   const checks = Array.from(oneOfEachHost, async ([host, entity]) => {
+    if (show.late?.some((late) => late === host) === true) return []
     if (!(await cannotFreeze(service, show.id, entity))) return []
     const detail = `an earlier release has started it on ${host}, so its folders are copied while programs write`
     return { detail, remedy: 'end those programs, then use `violin down` and `violin up`' }

@@ -14,6 +14,7 @@ export const bootQueueReason = 'waits for other machines to boot'
 /** The starts of the reasons for which a machine waits on its new host. */
 export const fetchingReason = 'fetches its files'
 export const fetchFailedReason = 'cannot fetch'
+export const silentSliceReason = 'its slice does not answer'
 /** The start of the reason of a refused entity, whose state is `failed`. */
 export const refusedMark = 'refused: '
 

@@ -30,7 +30,7 @@ import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
 import { hideView, showView } from './views.ts'
-import { silenceError, Watchdog } from './watchdog.ts'
+import { type Haste, silenceError, Watchdog } from './watchdog.ts'
 
 /** Time limit for a regular stop, which takes as long as its slowest machine. */
 const stopTimeoutMs = 30_000
@@ -218,9 +218,9 @@ export class Slice {
     return reportMethods.has(method) ? this.#watchdog.unlessSilent(request) : request()
   }
 
-  /** Runs requests for `violin status`, which waits for no slice. Throws as {@link Watchdog.unlessLate} does. */
-  unlessLate<T>(requests: () => Promise<T>): Promise<T> {
-    return this.#watchdog.unlessLate(requests)
+  /** Runs the requests of a report that can do without this slice. Throws as {@link Watchdog.unlessLate} does. */
+  unlessLate<T>(requests: () => Promise<T>, haste?: Haste): Promise<T> {
+    return this.#watchdog.unlessLate(requests, haste)
   }
 
   #request<M extends Exclude<keyof SliceMethods, 'session' | 'hello'>>(

@@ -4,6 +4,11 @@ import { evidenceOf, isHung, noSilence, sampleEveryMs, withSample } from '#core/
 import { sampleThreads } from './threads.ts'
 
 const probeEveryMs = 5_000
+/** Time for which `violin status` waits for the answer to a probe. */
+export const briefWaitMs = 200
+
+/** When a report gives up on a slice: `brief` after {@link briefWaitMs}, `prompt` at the first sample. */
+export type Haste = 'brief' | 'prompt'
 
 interface WatchdogOptions {
   /** The first process of the jail. */
@@ -20,6 +25,8 @@ export class Watchdog {
   readonly #probes: NodeJS.Timeout
   /** Runs while a probe is unanswered. */
   #samples: NodeJS.Timeout | undefined
+  #briefWait: NodeJS.Timeout | undefined
+  #isBriefWaitOver = false
   #silence = noSilence
   #evidence: string | null = null
   #isClosed = false
@@ -39,7 +46,9 @@ export class Watchdog {
   /** Handles any message of the slice. */
   heard(): void {
     clearInterval(this.#samples)
+    clearTimeout(this.#briefWait)
     this.#samples = undefined
+    this.#isBriefWaitOver = false
     this.#silence = noSilence
     this.#setEvidence(null)
   }
@@ -54,13 +63,15 @@ export class Watchdog {
     return this.#unless(() => this.#evidence, request)
   }
 
-  /** Sends a request. Throws ViolinError `timeout` as soon as a probe is unanswered at a sample, even of a busy slice. */
-  unlessLate<T>(request: () => Promise<T>): Promise<T> {
-    return this.#unless(() => (this.#silence.silentMs > 0 ? 'a probe is overdue' : null), request)
+  /** Sends a request. Throws ViolinError `timeout` as soon as a probe is overdue, even of a busy slice. */
+  unlessLate<T>(request: () => Promise<T>, haste: Haste = 'prompt'): Promise<T> {
+    const isLate = (): boolean => (haste === 'brief' ? this.#isBriefWaitOver : this.#silence.silentMs > 0)
+    return this.#unless(() => (isLate() ? 'a probe is overdue' : null), request)
   }
 
   close(): void {
     this.#isClosed = true
+    clearTimeout(this.#briefWait)
     clearInterval(this.#probes)
     clearInterval(this.#samples)
   }
@@ -85,17 +96,25 @@ export class Watchdog {
   #probe(): void {
     if (this.#samples !== undefined || this.#isClosed) return
     this.#samples = setInterval(() => this.#sample(), sampleEveryMs).unref()
+    this.#briefWait = setTimeout(() => {
+      this.#isBriefWaitOver = true
+      this.#checkWaiting()
+    }, briefWaitMs).unref()
     this.#options.probe()
   }
 
   #sample(): void {
     this.#silence = withSample(this.#silence, sampleThreads(this.#options.pid))
     this.#setEvidence(evidenceOf(this.#silence) ?? this.#evidence)
-    // If the daemon was the busy process, it first reads an answer that has arrived meanwhile.
-    for (const check of this.#waiting) setImmediate(check)
+    this.#checkWaiting()
     if (!isHung(this.#silence)) return
     this.close()
     this.#options.onHung()
+  }
+
+  #checkWaiting(): void {
+    // If the daemon was the busy process, it first reads an answer that has arrived meanwhile.
+    for (const check of this.#waiting) setImmediate(check)
   }
 
   #setEvidence(evidence: string | null): void {

@@ -16,7 +16,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'
 import { servicesOf } from '#core/routing/services.ts'
-import { readFailure, refusedMark } from '#core/status/reasons.ts'
+import { readFailure, refusedMark, silentSliceReason } from '#core/status/reasons.ts'
 import { eligibleHosts, missingVswitchProblem } from '#core/status/vswitch-problems.ts'
 import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
@@ -82,11 +82,12 @@ export async function buildShow(
   }
 }
 
-/** Names the first host whose slice does not answer, with the evidence. */
+/** Names each host whose slice does not answer, with the evidence. */
 function silenceTrouble(statuses: StatusMap, nameOf: (host: HostId) => string): string | null {
-  for (const [host, status] of statuses)
-    if (status?.silence != null) return `its slice on ${nameOf(host)} does not answer: ${status.silence}`
-  return null
+  const troubles = [...statuses].flatMap(([host, status]) =>
+    status?.silence == null ? [] : `its slice on ${nameOf(host)} does not answer: ${status.silence}`
+  )
+  return troubles.length === 0 ? null : troubles.join(', and ')
 }
 
 function vswitchTrouble(
@@ -330,7 +331,7 @@ function reportedState(
     isChanging,
     warnings,
     ...(report.canEnter && { canEnter: true }),
-    ...(statuses.get(host)?.silence != null && { state: 'unreachable', reason: 'its slice does not answer' })
+    ...(statuses.get(host)?.silence != null && { state: 'unreachable', reason: silentSliceReason })
   }
 }
 

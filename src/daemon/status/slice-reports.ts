@@ -6,6 +6,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { Records } from '../records/records.ts'
 import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
+import type { Haste } from '../slices/watchdog.ts'
 import { type JsonProtocol, jsonProtocol } from '../local/wire.ts'
 import {
   type DropStatus,
@@ -19,9 +20,9 @@ import {
 /** Time limit for an answer. A host that takes longer is missing in the result. */
 const answerTimeoutMs = 2_000
 
-const question = z.strictObject({ violin: z.string().regex(hex256) })
+const question = z.strictObject({ violin: z.string().regex(hex256), brief: z.boolean().exactOptional() })
 
-type ReportProtocol<Row> = JsonProtocol<{ readonly violin: string }, readonly Row[]>
+type ReportProtocol<Row> = JsonProtocol<{ readonly violin: string; readonly brief?: boolean }, readonly Row[]>
 
 export const dropsProtocol: ReportProtocol<DropStatus> = jsonProtocol('drops', question, dropStatuses)
 export const trunksProtocol: ReportProtocol<TrunkStatus> = jsonProtocol(
@@ -44,8 +45,8 @@ export interface SliceReportsOptions<Row> {
   readonly read: (slice: Slice) => Promise<readonly Row[]>
 }
 
-/** `prompt`: this host's slice is left out as soon as it is late, even if it is only busy. */
-export type Patience = 'prompt' | 'patient'
+/** A late slice is left out, even if it is only busy: with `prompt` on this host, and with `brief` on every host. */
+export type Patience = Haste | 'patient'
 
 export class SliceReports<Row> {
   readonly #options: SliceReportsOptions<Row>
@@ -53,9 +54,9 @@ export class SliceReports<Row> {
   constructor(options: SliceReportsOptions<Row>) {
     this.#options = options
     const { mesh, protocol, records } = options
-    protocol.serve(mesh, async ({ violin }, from) => {
+    protocol.serve(mesh, async ({ violin, brief = false }, from) => {
       const isHolder = records.view.violins.get(violin as ViolinId)?.holders.has(from) ?? false
-      return isHolder ? this.#local(violin as ViolinId, 'patient') : []
+      return isHolder ? this.#local(violin as ViolinId, brief ? 'brief' : 'patient') : []
     })
   }
 
@@ -65,23 +66,33 @@ export class SliceReports<Row> {
     violin: ViolinId,
     patience: Patience = 'patient'
   ): Promise<Map<HostId, readonly Row[]>> {
-    const rows = await Promise.all(
-      hosts.map(async (host) => [host, await this.#ask(host, violin, patience).catch(() => [])] as const)
+    const answers = await this.answersOf(hosts, violin, patience)
+    return new Map(hosts.map((host) => [host, answers.get(host) ?? []]))
+  }
+
+  /** Returns the rows of only the hosts that answer. */
+  async answersOf(
+    hosts: readonly HostId[],
+    violin: ViolinId,
+    patience: Patience
+  ): Promise<Map<HostId, readonly Row[]>> {
+    const answers = await Promise.allSettled(
+      hosts.map(async (host) => [host, await this.#ask(host, violin, patience)] as const)
     )
-    return new Map(rows)
+    return new Map(answers.filter((one) => one.status === 'fulfilled').map(({ value }) => value))
   }
 
   #ask(host: HostId, violin: ViolinId, patience: Patience): Promise<readonly Row[]> {
     const { self, mesh, protocol } = this.#options
     if (host === self) return this.#local(violin, patience)
     const signal = answerTimeout(answerTimeoutMs)
-    return protocol.ask(mesh, host, { violin }, signal)
+    return protocol.ask(mesh, host, { violin, ...(patience === 'brief' && { brief: true }) }, signal)
   }
 
   async #local(violin: ViolinId, patience: Patience): Promise<readonly Row[]> {
     const slice = this.#options.slices.get(violin)
     if (slice === null) return []
     const read = (): Promise<readonly Row[]> => this.#options.read(slice)
-    return patience === 'prompt' ? slice.unlessLate(read) : read()
+    return patience === 'patient' ? read() : slice.unlessLate(read, patience)
   }
 }

@@ -323,7 +323,7 @@ export class Violins {
     return rows.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1))
   }
 
-  async show(name: string): Promise<Show> {
+  async show(name: string, patience: Patience = 'prompt'): Promise<Show> {
     const violin = this.find(name)
     // A guest does not see the hosts.
     const hosts = this.#isGuest(violin) ? [] : hostsOf(violin)
@@ -331,9 +331,9 @@ export class Violins {
       violin.spec?.entities.some(({ nics }) => nics.some(({ link }) => link !== undefined)) === true
     const [statuses, drops, trunks, stats] = await Promise.all([
       this.statusesOf(violin),
-      this.#parts.drops.of(hosts, violin.id, 'prompt'),
-      this.#parts.trunks.of(hosts, violin.id, 'prompt'),
-      hasLinks ? this.stats(name, 'prompt') : null
+      this.#parts.drops.of(hosts, violin.id, patience),
+      this.#parts.trunks.answersOf(hosts, violin.id, patience),
+      hasLinks ? this.stats(name, patience) : null
     ])
     const shown = await this.showWith(violin, statuses)
     if (this.#isGuest(violin)) return shown
@@ -343,7 +343,8 @@ export class Violins {
     const warnings = meshWarnings(this.#parts)
     const restrictions = this.restrictionsOf(violin)
     return {
-      ...(await this.#withPaths(violin, shown, trunks)),
+      ...(await this.#withPaths(violin, shown, trunks, patience)),
+      ...(patience === 'brief' && { late: this.#lateHosts(violin, trunks) }),
       drops: rows,
       warnings,
       ...(stats?.behind === undefined ? {} : { behind: stats.behind }),
@@ -362,7 +363,8 @@ export class Violins {
   async #withPaths(
     violin: ViolinView,
     shown: Show,
-    trunks: ReadonlyMap<HostId, readonly TrunkStatus[]>
+    trunks: ReadonlyMap<HostId, readonly TrunkStatus[]>,
+    patience: Patience
   ): Promise<Show> {
     const pathsOf = (all: typeof trunks): readonly ShowPath[] =>
       withDetours(
@@ -372,12 +374,17 @@ export class Violins {
     let paths = pathsOf(trunks)
     // A slice that does not answer explains the missing paths to its host.
     if (shown.trouble !== undefined) return { ...shown, state: 'degraded', paths }
-    if (shown.state !== 'running' || missingPaths(paths, shown.stale).length === 0) return { ...shown, paths }
+    const silent = [...shown.stale, ...this.#lateHosts(violin, trunks)]
+    if (shown.state !== 'running' || missingPaths(paths, silent).length === 0) return { ...shown, paths }
     // Hosts that have just started may still be agreeing on trunk keys.
     await setTimeout(pathGraceMs)
-    paths = pathsOf(await this.#parts.trunks.of(hostsOf(violin), violin.id, 'prompt'))
-    const trouble = describeMissingPaths(missingPaths(paths, shown.stale))
+    paths = pathsOf(await this.#parts.trunks.of(hostsOf(violin), violin.id, patience))
+    const trouble = describeMissingPaths(missingPaths(paths, silent))
     return trouble === '' ? { ...shown, paths } : { ...shown, state: 'degraded', paths, trouble }
+  }
+
+  #lateHosts(violin: ViolinView, answers: ReadonlyMap<HostId, unknown>): string[] {
+    return hostsOf(violin).flatMap((host) => (answers.has(host) ? [] : this.#parts.peers.nameOf(host)))
   }
 
   /** Returns the counters of the hosts that answer. For a guest there are none. */

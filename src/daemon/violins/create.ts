@@ -63,7 +63,8 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     delete: ({ name, timeoutMs, trash: keeps }) =>
       trash.reporting(name, topologies.delete(name, timeoutMs), keeps),
     topology: ({ name, withOwnLab = false }) => localTopology(violins, topologies, name, withOwnLab),
-    show: ({ name, here = false }) => (here ? violins.show(name) : show(needs, name)),
+    show: ({ name, here = false, brief = false }) =>
+      here || brief ? violins.show(name, brief ? 'brief' : 'prompt') : show(needs, name),
     wait: (request) => wait(needs, request),
     power: (request) => trash.power(request),
     addNic: ({ lan, ip, ...request }) =>
