@@ -80,6 +80,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   storing.use(open.eventLog.store())
   storing.defer(() => open.eventLog.add('daemon-stopped', null, 'the daemon stopped'))
   resumeWork(parts, running)
+  open.reserve.start(() => parts.entrances.hostNetworks.joined.hasAllInterfaces)
   const owned = cleanup.move()
   return { identity, mesh, left: hasLeft.promise, close: () => owned.disposeAsync() }
 }

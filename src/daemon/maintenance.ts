@@ -12,7 +12,6 @@ import type { Port, PortMappings } from './nat/port-mappings.ts'
 import { MetricsServer } from './metrics-server.ts'
 import type { HostParts } from './peers/host-parts.ts'
 import type { Reconciler } from './runtime/reconciler.ts'
-import { fillReserve } from './local/disk-reserve.ts'
 
 /** Interval of checks for new addresses, changed settings and records that expire soon. */
 const maintenanceIntervalMs = 60_000
@@ -57,14 +56,7 @@ export async function startMaintenance(
   // The record names the drivers that the settings allow.
   cleanup.defer(settings.onChange(publishSoon))
   const checkNeighbours = watchNeighbourTables((text) => eventLog.add('neighbour-table-full', null, text))
-  const keepReserve = (): Promise<void> =>
-    fillReserve(basics.dir).catch((error: unknown) =>
-      log.warn('no reserve on the disk', { reason: errorData(error).message })
-    )
-  let reserving = keepReserve()
-  cleanup.defer(() => reserving)
   const timer = setInterval(() => {
-    reserving = reserving.then(keepReserve)
     maintain(plane, publish)
     checkMembership()
     void updateMetrics()

@@ -22,12 +22,13 @@ import { Records } from './records/records.ts'
 import { assertNoOlderSlices } from './recovery/older-slices.ts'
 import { finishRestore } from './recovery/restore.ts'
 import { copyPrograms, type Programs } from './slices/program-copy.ts'
-import { useReserve } from './local/disk-reserve.ts'
+import { ReserveKeeper } from './local/reserve-keeper.ts'
 
 export interface OpenHost {
   readonly dir: string
   readonly host: Host
   readonly store: Store
+  readonly reserve: ReserveKeeper
   readonly settings: Settings
   readonly imageStore: ImageStore
   /** The programs of this release, which an upgrade does not replace. */
@@ -51,9 +52,13 @@ export async function openHost(
   assertWritable(dir)
   const identity = await loadIdentity(dir)
   await assertNoOlderSlices(dir, identity.mesh)
-  const hasUsedReserve = useReserve(dir)
-  const { store, repair } = await openOrRepair(join(dir, 'store'))
+  const reserve = new ReserveKeeper(dir, daemonLog)
+  const { store, repair } = await openOrRepair(join(dir, 'store')).catch(async (error: unknown) => {
+    await reserve.cancel()
+    throw error
+  })
   cleanup.adopt(store, (one) => one.close())
+  cleanup.defer(() => reserve.close())
   await finishRestore(dir, identity, store)
   const generation = await nextGeneration(store, repair !== null)
   const imageStore = await openImageStore(dir)
@@ -62,7 +67,7 @@ export async function openHost(
   const log = limitRepeats(daemonLog, () => performance.now())
   const settings = await Settings.load(dir, hostMemoryMiB)
   const host = await loadHost(dir, identity, () => settings.limits)
-  if (hasUsedReserve)
+  if (reserve.hasBorrowed)
     eventLog.add('disk-full', null, `the disk of ${dir} is full; the daemon started with its reserve`)
   if (settings.notice !== null) eventLog.add('settings', null, settings.notice)
   if (repair !== null) eventLog.add('store-mended', null, `${repair}; other members send the missing records`)
@@ -81,7 +86,7 @@ export async function openHost(
   )
   if (records.unread.notice !== null) eventLog.add('records-unread', null, records.unread.notice)
   await renewExpiredMembership(dir, host, records, store)
-  return { dir, host, store, settings, imageStore, programs, records, eventLog, log, generation }
+  return { dir, host, store, reserve, settings, imageStore, programs, records, eventLog, log, generation }
 }
 
 /** Continues the stored events, and marks the start of this daemon in them. */

@@ -1,7 +1,7 @@
 /** A member whose disk is full stays reachable after a restart, so that somebody can log in to make room. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Lab } from '#lab/lab.ts'
@@ -38,6 +38,15 @@ function untilFull(write: () => void): void {
 const fillBlocks = () => untilFull(() => appendFileSync(join(junk, 'log'), Buffer.alloc(2 ** 20)))
 const fillInodes = () => untilFull(() => writeFileSync(join(junk, String(junkFiles++)), ''))
 
+const reserve = join(h2.folder, 'reserve')
+const reservedMiB = () => statSync(join(reserve, 'blocks')).size / 2 ** 20
+const untilReturned = () =>
+  until(
+    'the return of the borrowed space',
+    async () => statfsSync(junk).bavail === 0 || reservedMiB() === 48,
+    Boolean
+  )
+
 async function assertStartsWith(warning: RegExp): Promise<void> {
   await h2.violin('daemon', '--detach')
   await until(
@@ -59,6 +68,7 @@ test('a daemon that restarts without a free block keeps its network, and warns',
 
 test('the host then boots without a free block or inode, and joins its network', async () => {
   assert.notEqual(jails(h2).length, 0)
+  await untilReturned()
   await h2.killAll()
   rmSync(join(h2.folder, 'daemon.log'))
   fillBlocks()
@@ -66,11 +76,31 @@ test('the host then boots without a free block or inode, and joins its network',
   await assertStartsWith(/\d+ inodes free for/)
 })
 
+test('every further start works, although another program refills the disk each time', async (context) => {
+  for (const end of ['stopDaemon', 'killAll', 'killAll', 'stopDaemon', 'stopDaemon', 'killAll'] as const) {
+    if (end === 'killAll') await untilReturned()
+    await h2[end]()
+    context.diagnostic(`${reservedMiB().toFixed(3)} MiB and ${readdirSync(reserve).length} inodes`)
+    fillBlocks()
+    fillInodes()
+    await assertStartsWith(/\d+ inodes free for/)
+  }
+  await untilReturned()
+  assert.ok(reservedMiB() > 47, `${reservedMiB()} MiB`)
+  assert.match((await h2.runViolin(['status'])).stdout, /inodes free for/)
+})
+
+test('a second daemon that is refused leaves the reserve as it was', async () => {
+  const before = reservedMiB()
+  refused(await h2.runViolin(['daemon']), /daemon/)
+  assert.ok(reservedMiB() > before - 0.1, `${reservedMiB()} MiB`)
+})
+
 test('the reserve returns when the disk has room', async () => {
   await h2.stopDaemon()
   rmSync(junk, { recursive: true })
   await h2.startDaemon()
-  await until('the reserve', async () => existsSync(join(h2.folder, 'reserve/2')), Boolean)
+  await until('the reserve', async () => reservedMiB() === 48, Boolean)
 })
 
 test('a read-only folder is named with a remedy', async () => {

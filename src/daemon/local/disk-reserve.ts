@@ -1,49 +1,73 @@
 /**
  * Keeps blocks and inodes in a host's folder for a start on a full disk. Without them the host would not join its private
- * networks, and nobody could log in to make room. A start frees one portion only, because the program that has filled the
- * disk takes whatever the daemon leaves.
+ * networks, and nobody could log in to make room. The program that has filled the disk takes whatever the daemon leaves,
+ * so a start borrows only half of the reserve, and returns what it has not used.
  */
 import { randomBytes } from 'node:crypto'
-import { existsSync, rmSync, statfsSync } from 'node:fs'
-import { mkdir, rename, writeFile } from 'node:fs/promises'
+import { existsSync, readdirSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs'
+import { appendFile, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { errorData } from '#core/base/errors.ts'
 
 export const reserveFolderName = 'reserve'
+/** One file has all blocks, and the numbered ones are empty. So blocks can return without inodes, and the reverse. */
+const blocksName = 'blocks'
 
-/** What one start needs: new files of the store, a copy of the programs (15 MiB), and the folders of some slices. */
-const portion = { bytes: 24 * 2 ** 20, inodes: 512 } as const
-const portionNames = ['1', '2']
-/** A portion is only set aside on a disk with this many times its size free. */
-const minFreePortions = 8
-
-/** Frees a portion if the disk has no room for a start. Returns whether it did. */
-export function useReserve(dir: string): boolean {
-  if (hasRoom(dir, 1)) return false
-  // The portion that a killed daemon has left unfinished is the last resort.
-  const unfinished = portionsIn(dir).map((one) => `${one}.new`)
-  const folder = [...unfinished, ...portionsIn(dir)].findLast((one) => existsSync(one))
-  if (folder === undefined) return false
-  rmSync(folder, { recursive: true })
-  return true
+export interface Space {
+  readonly bytes: number
+  readonly inodes: number
 }
 
-/** Sets the missing portions aside, as far as the disk has room. Throws the errors of the file system. */
-export async function fillReserve(dir: string): Promise<void> {
-  for (const folder of portionsIn(dir)) {
-    if (existsSync(folder) || !hasRoom(dir, minFreePortions)) continue
-    const unfinished = `${folder}.new`
-    await mkdir(unfinished, { recursive: true, mode: 0o700 })
+/** What one start needs: new files of the store, a copy of the programs (15 MiB), and the folders of some slices. */
+const portion: Space = { bytes: 24 * 2 ** 20, inodes: 512 }
+const wholeReserve: Space = { bytes: 2 * portion.bytes, inodes: 2 * portion.inodes }
+/** A new reserve is only set aside on a disk with this many portions free. */
+const minFreePortions = 8
+const chunkBytes = 2 ** 16
+
+/** Frees a portion if the disk has no room for a start. Returns the former size of the reserve; null: it was not used. */
+export function borrowReserve(dir: string): Space | null {
+  const folder = join(dir, reserveFolderName)
+  if (hasRoom(dir, 1) || !existsSync(join(folder, blocksName))) return null
+  const size = sizeOf(folder)
+  truncateSync(join(folder, blocksName), Math.max(0, size.bytes - portion.bytes))
+  for (let file = size.inodes; file > Math.max(0, size.inodes - portion.inodes); file--)
+    rmSync(join(folder, String(file)), { force: true })
+  return size
+}
+
+export function hasRoomForReserve(dir: string): boolean {
+  return hasRoom(dir, minFreePortions)
+}
+
+/** Grows the reserve to a size, or until the disk is full. Throws the other errors of the file system. */
+export async function fillReserve(dir: string, target: Space = wholeReserve): Promise<void> {
+  const folder = join(dir, reserveFolderName)
+  const append = (name: string, data: string | Uint8Array): Promise<void> =>
+    appendFile(join(folder, name), data, { mode: 0o600 })
+  await mkdir(folder, { recursive: true, mode: 0o700 })
+  await append(blocksName, '')
+  const size = sizeOf(folder)
+  await untilFull(async () => {
+    for (let file = size.inodes + 1; file <= target.inodes; file++) await append(String(file), '')
+  })
+  await untilFull(async () => {
     // A file system that compresses would store zeros in no blocks.
-    for (let file = 0; file < portion.inodes; file++)
-      await writeFile(join(unfinished, String(file)), randomBytes(portion.bytes / portion.inodes), {
-        mode: 0o600
-      })
-    await rename(unfinished, folder)
+    for (let missing = target.bytes - size.bytes; missing > 0; missing -= chunkBytes)
+      await append(blocksName, randomBytes(Math.min(missing, chunkBytes)))
+  })
+}
+
+async function untilFull(write: () => Promise<void>): Promise<void> {
+  try {
+    await write()
+  } catch (error: unknown) {
+    if (errorData(error).code !== 'disk-full') throw error
   }
 }
 
-function portionsIn(dir: string): string[] {
-  return portionNames.map((name) => join(dir, reserveFolderName, name))
+function sizeOf(folder: string): Space {
+  return { bytes: statSync(join(folder, blocksName)).size, inodes: readdirSync(folder).length - 1 }
 }
 
 function hasRoom(dir: string, portions: number): boolean {

@@ -111,6 +111,14 @@ export class JoinedNetworks {
     return step === undefined ? null : this.#loop.failureOf(step)
   }
 
+  /** Whether the interface of each joined network is open. */
+  get hasAllInterfaces(): boolean {
+    const { memberships, doors } = this.#parts
+    return memberships
+      .all()
+      .every(([id, { entity }]) => entity === null || doors.deviceOf(id, entity) !== null)
+  }
+
   /** Returns the parts of a network that do not work for this host, each as `problem; remedy`. */
   failuresOf(id: ViolinId): string[] {
     const { memberships, records, doors } = this.#parts
