@@ -8297,6 +8297,18 @@ components:
         queueMs:
           description: Lasting delay above the shortest round trip of the path.
           type: number
+        drops:
+          description: "The share of datagrams that were lost lately, and the rate of the rest; absent: there is no
+            lasting loss."
+          type: object
+          required:
+            - share
+            - bitsPerSecond
+          properties:
+            share:
+              type: number
+            bitsPerSecond:
+              type: number
     Progress:
       description: Progress of a long operation; the last row has kind `done`.
       anyOf:

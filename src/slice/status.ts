@@ -123,7 +123,14 @@ const trunkStatus = z.object({
   /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
   loss: count.nullable().exactOptional(),
   /** See core/status/unwell-hosts.ts. */
-  probes: z.object({ sent: count, lost: count, queueMs: count }).exactOptional(),
+  probes: z
+    .object({
+      sent: count,
+      lost: count,
+      queueMs: count,
+      drops: z.object({ share: count, bitsPerSecond: count }).exactOptional()
+    })
+    .exactOptional(),
   /** Rate of the path to the peer in bits per second; null: not measured. */
   rate: count.nullable().exactOptional(),
   /** The peer's current address, `ip:port`; null without a path. */

@@ -36,3 +36,27 @@ test('names only the path where the evidence fits either end', () => {
     assert.deepEqual(seenBy('a', paths(words, lossy)), ['the path to b is lossy: 15 of 60 probes were lost'])
   assert.deepEqual(seenBy('c', paths('ab', lossy), paths('ac bc', good)), [])
 })
+
+const unqueued = { ...good, queueMs: 1 }
+const queued = { ...good, queueMs: 45 }
+const drops = { share: 0.04, bitsPerSecond: 1.8e6 }
+
+test('names a host whose short queue overflows, even with one transfer', () => {
+  assert.deepEqual(
+    seenBy('a', paths('bc', { ...queued, drops }), paths('ac', queued), paths('ab', unqueued)),
+    ['c is slow: full queues add 45 ms and drop up to 4 % of the traffic on 2 of its 2 paths']
+  )
+  assert.deepEqual(seenBy('a', paths('ac bc', { ...unqueued, drops }), paths('ab', unqueued)), [
+    'c is slow or lossy: up to 4 % of the traffic is lost on 2 of its 2 paths'
+  ])
+})
+
+test('a short queue alone, a fast transfer, a trickle and slight loss are no faults', () => {
+  for (const probes of [
+    queued,
+    { ...queued, drops: { ...drops, bitsPerSecond: 60e6 } },
+    { ...queued, drops: { ...drops, bitsPerSecond: 1_000 } },
+    { ...unqueued, drops: { ...drops, share: 0.005 } }
+  ])
+    assert.deepEqual(seenBy('a', paths('ac bc', probes), paths('ab', unqueued)), [])
+})

@@ -89,15 +89,15 @@ const duties = {
 
 /** Each puts a host into a state, and returns the function that ends it. */
 const states = {
-  lossy(host: LabHost) {
+  lossy: (host: LabHost) => {
     sites.setLoss(host, 15)
     return () => sites.setLoss(host, 0)
   },
-  slow(host: LabHost) {
+  slow: (host: LabHost) => {
     sites.limitUplink(host, 0.5)
     return () => sites.freeUplink(host)
   },
-  hung(host: LabHost) {
+  hung: (host: LabHost) => {
     const processes = host.processes()
     for (const one of processes) kill(one, 'SIGSTOP')
     return () => {
@@ -105,6 +105,12 @@ const states = {
     }
   }
 }
+
+test('`status` names no healthy host while all pairs send', async () => {
+  const asked = setTimeout(6_000).then(() => office.violin('status', '--json'))
+  const [status] = await Promise.all([asked, measure(pairs, 8_000)])
+  assert.doesNotMatch(status, / is (slow|lossy)/)
+})
 
 for (const [duty, holder] of Object.entries(duties))
   for (const [state, begin] of Object.entries(states))
@@ -133,12 +139,21 @@ for (const [duty, holder] of Object.entries(duties))
       }
     })
 
-for (const state of ['slow', 'lossy'] as const)
-  test(`\`status\` names a ${state} host, and there its uplink`, async (context) => {
+function withShortQueue(host: LabHost) {
+  sites.limitUplink(host, 2, 'burst 4k latency 50ms')
+  return () => sites.freeUplink(host)
+}
+
+for (const [what, begin, evidence] of [
+  ['a slow host with a short queue', withShortQueue, 'slow: full queues'],
+  ['a slow host with a long queue', states.slow, 'slow: '],
+  ['a lossy host', states.lossy, 'lossy: ']
+] as const)
+  test(`\`status\` names ${what}, and there its uplink`, async (context) => {
     // The queue is in its NAT router, and it has no second way to another member.
     const train = lab.host('train')
     const own = pairs.filter((pair) => pair.includes(train))
-    context.after(states[state](train))
+    context.after(begin(train))
     for (const [host, subject] of [
       [office, 'train'],
       [train, 'the uplink of this host']
@@ -152,7 +167,7 @@ for (const state of ['slow', 'lossy'] as const)
           .filter((text) => / is (slow|lossy)/.test(text))
       }
       const isNamed = (texts: string[]) =>
-        texts.length === 1 && texts.join().startsWith(`${subject} is ${state}: `)
+        texts.length === 1 && texts.join().startsWith(`${subject} is ${evidence}`)
       context.diagnostic((await until(`the warning of ${host.name}`, ask, isNamed)).join())
     }
   })

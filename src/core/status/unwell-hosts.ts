@@ -6,6 +6,8 @@ export interface ProbeSummary {
   readonly lost: number
   /** Lasting delay above the shortest round trip of the path. */
   readonly queueMs: number
+  /** The share of datagrams that were lost lately, and the rate of the rest; absent: there is no lasting loss. */
+  readonly drops?: { readonly share: number; readonly bitsPerSecond: number }
 }
 
 /** The path between two hosts, by their names. */
@@ -31,11 +33,25 @@ interface Finding {
 
 const minLost = 4
 const minQueueMs = 150
+/** A queue of this length counts only beside dropped traffic, which shows that it is full. */
+const minFullQueueMs = 20
+/** Share of dropped traffic that counts without a queue. */
+const minDropShare = 0.02
+/** At a lower rate, there are too few datagrams to judge. */
+const minBitsPerSecond = 50_000
+/** A path that carries this rate is not slow. */
+const workingBitsPerSecond = 5e6
 
 /** Returns the summary of a path from those of both ends. */
 export function combineProbes(one: ProbeSummary, other: ProbeSummary): ProbeSummary {
   const queueMs = Math.max(one.queueMs, other.queueMs)
-  return { sent: one.sent + other.sent, lost: one.lost + other.lost, queueMs }
+  const { drops } = (one.drops?.share ?? 0) >= (other.drops?.share ?? 0) ? one : other
+  return {
+    sent: one.sent + other.sent,
+    lost: one.lost + other.lost,
+    queueMs,
+    ...(drops !== undefined && { drops })
+  }
 }
 
 /** Names each unwell host with the evidence. If no host explains a bad path of `self`, names that path. */
@@ -60,12 +76,18 @@ function mainSuspect(paths: readonly ProbedPath[]): Suspect | null {
   const ends = paths.flatMap((path) => hostsOf(path).map((host) => ({ host, path })))
   const [first, second] = Array.from(
     Map.groupBy(ends, ({ host }) => host),
-    ([host, own]): Suspect => ({ host, bad: own.map(({ path }) => path).filter(isBad), paths: own.length })
+    ([host, own]): Suspect => ({ host, bad: badPathsAmong(own.map(({ path }) => path)), paths: own.length })
   )
     .filter((one) => one.bad.length >= 2 && badShare(one) > 0.5)
     .toSorted((a, b) => badShare(b) - badShare(a) || b.paths - a.paths)
   // Without a good path, nothing distinguishes hosts with equal evidence.
   return first === undefined || (first.paths === second?.paths && paths.every(isBad)) ? null : first
+}
+
+/** Returns the bad ones of a host's paths. One transfer can fill its uplink, and its other paths then wait in that queue. */
+function badPathsAmong(own: readonly ProbedPath[]): ProbedPath[] {
+  const isFull = own.some(({ probes }) => overflows(probes))
+  return own.filter((path) => isBad(path) || (isFull && path.probes.queueMs >= minFullQueueMs))
 }
 
 function describeHost({ host, bad, paths }: Suspect, self: string): Finding {
@@ -91,12 +113,35 @@ function evidenceOf(bad: readonly ProbedPath[]): string {
   const queuesMs = summaries.map(({ queueMs }) => queueMs).filter((ms) => ms >= minQueueMs)
   if (2 * queuesMs.length >= bad.length)
     return `slow: queues add up to ${Math.round(Math.max(...queuesMs))} ms`
-  const { lost, sent } = summaries.reduce(combineProbes)
-  return `lossy: ${lost} of ${sent} probes were lost`
+  const { lost, sent, queueMs, drops } = summaries.reduce(combineProbes)
+  const dropped = `up to ${Math.ceil(100 * (drops?.share ?? 0))} % of the traffic`
+  const queued = summaries.filter((one) => one.queueMs >= minFullQueueMs)
+  if (queued.some(overflows) && 2 * queued.length >= bad.length)
+    return `slow: full queues add ${Math.round(queueMs)} ms and drop ${dropped}`
+  return summaries.some((one) => one.lost >= minLost)
+    ? `lossy: ${lost} of ${sent} probes were lost`
+    : `slow or lossy: ${dropped} is lost`
 }
 
 function isBad({ probes }: ProbedPath): boolean {
-  return probes.lost >= minLost || probes.queueMs >= minQueueMs
+  return (
+    probes.lost >= minLost ||
+    probes.queueMs >= minQueueMs ||
+    overflows(probes) ||
+    dropShare(probes) >= minDropShare
+  )
+}
+
+function overflows(probes: ProbeSummary): boolean {
+  return dropShare(probes) > 0 && probes.queueMs >= minFullQueueMs
+}
+
+/** Returns 0 for a fast transfer, because TCP fills the queue of a healthy path, too. */
+function dropShare({ drops }: ProbeSummary): number {
+  if (drops === undefined) return 0
+  return drops.bitsPerSecond >= minBitsPerSecond && drops.bitsPerSecond < workingBitsPerSecond
+    ? drops.share
+    : 0
 }
 
 function badShare({ bad, paths }: Suspect): number {

@@ -106,9 +106,9 @@ export class Sites implements AsyncDisposable {
     ip('-n', router, 'link', 'set', 'wan', 'mtu', String(mtu))
   }
 
-  /** Limits what a host's site sends to the Internet, as a slow uplink with a large buffer. */
-  limitUplink(host: LabHost, megabits: number): void {
-    const filter = ['tbf', 'rate', `${megabits}mbit`, 'burst', '32k', 'latency', '500ms']
+  /** Limits what a host's site sends to the Internet, as a slow uplink whose buffer is large by default. */
+  limitUplink(host: LabHost, megabits: number, buffer: string = 'burst 32k latency 500ms'): void {
+    const filter = ['tbf', 'rate', `${megabits}mbit`, ...buffer.split(' ')]
     inside(this.#borderOf(host), 'tc', 'qdisc', 'add', 'dev', 'wan', 'root', ...filter)
   }
 

@@ -5,11 +5,13 @@ import { LossRate } from '#frame/paths/loss-rate.ts'
 import { LossWatch } from '#frame/paths/loss-watch.ts'
 import { PathMtu } from '#frame/paths/path-mtu.ts'
 import { RateMeasurement, TrainReceiver } from '#frame/paths/path-rate.ts'
+import { RecentTraffic } from '#frame/paths/recent-traffic.ts'
 import { isEnclosed, type PathCandidate } from '#frame/paths/underlay-paths.ts'
 import { randomNonce } from '../crypto/nonce.ts'
 
 export class PathMeasurements {
   readonly mtu: PathMtu = new PathMtu(randomNonce)
+  readonly traffic: RecentTraffic = new RecentTraffic()
   /** Rate of the path in bits per second; null: not measured. */
   rate: number | null = null
   readonly #control: ControlSender
@@ -29,10 +31,11 @@ export class PathMeasurements {
     return this.#lossRate.share
   }
 
-  /** Measures the MTU again if the trunk uses another path. */
+  /** Measures the MTU and the traffic again if the trunk uses another path. */
   setPath(path: PathCandidate | null, unstalledMs: number): void {
     if (path === this.#path) return
     this.#path = path
+    this.traffic.clear()
     const kind = path === null ? 'none' : isEnclosed(path) ? 'relayed' : 'direct'
     this.mtu.reset(unstalledMs, kind, typeof path?.ip === 'string')
   }

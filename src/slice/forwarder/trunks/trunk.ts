@@ -309,13 +309,14 @@ export class Trunk implements FrameSink, TrunkContext {
 
   report(): TrunkReport {
     const path = this.paths.current
+    const drops = this.measurements.traffic.drops(this.env.nowMs)
     return {
       peer: this.peer,
       up: this.up,
       rttMs: path?.rttMs ?? null,
       jitterMs: path?.jitterMs ?? null,
       loss: this.measurements.lossShare,
-      ...(path === null ? {} : { probes: path.history.summary }),
+      ...(path === null ? {} : { probes: { ...path.history.summary, ...(drops !== null && { drops }) } }),
       rate: path === null ? null : this.measurements.rate,
       kind: path?.kind ?? null,
       datagramBytes: path === null ? null : this.measurements.mtu.bytes,
@@ -333,6 +334,7 @@ export class Trunk implements FrameSink, TrunkContext {
     const { current, pending } = this.sessions
     const type = candidate.learned && !candidate.isReachable ? controlType.challenge : controlType.probe
     const { received, missing } = this.#unpacker
+    this.measurements.traffic.add({ atMs: this.env.nowMs, received, lost: missing, bytes: this.#rxBytes })
     const items = [
       { type, lan: 0, body },
       ...this.measurements.lossReport(received, missing, this.repairs.recovered),
