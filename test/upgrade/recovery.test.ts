@@ -76,5 +76,10 @@ test('a successor takes over what release 0.2.0 stored, and starts after a rollb
   await h3.violin('network', 'join', 'home')
   await reaches(h3, '10.84.3.2')
   await restart(h2, previous.program)
-  await h2.violin('ping', 'h3')
+  // The daemon serves commands before it has replaced the slice of the other release.
+  await until(
+    'a ping',
+    () => h2.runViolin(['ping', 'h3']),
+    ({ status }) => status === 0
+  )
 })
