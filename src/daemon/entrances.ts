@@ -26,7 +26,7 @@ export function createEntrances(plane: ControlPlane, doors: Doors, cleanup: Asyn
       changes,
       firewalls: doors.firewalls,
       exits: () => hostNetworks.exits.upkeep,
-      withOwnerNames: (...args) => hostNetworks.joined.withOwnerNames(...args)
+      member: () => hostNetworks.joined
     },
     cleanup
   )

@@ -6,11 +6,14 @@ import { after, before, test } from 'node:test'
 import { carriedMark } from '#core/doors/exit-rules.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
+import { Device } from '../net/nat/device.ts'
 import { end, seenAs, sh } from './exit-world.ts'
 import { arrives, greet, plugInto } from './site.ts'
 import { apply, nearMs, succeeded, until } from './world.ts'
 
-const lab = await Lab.create(['lap', 'r1', 'r2', 'till', 'desk'].map((name) => ({ name, delayMs: nearMs })))
+const lab = await Lab.create(
+  ['lap', 'r1', 'r2', 'till', 'desk', 'phone'].map((name) => ({ name, delayMs: nearMs }))
+)
 after(() => lab[Symbol.asyncDispose]())
 const [lap, r1, r2] = [lab.host('lap'), lab.host('r1'), lab.host('r2')]
 const [till, desk] = [lab.host('till'), lab.host('desk')]
@@ -56,9 +59,22 @@ before(async () => {
   const token = /violin1-\S+/.exec(created)?.[0] ?? ''
   for (const host of [r1, r2])
     await host.violin('network', 'join', token, '--name', host.name, '--route', lan, '--site-to-site')
-  const all = '[members, 192.168.0.0/16]'
-  const access = `{ sites: { r1: ${lan}, r2: ${lan}, lap: 192.168.6.0/24 }, rules: [{ from: ${all}, to: ${all} }] }`
+  const sources = '[members, 192.168.0.0/16]'
+  const access = `{ sites: { r1: ${lan}, r2: ${lan}, lap: 192.168.6.0/24 }, rules: [{ from: ${sources}, to: [members, 192.168.0.0/16, 10.16.0.0/12] }] }`
   await apply(lap, `${await lap.violin('network', 'export', 'net')}access: ${access}`)
+})
+
+test('a device leaves a router that does not forward, although its portal accepts no routes', async () => {
+  const phone = new Device(lab.host('phone'))
+  await using cleanup = new AsyncDisposableStack()
+  await phone.up(await lap.violin('network', 'device', 'add', 'net', 'phone'))
+  cleanup.defer(() => phone.down())
+  await appears(phone.host, atTill, '192.168.5.1')
+  await sh(r1, 'sysctl -qw net.ipv4.ip_forward=0')
+  await appears(phone.host, atTill, '192.168.5.2').finally(() => sh(r1, 'sysctl -qw net.ipv4.ip_forward=1'))
+  await lap.violin('network', 'device', 'remove', 'net', 'phone')
+  await lap.violin('network', 'portal', 'close', 'net')
+  await matches(() => sh(lap, 'ip route show table 4800'), /^$/)
 })
 
 test('a read-only hosts file stops no route, and is reported', async () => {

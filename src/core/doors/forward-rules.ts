@@ -33,6 +33,7 @@ export interface ForwardSide {
 
 /** Count the packets to and from the subnets of {@link ForwardSide.probed}. */
 export const usageChains = { sent: 'usage', received: 'received' } as const
+export type UsageDirection = keyof typeof usageChains
 
 const routerProbe = `ip daddr ${routerProbeNetwork} tcp dport ${exitProbe.port}`
 const pass = `meta mark set ${carriedMark} accept`

@@ -11,6 +11,8 @@ import { parseNetwork } from '../ip/networks.ts'
 import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
 import type { Exit } from '../networks/exits.ts'
 import type { SpecEntity, SpecLan, SpecRoute } from '../spec/spec.ts'
+import { chain, matching } from './exit-rules.ts'
+import { usageChains } from './forward-rules.ts'
 
 /** Address of every portal inside its tunnel (RFC 2544). It answers DNS queries, and no vLAN sees it. */
 export const portalAddress = '198.19.254.53'
@@ -70,6 +72,25 @@ export function portalRules(tunnel: string): string[] {
     'add chain inet portal input { type filter hook input priority 0; policy drop; }',
     `add rule inet portal input iifname "${tunnel}" ip daddr ${portalAddress} accept`,
     'add rule inet portal input icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept'
+  ]
+}
+
+export const portalUsageTable = 'usage'
+
+/** Returns a table that counts the packets of devices to and from these subnets. */
+export function portalUsageRules(subnets: readonly string[]): string[] {
+  const table = `inet ${portalUsageTable}`
+  const counter = (name: string, field: 'saddr' | 'daddr'): string[] =>
+    chain(
+      table,
+      name,
+      'filter hook forward priority 10',
+      matching(field, subnets).map((match) => `${match} counter`)
+    )
+  return [
+    `add table ${table}`,
+    ...counter(usageChains.sent, 'daddr'),
+    ...counter(usageChains.received, 'saddr')
   ]
 }
 

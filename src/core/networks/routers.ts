@@ -65,19 +65,23 @@ export function contestsOf(chosen: readonly SpecRoute[], candidates: readonly Sp
   }))
 }
 
-/** Returns the subnets that have several routers, and a route for the probes of each such router. */
-export function planProbes(candidates: readonly RouteCandidate[]): {
-  subnets: string[]
-  routes: SpecRoute[]
-} {
-  const probed = [...Map.groupBy(candidates, ({ to }) => to).values()]
+/** Returns the subnets that have several routers, of which one at least answers probes. */
+export function contestedSubnets(candidates: readonly RouteCandidate[]): string[] {
+  return [...new Set(probedAmong(candidates).map(({ to }) => to))]
+}
+
+/** Returns a route for the probes of each router that has a rival in one of the lists. */
+export function probeRoutes(...lists: readonly (readonly RouteCandidate[])[]): SpecRoute[] {
+  const routers = [...new Set(lists.flatMap(probedAmong).map(({ via }) => via))]
+  return routers
+    .slice(0, probeAddresses.length)
+    .map((via, index) => ({ to: `${probeAddresses[index]}/32`, via }))
+}
+
+function probedAmong(candidates: readonly RouteCandidate[]): RouteCandidate[] {
+  return [...Map.groupBy(candidates, ({ to }) => to).values()]
     .flatMap((routers) => (routers.length > 1 ? routers : []))
     .filter(({ answersProbes }) => answersProbes === true)
-  const routers = [...new Set(probed.map(({ via }) => via))].slice(0, probeAddresses.length)
-  return {
-    subnets: [...new Set(probed.map(({ to }) => to))],
-    routes: routers.map((via, index) => ({ to: `${probeAddresses[index]}/32`, via }))
-  }
 }
 
 /**

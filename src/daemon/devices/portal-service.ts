@@ -62,7 +62,7 @@ const answer = z.object({
 })
 const protocol = jsonProtocol('portal', z.strictObject({ violin: z.string().regex(hex256) }), answer)
 
-export interface PortalServiceParts extends Omit<PortalsParts, 'exits' | 'withOwnerNames'> {
+export interface PortalServiceParts extends Omit<PortalsParts, 'exits' | 'member'> {
   readonly mesh: Mesh
   readonly violins: Violins
   readonly portals: Portals

@@ -12,11 +12,14 @@ import {
   type PortalPort,
   portalRules,
   portalSysctls,
+  portalUsageRules,
+  portalUsageTable,
   portMarkRule,
   portName,
   siteRouteCommands,
   tunnelCommands
 } from '#core/doors/portal-rules.ts'
+import { usageChains, type UsageDirection } from '#core/doors/forward-rules.ts'
 import { overlapsText } from '#core/ip/networks.ts'
 import type { Exit } from '#core/networks/exits.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
@@ -28,7 +31,7 @@ import { configureInterface, openTap } from '#syscalls/tap.ts'
 import { type DnsServerOptions, startDnsServer } from '../dns/server.ts'
 import { deleteInterface } from '../doors/attached.ts'
 import { type DoorPlan, txQueueLength } from '../doors/door.ts'
-import { nft, runIn, setSysctl } from '../doors/tools.ts'
+import { countedBytes, deleteTableCommands, nft, runIn, setSysctl } from '../doors/tools.ts'
 import { WireGuard, type WireGuardPlan } from './wireguard.ts'
 
 export type PortalPlan = Omit<WireGuardPlan, 'namespace'> & Pick<DnsServerOptions, 'sourcesFor'>
@@ -49,6 +52,7 @@ export class Portal {
   readonly #peers = new Map<string, readonly string[]>()
   /** The last name of each address. */
   readonly #names = new Map<string, string>()
+  #countedSubnets: readonly string[] = []
 
   private constructor(
     tunnel: string,
@@ -136,6 +140,18 @@ export class Portal {
       await configure(siteRouteCommands(port, port.siteRoutes, routes), this.#namespace)
       port.siteRoutes = routes
     }
+  }
+
+  /** Sets the subnets whose traffic {@link bytes} counts. Throws ViolinError. */
+  async countTraffic(subnets: readonly string[]): Promise<void> {
+    if (isDeepEqual(this.#countedSubnets, subnets)) return
+    await nft([...deleteTableCommands(portalUsageTable), ...portalUsageRules(subnets)], this.#namespace)
+    this.#countedSubnets = subnets
+  }
+
+  /** Never rejects. */
+  bytes(direction: UsageDirection): Promise<number> {
+    return countedBytes(portalUsageTable, usageChains[direction], this.#namespace)
   }
 
   /** Clears the neighbour caches if an address has passed to another name, from which its MAC is derived. Throws ViolinError. */

@@ -15,7 +15,7 @@ import { acceptableRoutes } from '#core/networks/routers.ts'
 import { entryOf } from '#core/layout/networks.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import type { Spec } from '#core/spec/spec.ts'
+import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import { portalPassage } from '#core/doors/firewalls/network-passages.ts'
 import type { FirewallCheck } from '../doors/firewalls/firewall-check.ts'
 import type { Forward, Sources } from '../dns/answers.ts'
@@ -40,7 +40,12 @@ export interface PortalsParts extends HostParts<
   'host' | 'records' | 'store' | 'settings' | 'peers' | 'eventLog'
 > {
   readonly reconciler: Reconciler
-  readonly withOwnerNames: (violin: ViolinId, client: string, sources: Sources) => Sources
+  /** This host as a member of private networks. */
+  readonly member: () => {
+    withOwnerNames(violin: ViolinId, client: string, sources: Sources): Sources
+    setPortal(violin: ViolinId, bytes: Portal['bytes'] | null): void
+    portalRoutes(violin: ViolinId): { routes: readonly SpecRoute[]; probed: readonly string[] } | undefined
+  }
   readonly firewalls: FirewallCheck
   readonly exits: () => {
     hasFailed(violin: ViolinId, exit: HostId): boolean
@@ -229,10 +234,7 @@ export class Portals implements DevicePorts {
     const peers = new Map(devices.map((entity) => [base64Key(entity.device.key), addressesOf(entity)]))
     try {
       await running.portal.setPeers(peers, permission.endpoints)
-      const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
-      await running.portal.setSiteRoutes(
-        spec === null ? [] : acceptableRoutes(withPermittedRoutes(spec), '', isDead)
-      )
+      if (spec !== null) await this.#setSiteRoutes(violin, spec, running.portal)
       for (const entity of devices)
         await running.portal.setExit(entity.name, this.#exitOf(violin, spec as Spec, entity))
     } catch (error: unknown) {
@@ -241,6 +243,14 @@ export class Portals implements DevicePorts {
       throw error
     }
     return running
+  }
+
+  async #setSiteRoutes(violin: ViolinId, spec: Spec, portal: Portal): Promise<void> {
+    const { member, peers } = this.#parts
+    const chosen = member().portalRoutes(violin)
+    const isDead = (host: HostId): boolean => peers.stateOf(host) === 'dead'
+    await portal.setSiteRoutes(chosen?.routes ?? acceptableRoutes(withPermittedRoutes(spec), '', isDead))
+    await portal.countTraffic(chosen?.probed ?? [])
   }
 
   async #start(violin: ViolinId, port: number): Promise<Running> {
@@ -254,6 +264,7 @@ export class Portals implements DevicePorts {
     })
     const running = { portal, port, receivedBytes: new Map<string, number>(), arrived: new Set<string>() }
     this.#running.set(violin, running)
+    this.#parts.member().setPortal(violin, (direction) => portal.bytes(direction))
     void portal.wireguard.broken.then((why) =>
       this.#loop.queue.run(async () => {
         if (this.#running.get(violin) !== running) return
@@ -269,6 +280,7 @@ export class Portals implements DevicePorts {
     const running = this.#running.get(violin)
     if (running === undefined) return
     this.#running.delete(violin)
+    if (!this.#loop.isClosed) this.#parts.member().setPortal(violin, null)
     await running.portal.close()
     this.#log(violin, 'door-shut', 'the portal is closed')
   }
@@ -315,7 +327,7 @@ export class Portals implements DevicePorts {
     const hasIpv6Off = (host: HostId): boolean => this.#parts.records.hasCapability(host, 'ipv6Off')
     const zone = this.#zones.get(violin) ?? zoneOf(spec, reachableNames(spec, hasIpv6Off))
     this.#zones.set(violin, zone)
-    return this.#parts.withOwnerNames(violin, client, {
+    return this.#parts.member().withOwnerNames(violin, client, {
       zone,
       forward: this.#forwarder.forClient(client, via)
     })

@@ -73,12 +73,16 @@ export async function hasRules(table: string, chain: string): Promise<boolean> {
 }
 
 /** Returns the bytes of the first counter in such a chain; 0: it has none. */
-export async function countedBytes(table: string, chain: string): Promise<number> {
-  return Number(/"bytes": *(\d+)/.exec(await listChain(table, chain))?.[1] ?? 0)
+export async function countedBytes(
+  table: string,
+  chain: string,
+  namespace: number | null = null
+): Promise<number> {
+  return Number(/"bytes": *(\d+)/.exec(await listChain(table, chain, namespace))?.[1] ?? 0)
 }
 
-function listChain(table: string, chain: string): Promise<string> {
-  return run([programPath('nft'), '-j', 'list', 'chain', 'inet', table, chain]).catch(() => '')
+function listChain(table: string, chain: string, namespace: number | null = null): Promise<string> {
+  return runIn(namespace, [programPath('nft'), '-j', 'list', 'chain', 'inet', table, chain]).catch(() => '')
 }
 
 /** Removes a table of the family `inet` if it exists. Throws ViolinError. */

@@ -40,11 +40,17 @@ import { readChoice } from '../exits/guard.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { portRanges } from '../local/ports.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
-import { type ForwardStep, MemberForwarding } from './member-forwarding.ts'
+import {
+  type ForwardStep,
+  type ForwardPlan,
+  MemberForwarding,
+  type PortalRoutes
+} from './member-forwarding.ts'
 import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
 import type { OwnEntries } from './own-entries.ts'
 import { type Joined, NetworkRepair } from './network-repair.ts'
+import type { CountBytes } from './router-probes.ts'
 
 /** Interval at which a failed update of the names and routes is repeated, and routes leave a dead member. */
 export const updateAgainMs = 5_000
@@ -83,8 +89,10 @@ export class JoinedNetworks {
   readonly #namesByAddress = new Map<ViolinId, Map<string, string>>()
   /** The owner's names for the clients of this host's portal and exit, since the last update. */
   readonly #sharedNames = new Map<ViolinId, OwnerNames>()
-  /** The acceptable routes of the last update, by network. */
-  #routes: readonly (readonly RouteCandidate[])[] = []
+  /** The open portals of this host. */
+  readonly #portals = new Map<ViolinId, CountBytes>()
+  /** The candidates for routes at the last update. */
+  #candidates: readonly (readonly RouteCandidate[])[] = []
   readonly #forwarding = new MemberForwarding(this.#loop, () => this.update())
 
   constructor(parts: Parts) {
@@ -98,8 +106,8 @@ export class JoinedNetworks {
       this.#repair.check()
       void this.#forwarding.check()
       void parts.nameService.update()
-      const routes = this.#joined().map((one) => this.#routesOf(one))
-      if (this.failure !== null || !isDeepEqual(routes, this.#routes)) void this.updateNow()
+      if (this.failure !== null || !isDeepEqual(this.#allCandidates(), this.#candidates))
+        void this.updateNow()
     }, updateAgainMs)
     // The last daemon of this host may have ended before it could remove the names of a network.
     void this.updateNow()
@@ -194,6 +202,19 @@ export class JoinedNetworks {
     this.#sharedNames.set(id, owner)
     const forwardTo = nameService.forwardForOthers(doors.deviceOf(id, member.entity), client)
     return { ...sources, zone: { ...sources.zone, owner }, forwardTo }
+  }
+
+  /** Starts choosing routers for the devices of a portal, which counts their traffic; null: it has closed. */
+  setPortal(id: ViolinId, bytes: CountBytes | null): void {
+    if (bytes === null) this.#portals.delete(id)
+    else this.#portals.set(id, bytes)
+    this.update()
+  }
+
+  /** Returns the routes for the devices of a portal; undefined: this host has no interface from which to probe. */
+  portalRoutes(id: ViolinId): PortalRoutes | undefined {
+    const entity = this.#parts.memberships.get(id)?.entity ?? ''
+    return this.#forwarding.portals.get(this.#parts.doors.deviceOf(id, entity) ?? '')
   }
 
   /** Returns the routes that lead into a network, as the kernel has them. Throws ViolinError. */
@@ -386,9 +407,8 @@ export class JoinedNetworks {
 
   async #updateRoutes(): Promise<void> {
     const { doors, host } = this.#parts
-    const all = this.#joined()
-    this.#routes = all.map((one) => this.#routesOf(one))
-    const plans = all.flatMap((member, index) => {
+    this.#candidates = this.#allCandidates()
+    const plans = this.#joined().flatMap((member) => {
       const { violin, entity, row, subnets } = member
       const device = doors.deviceOf(violin.id, entity)
       const entry = entryOf(violin.spec, host.identity.id)
@@ -411,7 +431,8 @@ export class JoinedNetworks {
         routes,
         addresses: addressesOf(withJoinedAddresses(entry, subnets)),
         site: routes.flatMap(({ local, offered }) => (isOpen(offered) ? local : [])),
-        acceptable: this.#routes[index] ?? [],
+        acceptable: this.#routesOf(member),
+        portal: this.#portalOf(member),
         ownPorts: portRanges(host.identity)
       }
     })
@@ -422,19 +443,43 @@ export class JoinedNetworks {
     if (!row.acceptsRoutes) return []
     const entry = entryOf(violin.spec, this.#parts.host.identity.id)
     const isJoined = isWithin(subnets)
-    const { peers, records } = this.#parts
-    const offers = routeOffers(withPermittedRoutes(this.#withoutFormerMembers(violin)), entity).filter(
+    const offers = this.#offersIn(violin, entity).filter(
       ({ to }) => entry !== undefined && canUseRoute(violin.spec?.access, entry, to)
     )
-    return [
-      ...(entry === undefined ? [] : routesToOtherLans(entry)),
-      ...offers.map(({ to, via, host }) => ({
+    return [...(entry === undefined ? [] : routesToOtherLans(entry)), ...offers].filter(({ via }) =>
+      isJoined(via)
+    )
+  }
+
+  /** Devices also use this host as a router. It cannot probe itself, but it knows whether it forwards. */
+  #portalOf(member: Member): ForwardPlan['portal'] {
+    const { violin, entity, subnets } = member
+    const bytes = this.#portals.get(violin.id)
+    if (bytes === undefined) return null
+    const side = this.forwardSideOf(this.#parts.doors.deviceOf(violin.id, entity) ?? '')
+    const offers = this.#offersIn(violin, '').map((offer) => {
+      if (offer.via === this.#ownAddress(member))
+        return { ...offer, answersProbes: false, isDead: !isForwarding('ipv4') || side?.hasLostLan === true }
+      return isWithin(subnets)(offer.via) ? offer : { ...offer, answersProbes: false }
+    })
+    return { offers, bytes }
+  }
+
+  #allCandidates(): (readonly RouteCandidate[])[] {
+    return this.#joined().flatMap((member) => [this.#routesOf(member), this.#portalOf(member)?.offers ?? []])
+  }
+
+  /** Returns the permitted routes of all members but one. */
+  #offersIn(violin: ViolinView, except: string): RouteCandidate[] {
+    const { peers, records } = this.#parts
+    return routeOffers(withPermittedRoutes(this.#withoutFormerMembers(violin)), except).map(
+      ({ to, via, host }) => ({
         to,
         via,
         isDead: peers.stateOf(host) === 'dead',
         answersProbes: records.hasCapability(host, 'routerProbes')
-      }))
-    ].filter(({ via }) => isJoined(via))
+      })
+    )
   }
 
   /** The record lists a former member until its owner has signed the next version. */

@@ -1,5 +1,11 @@
 /** Installs the accepted routes of this host's private networks, and the packet filters for its containers and its site. */
-import { forwardRules, type ForwardSide, forwardTableOf } from '#core/doors/forward-rules.ts'
+import {
+  forwardRules,
+  type ForwardSide,
+  forwardTableOf,
+  usageChains,
+  type UsageDirection
+} from '#core/doors/forward-rules.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
@@ -7,7 +13,8 @@ import {
   besideOwnRoutes,
   chooseRoutes,
   contestsOf,
-  planProbes,
+  contestedSubnets,
+  probeRoutes,
   type RouteCandidate
 } from '#core/networks/routers.ts'
 import { readRoutes, setAcceptedRoutes } from '../doors/accepted-routes.ts'
@@ -15,8 +22,9 @@ import { defaultGateway, ownRoutes } from '../doors/attached.ts'
 import { containerBridges } from '../doors/container-bridges.ts'
 import { MarkingTable } from '../doors/marking-table.ts'
 import { monitorNetwork } from '../doors/monitor.ts'
+import { countedBytes } from '../doors/tools.ts'
 import type { ReconcileLoop } from '../local/reconcile-loop.ts'
-import { RouterProbes } from './router-probes.ts'
+import { type CountBytes, RouterProbes } from './router-probes.ts'
 import { hasLostLan } from './lan-carrier.ts'
 
 /** The steps for an interface, which fail separately. */
@@ -29,6 +37,14 @@ export interface ForwardPlan extends Omit<ForwardSide, keyof Routed | 'bridges'>
   readonly address: string
   readonly acceptable: readonly RouteCandidate[]
   readonly ownPorts: readonly string[]
+  /** The portal of this host in the network. Its packets take the trunks of this member, and so share its probes. */
+  readonly portal: { readonly offers: readonly RouteCandidate[]; readonly bytes: CountBytes } | null
+}
+
+/** The routes for the devices of a portal, and the subnets whose traffic the portal must count. */
+export interface PortalRoutes {
+  readonly routes: readonly SpecRoute[]
+  readonly probed: readonly string[]
 }
 
 export class MemberForwarding {
@@ -37,6 +53,8 @@ export class MemberForwarding {
   /** The accepted routes of each interface, if their packets would otherwise take a default route. */
   readonly diverted: Map<string, { readonly routes: readonly SpecRoute[]; readonly gateway: string }> =
     new Map()
+  /** By interface. */
+  readonly portals: Map<string, PortalRoutes & { readonly bytes: CountBytes }> = new Map()
   readonly #steps: Steps
   readonly #onChange: () => void
   /** Has an entry for each interface until its table is removed. */
@@ -78,11 +96,17 @@ export class MemberForwarding {
   /** Makes the host forward for exactly these interfaces. Reports each failure as that of a {@link ForwardStep}. */
   async apply(plans: readonly ForwardPlan[]): Promise<void> {
     const bridges = (this.#bridges = containerBridges())
-    this.#watch(!this.#isClosed && plans.some(({ acceptable }) => acceptable.length + bridges.length > 0))
+    this.#watch(
+      !this.#isClosed &&
+        plans.some(
+          ({ acceptable, portal }) => acceptable.length + bridges.length + (portal?.offers.length ?? 0) > 0
+        )
+    )
     for (const [device, probes] of this.#probes) {
       if (this.#isClosed || plans.some((plan) => plan.device === device)) continue
       probes.stop()
       this.sides.delete(device)
+      this.portals.delete(device)
       this.diverted.delete(device)
       this.#steps.setFailure(`routes ${device}`, null)
       await this.#steps.attempt(`filter ${device}`, async () => {
@@ -104,21 +128,39 @@ export class MemberForwarding {
   }
 
   async #setRoutes(plan: ForwardPlan): Promise<Routed> {
-    const { device, address, addresses, site, acceptable } = plan
-    const probes = this.#probes.get(device) ?? new RouterProbes(device, this.#onChange)
+    const { device, address, addresses, site, acceptable, portal } = plan
+    const probes =
+      this.#probes.get(device) ??
+      new RouterProbes((direction) => this.#bytes(device, direction), this.#onChange)
     this.#probes.set(device, probes)
     const containers = acceptable.length === 0 ? [] : await subnetsOn(this.#bridges)
     const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
     const { present, local, elsewhere } = await readRoutes(device)
     const { usable, excepted } = besideOwnRoutes(acceptable, local, elsewhere)
-    const chosen = chooseRoutes(usable, probes.takeMoves(present), (router) => probes.forwards(router))
-    const probed = planProbes(usable)
-    await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...probed.routes])
-    if (!this.#isClosed) probes.setRoutes(address, probed.routes, contestsOf(chosen, usable))
+    const moves = probes.takeMoves()
+    const choose = (candidates: readonly RouteCandidate[], current: readonly SpecRoute[]): SpecRoute[] => {
+      const moved = current.map(({ to, via }) => ({ to, via: moves.get(to) ?? via }))
+      return chooseRoutes(candidates, moved, (router) => probes.forwards(router))
+    }
+    const offers = portal?.offers ?? []
+    const chosen = choose(usable, present)
+    const ofDevices = choose(offers, this.portals.get(device)?.routes ?? [])
+    if (portal === null) this.portals.delete(device)
+    else
+      this.portals.set(device, { routes: ofDevices, probed: contestedSubnets(offers), bytes: portal.bytes })
+    const forProbes = probeRoutes(usable, offers)
+    await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...forProbes])
+    const contests = [...contestsOf(chosen, usable), ...contestsOf(ofDevices, offers)]
+    if (!this.#isClosed) probes.setRoutes(address, forProbes, contests)
     const gateway = chosen.length === 0 ? null : await defaultGateway()
     if (gateway === null) this.diverted.delete(device)
     else this.diverted.set(device, { routes: chosen, gateway })
-    return { accepted: chosen.map(({ to }) => to), excepted, probed: probed.subnets }
+    return { accepted: chosen.map(({ to }) => to), excepted, probed: contestedSubnets(usable) }
+  }
+
+  async #bytes(device: string, direction: UsageDirection): Promise<number> {
+    const ofDevices = (await this.portals.get(device)?.bytes(direction)) ?? 0
+    return ofDevices + (await countedBytes(forwardTableOf(device), usageChains[direction]))
   }
 
   #load(device: string, rules: readonly string[]): Promise<void> {

@@ -1,12 +1,14 @@
-/** Probes the routers of subnets that have several, but only while this host sends packets there. So an idle network stays quiet. */
+/** Probes the routers of subnets that have several, but only while this host or its portal sends packets there. So an idle network stays quiet. */
 import { setTimeout as wait } from 'node:timers/promises'
-import { forwardTableOf, usageChains } from '#core/doors/forward-rules.ts'
+import type { UsageDirection } from '#core/doors/forward-rules.ts'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
 import type { Contest } from '#core/networks/routers.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
-import { countedBytes } from '../doors/tools.ts'
 import { ProbeMonitor, sendProbe } from '../exits/probes.ts'
 import { RouterTrials } from './router-trials.ts'
+
+/** Returns the bytes to or from the probed subnets so far. Never rejects. */
+export type CountBytes = (direction: UsageDirection) => Promise<number>
 
 type Target = [source: string, route: SpecRoute]
 
@@ -18,7 +20,7 @@ const timedProbeMs = 900
 const icmpPauseMs = 1_500
 
 export class RouterProbes {
-  readonly #device: string
+  readonly #bytes: CountBytes
   readonly #monitor: ProbeMonitor<Target>
   readonly #trials: RouterTrials
   /** The last answer of each router. */
@@ -31,8 +33,8 @@ export class RouterProbes {
   #isInUse = false
 
   /** Calls `onChange` when a result of {@link forwards} or {@link takeMoves} has changed. */
-  constructor(device: string, onChange: () => void) {
-    this.#device = device
+  constructor(bytes: CountBytes, onChange: () => void) {
+    this.#bytes = bytes
     this.#monitor = new ProbeMonitor<Target>(
       (...target) => this.#probe(...target),
       (source, { to, via }) => `${source} ${to} ${via}`,
@@ -77,11 +79,11 @@ export class RouterProbes {
     return target === undefined ? null : this.#monitor.works(...target)
   }
 
-  /** Returns the routes with the routers that have won a trial since the last call. */
-  takeMoves(routes: readonly SpecRoute[]): SpecRoute[] {
-    const moved = routes.map(({ to, via }) => ({ to, via: this.#moves.get(to) ?? via }))
+  /** Returns the router of each subnet that has won a trial since the last call. */
+  takeMoves(): ReadonlyMap<string, string> {
+    const moves = new Map(this.#moves)
     this.#moves.clear()
-    return moved
+    return moves
   }
 
   async #probe(source: string, { to, via }: SpecRoute): Promise<boolean> {
@@ -111,10 +113,6 @@ export class RouterProbes {
 
   #targetOf(router: string): Target | undefined {
     return this.#targets.find(([, { via }]) => via === router)
-  }
-
-  #bytes(direction: keyof typeof usageChains): Promise<number> {
-    return countedBytes(forwardTableOf(this.#device), usageChains[direction])
   }
 
   #watch(): void {
