@@ -34,6 +34,17 @@ job opens ports of this host:
   assert.doesNotMatch(stdout, /profile/)
 })
 
+test('the files that a lab binds through `--lab-root` are listed', async () => {
+  const root = join(realpathSync(bench.dir), 'repository')
+  for (const folder of ['lab', 'keys']) mkdirSync(join(root, folder), { recursive: true })
+  for (const file of ['token', 'unused', 'keys/id', 'lab/own']) writeFileSync(join(root, file), file)
+  const node = '{ kind: linux, image: alpine, binds: ["../token:/t", "../keys:/k", "own:/o"] }'
+  writeFileSync(join(root, 'lab/x.clab.yml'), `name: x\ntopology:\n  nodes: { a: ${node} }\n`)
+  const { stdout, stderr } = await bench.violin(['plan', join(root, 'lab'), '--lab-root', root])
+  const listed = /outside the topology's folder:\n((?: {2}\/.*\n)+)/.exec(stdout)?.[1] ?? stderr
+  assert.deepEqual(listed.trim().split(/\s+/).toSorted(), [join(root, 'keys/id'), join(root, 'token')])
+})
+
 test('a person is asked once, and again for another port', async () => {
   const answer = async (key: string, ...args: string[]): Promise<unknown> => {
     const { status, stdout } = await onTerminal(bench, ['apply', ...args], `${key}\n`)

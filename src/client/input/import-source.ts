@@ -28,8 +28,11 @@ const maxDepth = 24
 const outsideLink = 'a link to a target outside the lab'
 const remedy = 'choose a Kathará folder, a *.clab.yml, a GNS3 project, a CORE scenario or a .graphml file'
 
+/** Gets the real path of each file from outside the folder of a topology or lab. */
+export type OnOutside = (path: string) => void
+
 /** Reads a lab of any supported format. A containerlab file can bind the files below `root`. Throws ViolinError. */
-export function readSource(source: string, notes: Notes, root?: string): ForeignLab {
+export function readSource(source: string, notes: Notes, root?: string, onOutside?: OnOutside): ForeignLab {
   const path = isFolder(source) ? mainFileOf(source) : source
   const folder = dirname(path)
   if (isKathara(path))
@@ -53,7 +56,7 @@ export function readSource(source: string, notes: Notes, root?: string): Foreign
     return readContainerlab(
       text,
       path,
-      root === undefined ? readFolder(folder) : readAround(folder, root),
+      root === undefined ? readFolder(folder) : readAround(folder, root, onOutside),
       notes,
       process.env
     )
@@ -240,7 +243,7 @@ function readFolder(root: string): Required<Folder> {
 }
 
 /** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
-function readAround(folder: string, root: string): Folder {
+function readAround(folder: string, root: string, onOutside?: OnOutside): Folder {
   if (!isFolder(root) || !isBelow(realpathSync(folder), realpathSync(root)))
     throw new ViolinError(
       'usage',
@@ -255,7 +258,12 @@ function readAround(folder: string, root: string): Folder {
     folders: folders.map((path) => relative(from, join(top, path))),
     skipped: skipped.map(({ path, why }) => ({ path: relative(from, join(top, path)), why })),
     checkSizes: (paths) => checkSizes(paths.map(fromTop)),
-    read: (path) => read(fromTop(path))
+    read: (path) => {
+      const file = read(fromTop(path))
+      const real = realpathSync(join(from, path))
+      if (!isBelow(real, from)) onOutside?.(real)
+      return file
+    }
   }
 }
 

@@ -32,7 +32,14 @@ import { reportFileNote } from './file-notes.ts'
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { digestsOf, labInputsOf } from './input-digests.ts'
 import { findImages, type GetImages, type ImageSuppliers, supplyImages } from './lab-images.ts'
-import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
+import {
+  isContainerlab,
+  isNamedAsLab,
+  labFolderOf,
+  type OnOutside,
+  readLabInput,
+  readSource
+} from './import-source.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
 import {
   isBelow,
@@ -80,8 +87,6 @@ export interface FilesBeside extends Required<Omit<FileAccess, 'onFiles'>> {
   readonly writeFile: (local: string, data: Uint8Array) => Promise<void>
 }
 
-type OnOutside = (path: string) => void
-
 /** Settings that replace those of the file. */
 export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'>, ImageSuppliers {
   /** Gets the images of a lab; absent: only those that this host has. */
@@ -98,7 +103,6 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly chooseTools?: (withTools: Topology, withTiny: Topology) => Promise<Topology>
   /** Writes the certificates of a lab to its folder; absent: nothing is written. */
   readonly issuesCertificates?: true
-  /** Gets the real path of each file from outside the folder of the topology file. */
   readonly onOutside?: OnOutside
   /** Adds the field `inputs`, for a topology that is applied as it was read. */
   readonly hasInputs?: true
@@ -260,12 +264,12 @@ function openTopology(
   onOutside?: OnOutside
 ): TopologyText | OpenedLab {
   const isFolder = existsSync(source) && statSync(source).isDirectory()
-  if (isFolder && topologyFilesIn(source).length === 0) return importLab(source, labRoot)
+  if (isFolder && topologyFilesIn(source).length === 0) return importLab(source, labRoot, onOutside)
   const file = isFolder ? findTopologyFile(source) : source
-  if (isNamedAsLab(file)) return importLab(file, labRoot)
+  if (isNamedAsLab(file)) return importLab(file, labRoot, onOutside)
   const text = readText(file)
   return isContainerlab(file, text)
-    ? importLab(file, labRoot)
+    ? importLab(file, labRoot, onOutside)
     : { text, file, ...readBeside(dirname(file), onOutside) }
 }
 
@@ -277,9 +281,9 @@ function openInput(data: Uint8Array, onOutside?: OnOutside): TopologyText | Open
   return { text: decodeText(data, inputName), file: inputName, ...readBeside('.', onOutside) }
 }
 
-function importLab(source: string, labRoot: string | undefined): OpenedLab {
+function importLab(source: string, labRoot: string | undefined, onOutside?: OnOutside): OpenedLab {
   const notes = new Notes()
-  return { lab: readSource(source, notes, labRoot), source, notes, folder: labFolderOf(source) }
+  return { lab: readSource(source, notes, labRoot, onOutside), source, notes, folder: labFolderOf(source) }
 }
 
 /**
