@@ -3768,7 +3768,8 @@ paths:
     post:
       operationId: ownership
       summary: Returns whose VIOLIN a name means, without asking another host
-      description: Returns whose VIOLIN a name means, without asking another host.
+      description: Returns whose VIOLIN a name means, without asking another host. With `isNetwork`, a joined
+        network comes first.
       requestBody:
         required: true
         content:
@@ -3780,6 +3781,8 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                isNetwork:
+                  type: boolean
               required:
                 - name
               additionalProperties: false

@@ -355,8 +355,11 @@ export interface Service extends ClassService, DeviceService, TrashService {
   }): AsyncIterable<Progress>
   /** Accepts the role of this host in a VIOLIN, or gives it up. */
   answerRole(request: { readonly name: string; readonly accepts: boolean }): AsyncIterable<Progress>
-  /** Returns whose VIOLIN a name means, without asking another host. */
-  ownership(request: { readonly name: string }, signal?: AbortSignal): Promise<Ownership>
+  /** Returns whose VIOLIN a name means, without asking another host. With `isNetwork`, a joined network comes first. */
+  ownership(
+    request: { readonly name: string; readonly isNetwork?: boolean },
+    signal?: AbortSignal
+  ): Promise<Ownership>
   /** Returns the hosts with a role in a VIOLIN. */
   roles(request: { readonly name: string }): Promise<readonly RoleRow[]>
   /** Detaches this host from one vLAN, or from all. */

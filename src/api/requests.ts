@@ -393,7 +393,9 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     purge: z.boolean().exactOptional()
   } satisfies Shape<Request<'share'>>),
   answerRole: z.strictObject({ name, accepts: z.boolean() } satisfies Shape<Request<'answerRole'>>),
-  ownership: z.strictObject({ name } satisfies Shape<Request<'ownership'>>),
+  ownership: z.strictObject({ name, isNetwork: z.boolean().exactOptional() } satisfies Shape<
+    Request<'ownership'>
+  >),
   roles: z.strictObject({ name } satisfies Shape<Request<'roles'>>),
   detach: z.strictObject({ violin: name.exactOptional(), lan: name.exactOptional() } satisfies Shape<
     Request<'detach'>

@@ -87,6 +87,14 @@ test("a host that came by a network's invite gets machines only when `allow` nam
   assert.ok((await hostsOf(office, 'far')).includes('laptop'))
 })
 
+test('the commands of a network name its owner', async () => {
+  for (const command of ['show', 'rules', 'export', 'device list', 'portal close']) {
+    const { stderr } = await laptop.runViolin(['network', ...command.split(' '), 'home'])
+    assert.match(stderr, /^home belongs to office\n/, command)
+  }
+  assert.equal(succeeded(await office.runViolin(['network', 'show', 'home'])).stderr, '')
+})
+
 test('`--no-lend` ends the machines of others, and the host stays in its network', async () => {
   refused(await laptop.runViolin(['network', 'join', 'hmoe', '--no-lend']), /no connected member has/)
   const { stderr } = succeeded(await laptop.runViolin(['network', 'join', 'home', '--no-lend']))

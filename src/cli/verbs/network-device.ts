@@ -9,6 +9,7 @@ import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { type JsonFlag, jsonFlag, proposeHosts } from '../base/flags.ts'
+import { reportOwnerOf } from '#client/input/names.ts'
 
 /** Keeps the mapping of a NAT open, so that members can reach an idle device. */
 const keepaliveSeconds = 25
@@ -78,6 +79,7 @@ const add = buildCommand<
   async func({ publicKey, ip, ...flags }, place, name) {
     const [, violin = place, lan] = /^([^/]*)\/(.*)$/.exec(place) ?? []
     const keys = publicKey === undefined ? newKeys() : { publicKey, privateKey: null }
+    await reportOwnerOf(this.service, violin)
     const adding = this.service.addDevice({
       ...{ violin, name, publicKey: keys.publicKey, ...optionsOf(flags) },
       ...(lan === undefined ? {} : { lan }),
@@ -101,6 +103,7 @@ const set = buildCommand<OptionFlags, [violin: string, name: string], Context>({
     const options = optionsOf(flags)
     if (Object.keys(options).length === 0)
       throw new ViolinError('usage', 'there is nothing to change', 'add `--portal HOST` or `--exit MEMBER`')
+    await reportOwnerOf(this.service, violin)
     await showSettings(
       this.service.changeDevice({ violin, name, ...options }),
       null,
@@ -114,6 +117,7 @@ const config = buildCommand<JsonFlag, [violin: string, name: string], Context>({
   docs: { brief: 'Print the configuration of a device, without its private key' },
   parameters: { flags: jsonFlag, positional: named },
   async func(flags, violin, name) {
+    await reportOwnerOf(this.service, violin)
     await showSettings(this.service.changeDevice({ violin, name }), null, flags, 'asking its portals')
   }
 })
@@ -122,6 +126,7 @@ const remove = buildCommand<JsonFlag, [violin: string, name: string], Context>({
   docs: { brief: 'Remove a device, which loses access at once' },
   parameters: { flags: jsonFlag, positional: named },
   async func({ json }, violin, name) {
+    await reportOwnerOf(this.service, violin)
     await showProgress(this.service.removeDevice({ violin, name }), json === true, `removing ${name}`)
   }
 })
@@ -130,6 +135,7 @@ const list = buildCommand<JsonFlag, [violin: string], Context>({
   docs: { brief: 'List the devices with their portals and last handshakes' },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [violinArgument] } },
   async func({ json }, violin) {
+    await reportOwnerOf(this.service, violin)
     const rows = await this.service.devices({ violin })
     if (json === true) return printJson(rows)
     if (rows.length === 0) return printLine(`no devices; add one: violin network device add ${violin} NAME`)
@@ -166,6 +172,7 @@ const open = buildCommand<
     positional: { kind: 'tuple', parameters: [violinArgument] }
   },
   async func({ json, port, announce }, violin) {
+    await reportOwnerOf(this.service, violin)
     const opening = this.service.openPortal({
       violin,
       ...(port === undefined ? {} : { port }),
@@ -179,6 +186,7 @@ const close = buildCommand<JsonFlag, [violin: string], Context>({
   docs: { brief: 'Let no more devices enter through this host' },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [violinArgument] } },
   async func({ json }, violin) {
+    await reportOwnerOf(this.service, violin)
     await showProgress(this.service.closePortal({ violin }), json === true, 'closing the portal')
   }
 })

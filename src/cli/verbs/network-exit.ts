@@ -9,6 +9,7 @@ import { showProgress } from '#client/base/progress.ts'
 import { findDaemon } from '../base/setup.ts'
 import { describeExitUse } from '../host/checks.ts'
 import { type JsonFlag, jsonFlag, networkArgument, switchFlag } from '../base/flags.ts'
+import { reportOwnerOfNetwork } from '#client/input/names.ts'
 
 /** Time for which `off` waits for a daemon to notice it. */
 const daemonTimeoutMs = 5_000
@@ -31,6 +32,7 @@ const offer = buildCommand<UndoFlags, [name: string], Context>({
     positional: { kind: 'tuple', parameters: [networkArgument] }
   },
   async func({ undo = false, json = false }, name) {
+    await reportOwnerOfNetwork(this.service, name)
     await showProgress(this.service.offerExit({ name, undo }), json, 'changing the exit')
   }
 })
@@ -47,6 +49,7 @@ const allow = buildCommand<UndoFlags, [name: string, member: string], Context>({
     positional: { kind: 'tuple', parameters: [networkArgument, member] }
   },
   async func({ undo = false, json = false }, name, exit) {
+    await reportOwnerOfNetwork(this.service, name)
     await showProgress(this.service.allowExit({ name, member: exit, undo }), json, 'signing the change')
   }
 })
@@ -70,6 +73,7 @@ const use = buildCommand<JsonFlag, string[], Context>({
     }
   },
   async func({ json = false }, name = '', ...exits) {
+    await reportOwnerOfNetwork(this.service, name)
     await showProgress(this.service.useExit({ name, exits }), json, 'testing the exit')
   }
 })

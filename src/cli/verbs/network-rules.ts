@@ -6,6 +6,7 @@ import { table } from '#terminal/table.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, networkArgument, warningLines } from '../base/flags.ts'
+import { reportOwnerOf, reportOwnerOfNetwork } from '#client/input/names.ts'
 
 export const rules: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
   docs: {
@@ -14,6 +15,7 @@ export const rules: Command<Context> = buildCommand<JsonFlag, [name: string], Co
   },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func({ json }, name) {
+    await reportOwnerOfNetwork(this.service, name)
     const shown = await this.service.networkRules({ name })
     if (json === true) printJson(shown)
     else print(textOf(shown))
@@ -52,6 +54,7 @@ export const explain: Command<Context> = buildCommand<
   },
   async func({ json, network }, from, to, port) {
     const name = network === undefined ? {} : { name: network }
+    if (network !== undefined) await reportOwnerOfNetwork(this.service, network)
     const decision = await this.service.explainAccess({ ...name, from, to, port })
     if (json === true) printJson(decision)
     else printLine(describeDecision(decision))
@@ -67,6 +70,7 @@ export const exportNetwork: Command<Context> = buildCommand<Record<never, never>
   },
   parameters: { flags: {}, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func(_, name) {
+    await reportOwnerOf(this.service, name)
     const topology = await this.service.topology({ name })
     print(lines(writeTopologyText(topology, `${topology.name}: change it with \`violin up\``).yaml))
   }

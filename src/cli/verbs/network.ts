@@ -27,7 +27,7 @@ import {
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
 import { changeLending, chooseLending, type LendFlag, lendFlag } from '../host/lending.ts'
-import { reportOwnerOf } from '#client/input/names.ts'
+import { reportOwnerOf, reportOwnerOfNetwork } from '#client/input/names.ts'
 
 /** Limits of the invite that `create` prints. */
 const inviteUses = 10
@@ -187,7 +187,7 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
     const joining = this.service.joinNetwork({ ...request, ...invited })
     await showProgress(joining, flags.json === true, 'looking for the private network')
     if (isInvite) return
-    await reportOwnerOf(this.service, what)
+    await reportOwnerOfNetwork(this.service, what)
     // This can stop machines, so a mistyped name must fail first.
     await changeLending(this, flags)
   }
@@ -200,6 +200,7 @@ const leave: Command<Context> = buildCommand<JsonFlag, [name: string], Context>(
   },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func({ json }, name) {
+    await reportOwnerOfNetwork(this.service, name)
     const leaving: AsyncIterable<Progress> = this.service.leaveNetwork({ name })
     await showProgress(leaving, json === true, `leaving ${name}`)
   }
@@ -213,6 +214,7 @@ const enableIpv6: Command<Context> = buildCommand<JsonFlag, [name: string], Cont
   },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func({ json }, name) {
+    await reportOwnerOf(this.service, name)
     await showProgress(this.service.enableNetworkIpv6({ name }), json === true, `changing ${name}`)
   }
 })
@@ -240,6 +242,7 @@ const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
   docs: { brief: 'Show the members of a private network and the paths to them' },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func({ json }, name) {
+    await reportOwnerOfNetwork(this.service, name)
     const shown = await this.service.network({ name }).catch(async (error: unknown) => {
       await reportUnwatchedExit(this)
       throw error

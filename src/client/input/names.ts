@@ -41,10 +41,21 @@ export async function resolveViolin(
 }
 
 /** Reports the owner if a plain name means the VIOLIN of another one. */
-export async function reportOwnerOf(service: Service, name: string): Promise<void> {
+export function reportOwnerOf(service: Service, name: string): Promise<void> {
+  return reportOwner(service, name, false)
+}
+
+/** As {@link reportOwnerOf}, for a command that prefers a joined network to a VIOLIN of the same name. */
+export function reportOwnerOfNetwork(service: Service, name: string): Promise<void> {
+  return reportOwner(service, name, true)
+}
+
+async function reportOwner(service: Service, name: string, isNetwork: boolean): Promise<void> {
   if (!isName(name)) return
   // The command reports an unknown name.
-  const found = await service.ownership({ name }, AbortSignal.timeout(ownershipTimeoutMs)).catch(() => null)
+  const found = await service
+    .ownership({ name, isNetwork }, AbortSignal.timeout(ownershipTimeoutMs))
+    .catch(() => null)
   if (found?.name === name) reportOtherOwner(found)
 }
 

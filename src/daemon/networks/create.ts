@@ -17,6 +17,7 @@ import { PendingJoins } from './joins/pending-joins.ts'
 import { memberPassages } from './member-passages.ts'
 import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
+import { joinedOrOwned } from './find-network.ts'
 import { explainAccess, showRules } from './network-rules.ts'
 import { listNetworks, showNetwork } from './network-show.ts'
 import { NetworkUpkeep } from './network-upkeep.ts'
@@ -47,7 +48,7 @@ type ChangeMethod =
   | 'leaveNetwork'
   | 'enableNetworkIpv6'
   | 'rename'
-type ReportMethod = 'networks' | 'network' | 'firewalls' | 'networkRules' | 'explainAccess'
+type ReportMethod = 'ownership' | 'networks' | 'network' | 'firewalls' | 'networkRules' | 'explainAccess'
 type ExitMethod = 'exit' | 'useExit' | 'stopExit' | 'offerExit' | 'allowExit'
 
 export interface HostNetworks {
@@ -103,6 +104,10 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
     leaveNetwork: ({ name }) => unlessCloned(pendingJoins.leave(name)),
     enableNetworkIpv6: ({ name }) => networks.enableIpv6(name),
     rename: ({ name }) => unlessCloned(ownName.rename(name)),
+    ownership: ({ name, isNetwork = false }) => {
+      const network = isNetwork ? joinedOrOwned(parts, name) : null
+      return Promise.resolve(needs.violins.ownership(network ?? needs.violins.find(name)))
+    },
     networks: () => listNetworks({ ...parts, exits }),
     network: ({ name }) => showNetwork({ ...parts, exits }, name),
     firewalls: async () => ({

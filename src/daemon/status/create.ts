@@ -36,16 +36,7 @@ export interface Status {
   readonly pointers: Pointers
   readonly api: Pick<
     Service,
-    | 'hosts'
-    | 'ping'
-    | 'list'
-    | 'watch'
-    | 'stats'
-    | 'config'
-    | 'ownership'
-    | 'roles'
-    | 'events'
-    | 'captureHosts'
+    'hosts' | 'ping' | 'list' | 'watch' | 'stats' | 'config' | 'roles' | 'events' | 'captureHosts'
   >
 }
 
@@ -99,7 +90,6 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
       watch: ({ name }) => watchViolin(parts, name),
       stats: ({ name }) => violins.stats(name),
       config: ({ name }) => Promise.resolve(violins.config(name)),
-      ownership: ({ name }) => Promise.resolve(violins.ownership(violins.find(name))),
       roles: ({ name }) => violins.roles(violins.find(name)),
       events: ({ follow, violin }) =>
         violin === undefined
