@@ -3,7 +3,8 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { placedAfter } from '#core/layout/placement/coordinate.ts'
-import { findHost, placeEntities } from '#core/layout/placement/placement.ts'
+import { findHost } from '#core/layout/placement/find-host.ts'
+import { placeEntities } from '#core/layout/placement/placement.ts'
 import {
   entity as namespace,
   host,

@@ -3,9 +3,9 @@ import { entityOf, withMove } from '#core/layout/edits.ts'
 import { trustedCandidates } from '#core/access/policy.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
+import { findHost } from '#core/layout/placement/find-host.ts'
 import {
   assertCanHandOver,
-  findHost,
   hostUnsuitableReason,
   type PlacementHost
 } from '#core/layout/placement/placement.ts'

@@ -10,7 +10,7 @@ import { type Class, type Exercise, maxClassNameLength, type Student } from '#co
 import { enrol } from '#core/class/enrol.ts'
 import { hostWarning, withHostIds } from '#core/class/hosts.ts'
 import { parseRoster, type Roster } from '#core/class/roster.ts'
-import { findHost } from '#core/layout/placement/placement.ts'
+import { findHost } from '#core/layout/placement/find-host.ts'
 import { report, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../../base/context.ts'

@@ -2,7 +2,6 @@
  * Decides where entities run and which hosts can switch a vLAN, from the topology, the state of the hosts and the
  * former version. Pure. Runs on the owner's host during `apply`, never in the background.
  */
-import { entitiesOn } from '../../spec/lan-index.ts'
 import { findByName } from '../../base/find-by-name.ts'
 import { findBestPlaces, type Quality } from './best-places.ts'
 import { isGuest } from '../doors.ts'
@@ -16,22 +15,21 @@ import {
   type ImageSupport,
   qemuObjection
 } from './image-needs.ts'
-import { fullMeshHosts } from '../../base/trunk-limits.ts'
 import { memoryOf, type EntitySize } from '../limits.ts'
 import { needOfJail, withoutJailCommand } from '../without-jail.ts'
-import { closestMatch } from '../../base/suggest.ts'
 import type { Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec/driver-gaps.ts'
 import type { Acceleration, DriverName } from '../../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
-import type { SpecEntity, TopologyEntity, TopologyLan } from '../../spec/spec.ts'
-import { bySwitchDelay, type RoundTrip, shortenPaths } from './shorten-paths.ts'
+import type { SpecEntity, TopologyEntity } from '../../spec/spec.ts'
+import { type RoundTrip, shortenPaths } from './shorten-paths.ts'
 import { type Located, roundTripsBetween } from './distances.ts'
 import { isUnbound, type Unchosen, unchosenReasons } from './unchosen-hosts.ts'
+import { findHost, type NamedHost } from './find-host.ts'
+import { compareRanks, placeSwitch } from './switch-hosts.ts'
 
 /** A member as input of the placement. */
-export interface PlacementHost extends Located {
-  readonly name: string
+export interface PlacementHost extends Located, NamedHost {
   /** Reachable, not draining, and a member. */
   readonly available: boolean
   /** Why the host is not available: the end of a sentence that begins with the host's name. */
@@ -46,8 +44,6 @@ export interface PlacementHost extends Located {
   readonly unchosen?: Unchosen | undefined
   /** Its settings exclude this owner. */
   readonly excludesOwner?: boolean
-  /** It left the mesh and will not run anything again. */
-  readonly left: boolean
   readonly drivers: readonly DriverName[]
   /** Why it lacks the other drivers, as far as it says so. */
   readonly missingDrivers?: ReadonlyMap<DriverName, DriverGap>
@@ -447,7 +443,10 @@ function bestFirst(
     .filter((room) => objectionOf(entity, room) === null)
     .toSorted(
       (a, b) =>
-        byEmulation(entity, a, b) || a.load - b.load || b.freeMiB - a.freeMiB || compare(rankOf(a), rankOf(b))
+        byEmulation(entity, a, b) ||
+        a.load - b.load ||
+        b.freeMiB - a.freeMiB ||
+        compareRanks(rankOf(a), rankOf(b))
     )
 }
 
@@ -491,102 +490,4 @@ function unfitReason(entity: Placeable, room: Room): string | null {
   if (room.freeMiB < memoryOf(entity))
     return `has ${Math.max(0, Math.floor(room.freeMiB))} MiB free, but ${memoryOf(entity)} are needed`
   return null
-}
-
-/**
- * Finds a host by name or id. If several hosts have the name, those that left the mesh do not count; their ids still
- * work. Throws ViolinError `unknown-host` or `ambiguous-name`.
- */
-export function findHost<H extends Pick<PlacementHost, 'id' | 'name' | 'left'>>(
-  nameOrId: string,
-  hosts: readonly H[],
-  requester = ''
-): H {
-  const named = hosts.filter((host) => host.name === nameOrId || host.id === nameOrId)
-  const present = named.filter(({ id, left }) => !left || id === nameOrId)
-  const matches = present.length > 0 ? present : named
-  if (matches.length > 1)
-    throw new ViolinError(
-      'ambiguous-name',
-      `${matches.length} hosts are named ${nameOrId}`,
-      'use the id instead (`violin hosts --wide`)'
-    )
-  const match = matches[0]
-  if (match === undefined) {
-    const knownNames = hosts.map(({ name }) => name).join(', ')
-    const suggestion = closestMatch(
-      nameOrId,
-      hosts.map(({ name }) => name)
-    )
-    throw new ViolinError(
-      'unknown-host',
-      `no host named ${nameOrId} in this mesh${requester === '' ? '' : `, which ${requester} requires`}`,
-      suggestion === null
-        ? `known hosts: ${knownNames}`
-        : `did you mean ${suggestion}? known hosts: ${knownNames}`
-    )
-  }
-  return match
-}
-
-/**
- * Returns the candidates for a vLAN's vSwitch: the hosts that the file names, or otherwise the hosts with a port on the
- * vLAN. Hosts with the shortest delay to all ports come first, then hosts with the most ports, because frames between
- * these ports stay on the host. Failover hosts come last. A former order that is still valid is kept, so that no vSwitch moves unnecessarily.
- */
-function placeSwitch(
-  lan: TopologyLan,
-  topology: Topology,
-  entities: ReadonlyMap<string, { readonly hosts: readonly HostId[] }>,
-  hosts: readonly PlacementHost[],
-  previous: Spec | null,
-  rank: (name: string, host: HostId) => string,
-  roundTrip: RoundTrip | null
-): { hosts: readonly HostId[]; why: string } {
-  if (lan.vswitch.length > 0)
-    return {
-      hosts: [...new Set(lan.vswitch.map((name) => findHost(name, hosts, `the vswitch of ${lan.name}`).id))],
-      why: 'set in the file'
-    }
-  const ports = new Map<HostId, number>()
-  const onLan = entitiesOn(topology.entities, lan.name)
-  const nonGuests = onLan.filter((entity) => !isGuest(entity))
-  // Guests only switch vLANs without other entities: they come and go, and could read all frames.
-  for (const entity of nonGuests.length > 0 ? nonGuests : onLan) {
-    const count = entity.nics.filter((nic) => nic.lan === lan.name).length
-    for (const [index, host] of entities.get(entity.name)?.hosts.entries() ?? [])
-      if (count > 0) ports.set(host, (ports.get(host) ?? 0) + (index === 0 ? count : 0))
-  }
-  const formerCandidates = findByName(previous?.lans ?? [], lan.name)?.hosts ?? []
-  const keptCandidates = formerCandidates.filter((host) => ports.has(host))
-  const kept = new Set(keptCandidates)
-  const added = [...ports.keys()].filter((host) => !kept.has(host))
-  const delay = new Map(bySwitchDelay(ports, roundTrip ?? (() => 0)).map(({ host, ms }) => [host, ms]))
-  added.sort(
-    (a, b) =>
-      (delay.get(a) as number) - (delay.get(b) as number) ||
-      (ports.get(b) as number) - (ports.get(a) as number) ||
-      compare(rank(lan.name, a), rank(lan.name, b))
-  )
-  const why =
-    roundTrip === null
-      ? 'hosts with the most ports on it first'
-      : 'hosts with the shortest delay to its ports first'
-  const candidates = [...keptCandidates, ...added]
-  const isSpread = roundTrip !== null && keptCandidates.length === 0 && candidates.length > fullMeshHosts
-  return { hosts: isSpread ? firstOfEachSite(candidates, roundTrip) : candidates, why }
-}
-
-/**
- * Moves the first host of each site to the front. Only the first candidates of a large vLAN can switch it, and send its
- * broadcast frames on to their site.
- */
-function firstOfEachSite(hosts: readonly HostId[], roundTrip: RoundTrip): HostId[] {
-  const first: HostId[] = []
-  for (const host of hosts) if (first.every((other) => roundTrip(host, other) > 0)) first.push(host)
-  return [...first, ...hosts.filter((host) => !first.includes(host))]
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }

@@ -4,7 +4,8 @@ import type { HostId } from '../../base/ids.ts'
 import { isMachine } from '../../spec/drivers.ts'
 import type { Spec, Topology } from '../../spec/spec.ts'
 import type { Placement } from '../resolve.ts'
-import { findHost, type PlacementHost } from './placement.ts'
+import { findHost } from './find-host.ts'
+import type { PlacementHost } from './placement.ts'
 
 /** Pins all machines and vSwitches to a host, whatever hosts the file names. Jetways keep theirs. */
 export function onHost(topology: Topology, on: string): Topology {
