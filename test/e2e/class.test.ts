@@ -68,7 +68,10 @@ test('a host that takes the name in the row of another student gets no role ther
     ((await show(teacher, copy)).roles ?? []).flatMap(({ host, role }) => (role === 'operator' ? host : []))
   assert.deepEqual([await operatorsOf('ex-ada'), await operatorsOf('ex-bob')], [['later'], []])
   assert.match(stderr, /bob: a host has taken the name later/)
-  assert.match(succeeded(await run('class', 'end', 'ex', '--student', 'bob', '--yes')).stderr, /in the trash/)
+  assert.match(
+    succeeded(await run('class', 'end', 'ex', '--student', 'bob', '--yes')).stderr,
+    /moved \d+ items? to the trash/
+  )
   await laptop.violin('rename', 'laptop')
   await until(
     'the former name',

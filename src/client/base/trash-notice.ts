@@ -23,8 +23,11 @@ export async function withTrashNotice<T>(service: Service, change: () => Promise
   const before = new Set((await list()).map(({ id }) => id))
   const result = await change()
   const added = (await list()).filter(({ id }) => !before.has(id))
-  if (added.some(({ kind }) => kind !== 'class'))
-    reportLine(`the files stay in the trash for up to ${trashDays} days; see \`violin trash\``)
+  const files = added.filter(({ kind }) => kind !== 'class')
+  // A nearly full disk keeps only some of the files, so the notice counts them.
+  const what = files.length === 1 ? '1 item' : `${files.length} items`
+  if (files.length > 0)
+    reportLine(`moved ${what} to the trash for up to ${trashDays} days; see \`violin trash\``)
   for (const { id } of added.filter(({ kind }) => kind === 'class'))
     reportLine(`the results are in the trash; to get them back: violin trash restore ${id}`)
   return result
