@@ -44,13 +44,17 @@ export function chooseRoutes(
   )
 }
 
-/** Returns the routes that a member can accept, each through its first living router. */
+/** Returns the routes that a member can accept, each through its `current` router, or else the first living one. */
 export function acceptableRoutes(
   spec: Spec,
   self: string,
-  isDead: (host: HostId) => boolean = () => false
+  isDead: (host: HostId) => boolean = () => false,
+  current: readonly SpecRoute[] = []
 ): readonly SpecRoute[] {
-  return chooseRoutes(routeOffers(spec, self).map((offer) => ({ ...offer, isDead: isDead(offer.host) })))
+  return chooseRoutes(
+    routeOffers(spec, self).map((offer) => ({ ...offer, isDead: isDead(offer.host) })),
+    current
+  )
 }
 
 /** A route in use, and the other routers of its subnet. */

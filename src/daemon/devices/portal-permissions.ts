@@ -3,6 +3,7 @@ import { createSocket } from 'node:dgram'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
+import type { SpecRoute } from '#core/spec/spec.ts'
 import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import { Table } from '#store/table.ts'
@@ -16,11 +17,14 @@ export interface PortalPermission {
   readonly announce: string | null
   /** The last endpoint of each device, by its key. After a restart the portal starts the handshakes, so that no device waits. */
   readonly endpoints: Readonly<Record<string, string>>
+  /** The last routes of the devices. Another router after a restart would end their translated connections. */
+  readonly routes?: readonly SpecRoute[]
 }
 const stored = z.object({
   port: z.int().min(1).max(65_535),
   announce: z.string().nullable(),
-  endpoints: z.record(z.string(), z.string())
+  endpoints: z.record(z.string(), z.string()),
+  routes: z.array(z.object({ to: z.string(), via: z.string() })).exactOptional()
 })
 
 export class PortalPermissions {

@@ -33,7 +33,7 @@ import type { PeerState } from './wireguard.ts'
 
 /** Interval at which a portal looks for devices whose port is elsewhere, and for failed exits. */
 export const arrivalCheckMs = 1_000
-/** Interval at which it stores the endpoints of devices, and retries what has failed. */
+/** Interval at which it stores the endpoints and routes of devices, and retries what has failed. */
 const upkeepMs = 10_000
 
 export interface PortalsParts extends HostParts<
@@ -43,7 +43,10 @@ export interface PortalsParts extends HostParts<
   /** This host as a member of private networks. */
   readonly member: () => {
     withOwnerNames(violin: ViolinId, client: string, sources: Sources): Sources
-    setPortal(violin: ViolinId, bytes: Portal['bytes'] | null): void
+    setPortal(
+      violin: ViolinId,
+      portal: { bytes: Portal['bytes']; formerRoutes: readonly SpecRoute[] } | null
+    ): void
     portalRoutes(violin: ViolinId): { routes: readonly SpecRoute[]; probed: readonly string[] } | undefined
   }
   readonly firewalls: FirewallCheck
@@ -58,6 +61,8 @@ interface Running {
   readonly port: number
   /** The spec of the last update. */
   spec?: Spec
+  /** The routes to sites of the last update. */
+  routes?: readonly SpecRoute[]
   /** Bytes from each device at the last check; infinite if it had its port here. */
   receivedBytes: Map<string, number>
   /** Devices without a port here that have sent since then. */
@@ -164,7 +169,7 @@ export class Portals implements DevicePorts {
     await this.#loop.queue.run(async () => {
       for (const [violin, { portal }] of this.#running) {
         // Without the endpoints, devices only reconnect later.
-        await this.#storeEndpoints(violin, portal).catch(() => undefined)
+        await this.#storeState(violin, portal).catch(() => undefined)
         await this.#stop(violin)
       }
     })
@@ -219,7 +224,7 @@ export class Portals implements DevicePorts {
     if (!isUpkeep) return
     for (const { name } of this.#devicesIn(spec))
       if (reconciler.failureOf(violin, name) !== null) reconciler.retry(violin, name)
-    await this.#storeEndpoints(violin, running.portal)
+    await this.#storeState(violin, running.portal)
   }
 
   /** Returns a portal that matches its permission and the record. Throws ViolinError, SyscallError. */
@@ -234,7 +239,7 @@ export class Portals implements DevicePorts {
     const peers = new Map(devices.map((entity) => [base64Key(entity.device.key), addressesOf(entity)]))
     try {
       await running.portal.setPeers(peers, permission.endpoints)
-      if (spec !== null) await this.#setSiteRoutes(violin, spec, running.portal)
+      if (spec !== null) await this.#setSiteRoutes(violin, spec, running)
       for (const entity of devices)
         await running.portal.setExit(entity.name, this.#exitOf(violin, spec as Spec, entity))
     } catch (error: unknown) {
@@ -245,12 +250,14 @@ export class Portals implements DevicePorts {
     return running
   }
 
-  async #setSiteRoutes(violin: ViolinId, spec: Spec, portal: Portal): Promise<void> {
+  async #setSiteRoutes(violin: ViolinId, spec: Spec, running: Running): Promise<void> {
     const { member, peers } = this.#parts
     const chosen = member().portalRoutes(violin)
     const isDead = (host: HostId): boolean => peers.stateOf(host) === 'dead'
-    await portal.setSiteRoutes(chosen?.routes ?? acceptableRoutes(withPermittedRoutes(spec), '', isDead))
-    await portal.countTraffic(chosen?.probed ?? [])
+    const former = this.permissions.get(violin)?.routes
+    running.routes = chosen?.routes ?? acceptableRoutes(withPermittedRoutes(spec), '', isDead, former)
+    await running.portal.setSiteRoutes(running.routes)
+    await running.portal.countTraffic(chosen?.probed ?? [])
   }
 
   async #start(violin: ViolinId, port: number): Promise<Running> {
@@ -264,7 +271,10 @@ export class Portals implements DevicePorts {
     })
     const running = { portal, port, receivedBytes: new Map<string, number>(), arrived: new Set<string>() }
     this.#running.set(violin, running)
-    this.#parts.member().setPortal(violin, (direction) => portal.bytes(direction))
+    this.#parts.member().setPortal(violin, {
+      bytes: (direction) => portal.bytes(direction),
+      formerRoutes: this.permissions.get(violin)?.routes ?? []
+    })
     void portal.wireguard.broken.then((why) =>
       this.#loop.queue.run(async () => {
         if (this.#running.get(violin) !== running) return
@@ -302,13 +312,15 @@ export class Portals implements DevicePorts {
     if (running.arrived.size > 0) this.#parts.reconciler.reconcile()
   }
 
-  async #storeEndpoints(violin: ViolinId, portal: Portal): Promise<void> {
+  async #storeState(violin: ViolinId, portal: Portal): Promise<void> {
     const known = [...(await portal.wireguard.peers())].flatMap(([key, { endpoint }]) =>
       endpoint === null ? [] : [[key, endpoint] as const]
     )
-    const [permission, endpoints] = [this.permissions.get(violin), Object.fromEntries(known)]
-    if (permission !== undefined && !isDeepEqual(permission.endpoints, endpoints))
-      await this.permissions.set(violin, { ...permission, endpoints })
+    const permission = this.permissions.get(violin)
+    if (permission === undefined) return
+    const routes = this.#running.get(violin)?.routes ?? []
+    const next = { ...permission, endpoints: Object.fromEntries(known), ...(routes.length > 0 && { routes }) }
+    if (!isDeepEqual(permission, next)) await this.permissions.set(violin, next)
   }
 
   #exitOf(violin: ViolinId, spec: Spec, { device }: DeviceEntity): Exit | null {

@@ -44,13 +44,13 @@ import {
   type ForwardStep,
   type ForwardPlan,
   MemberForwarding,
+  type OpenPortal,
   type PortalRoutes
 } from './member-forwarding.ts'
 import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
 import type { OwnEntries } from './own-entries.ts'
 import { type Joined, NetworkRepair } from './network-repair.ts'
-import type { CountBytes } from './router-probes.ts'
 
 /** Interval at which a failed update of the names and routes is repeated, and routes leave a dead member. */
 export const updateAgainMs = 5_000
@@ -90,7 +90,7 @@ export class JoinedNetworks {
   /** The owner's names for the clients of this host's portal and exit, since the last update. */
   readonly #sharedNames = new Map<ViolinId, OwnerNames>()
   /** The open portals of this host. */
-  readonly #portals = new Map<ViolinId, CountBytes>()
+  readonly #portals = new Map<ViolinId, OpenPortal>()
   /** The candidates for routes at the last update. */
   #candidates: readonly (readonly RouteCandidate[])[] = []
   readonly #forwarding = new MemberForwarding(this.#loop, () => this.update())
@@ -204,10 +204,10 @@ export class JoinedNetworks {
     return { ...sources, zone: { ...sources.zone, owner }, forwardTo }
   }
 
-  /** Starts choosing routers for the devices of a portal, which counts their traffic; null: it has closed. */
-  setPortal(id: ViolinId, bytes: CountBytes | null): void {
-    if (bytes === null) this.#portals.delete(id)
-    else this.#portals.set(id, bytes)
+  /** Starts choosing routers for the devices of a portal; null: it has closed. */
+  setPortal(id: ViolinId, portal: OpenPortal | null): void {
+    if (portal === null) this.#portals.delete(id)
+    else this.#portals.set(id, portal)
     this.update()
   }
 
@@ -454,15 +454,15 @@ export class JoinedNetworks {
   /** Devices also use this host as a router. It cannot probe itself, but it knows whether it forwards. */
   #portalOf(member: Member): ForwardPlan['portal'] {
     const { violin, entity, subnets } = member
-    const bytes = this.#portals.get(violin.id)
-    if (bytes === undefined) return null
+    const portal = this.#portals.get(violin.id)
+    if (portal === undefined) return null
     const side = this.forwardSideOf(this.#parts.doors.deviceOf(violin.id, entity) ?? '')
     const offers = this.#offersIn(violin, '').map((offer) => {
       if (offer.via === this.#ownAddress(member))
         return { ...offer, answersProbes: false, isDead: !isForwarding('ipv4') || side?.hasLostLan === true }
       return isWithin(subnets)(offer.via) ? offer : { ...offer, answersProbes: false }
     })
-    return { offers, bytes }
+    return { ...portal, offers }
   }
 
   #allCandidates(): (readonly RouteCandidate[])[] {

@@ -38,7 +38,13 @@ export interface ForwardPlan extends Omit<ForwardSide, keyof Routed | 'bridges'>
   readonly acceptable: readonly RouteCandidate[]
   readonly ownPorts: readonly string[]
   /** The portal of this host in the network. Its packets take the trunks of this member, and so share its probes. */
-  readonly portal: { readonly offers: readonly RouteCandidate[]; readonly bytes: CountBytes } | null
+  readonly portal: (OpenPortal & { readonly offers: readonly RouteCandidate[] }) | null
+}
+
+export interface OpenPortal {
+  readonly bytes: CountBytes
+  /** The routes of its devices when it was last open. */
+  readonly formerRoutes: readonly SpecRoute[]
 }
 
 /** The routes for the devices of a portal, and the subnets whose traffic the portal must count. */
@@ -143,8 +149,9 @@ export class MemberForwarding {
       return chooseRoutes(candidates, moved, (router) => probes.forwards(router))
     }
     const offers = portal?.offers ?? []
+    probes.ownRouter = offers.some(({ via, isDead }) => via === address && isDead !== true) ? address : null
     const chosen = choose(usable, present)
-    const ofDevices = choose(offers, this.portals.get(device)?.routes ?? [])
+    const ofDevices = choose(offers, this.portals.get(device)?.routes ?? portal?.formerRoutes ?? [])
     if (portal === null) this.portals.delete(device)
     else
       this.portals.set(device, { routes: ofDevices, probed: contestedSubnets(offers), bytes: portal.bytes })

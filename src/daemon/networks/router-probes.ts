@@ -20,6 +20,8 @@ const timedProbeMs = 900
 const icmpPauseMs = 1_500
 
 export class RouterProbes {
+  /** The address of this host while it routes for its own portal. No trunk leads there, so it needs no probe. */
+  ownRouter: string | null = null
   readonly #bytes: CountBytes
   readonly #monitor: ProbeMonitor<Target>
   readonly #trials: RouterTrials
@@ -75,6 +77,7 @@ export class RouterProbes {
 
   /** Returns the result of a router's last probe; null: it is not being probed. */
   forwards(router: string): boolean | null {
+    if (router === this.ownRouter) return true
     const target = this.#targetOf(router)
     return target === undefined ? null : this.#monitor.works(...target)
   }
@@ -94,6 +97,7 @@ export class RouterProbes {
   }
 
   async #time(router: string): Promise<number> {
+    if (router === this.ownRouter) return 0
     const target = this.#targetOf(router)
     if (target === undefined) return Infinity
     const [source, { to }] = target
@@ -105,7 +109,7 @@ export class RouterProbes {
   #comparableContests(): Contest[] {
     // Kernels limit the rate of ICMP errors, which a trial would count as loss.
     const isComparable = (via: string): boolean =>
-      this.forwards(via) === true && this.#answers.get(via) === 'ECONNREFUSED'
+      via === this.ownRouter || (this.forwards(via) === true && this.#answers.get(via) === 'ECONNREFUSED')
     return this.#contests
       .map((contest) => ({ ...contest, spares: contest.spares.filter(isComparable) }))
       .filter(({ via, spares }) => isComparable(via) && spares.length > 0)
