@@ -32,7 +32,7 @@ for (const role of ['viewer', 'operator', 'owner'])
     await until(
       'the new member',
       () => creatorApi.hosts({}),
-      (rows) => rows.some(({ name }) => name === role)
+      (rows) => rows.some(({ name, state }) => name === role && state === 'alive')
     )
     await runHere(creator, `share draft --with ${role} --role ${role}`)
     await untilActorHas('draft', { api, creator })

@@ -147,7 +147,9 @@ export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
     ...bundled('status', 'backup recovery --force', 'network exit off'),
     ...bundled('settings show', 'settings get vms', 'settings check'),
     ...bundled('settings set keptMiB 100', 'settings unset keptMiB'),
-    ...plain('network list', 'image list', 'jetway forbid actor'),
+    ...plain('network list', 'image list'),
+    // Former hosts have had the name of the actor, too.
+    ['jetway forbid', async ({ actor, api }) => runHere(actor, `jetway forbid ${(await api.about({})).id}`)],
     ['bugreport', ({ actor }) => actor.violin('bugreport', resolve('report')).then(() => rm('report'))],
     atTerminal('doctor', /need no action/, ''),
     atTerminal('ui', /Ctrl-C ends/, ctrlC),

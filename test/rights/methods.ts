@@ -151,7 +151,8 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     },
     removeStudents: ({ api }) => api.removeStudents({ name: 'ospf', students: ['ada'] }),
     putFiles: ({ api }) => api.putFiles({ parts: [content] }),
-    setJetwayPermission: ({ api }) => api.setJetwayPermission({ owner: 'actor', undo: true })
+    setJetwayPermission: async ({ api }) =>
+      api.setJetwayPermission({ owner: (await api.about({})).id, undo: true })
   }
 }
 
