@@ -8,9 +8,9 @@ import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { hasPeer, peerNames, peersFolder } from './bench-peers/cache.ts'
-import { fetchPackages, type Suite } from './guest-system/archive.ts'
-import { debian } from './guest-system/assemble.ts'
-import { replace, withChosenMirror } from './guest-system/install.ts'
+import { debian, type Suite, withChosenMirror } from '#images/debian/archive/suites.ts'
+import { fetchPackages } from './guest-system/fetch-packages.ts'
+import { replace } from './guest-system/install.ts'
 
 /** The archive key of the stable release also signs unstable. */
 const unstable: Suite = { ...debian, codename: 'sid' }

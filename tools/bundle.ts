@@ -32,6 +32,7 @@ const programs = {
   'class-server': 'src/web/class/main.ts',
   'class-service': 'src/web/class/service.ts',
   'guest-tree': 'src/process/trees/main.ts',
+  signature: 'src/images/debian/archive/signature.ts',
   library: 'src/library/index.ts'
 } as const
 

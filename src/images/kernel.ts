@@ -13,8 +13,8 @@ import { type ImageHash, kernelImageName } from '#core/spec/image.ts'
 import { assertCanJail } from '#process/confinement/jail-gap.ts'
 import { programPath } from '#process/programs.ts'
 import { systemFiles } from '#process/guest-system.ts'
-import { run, spawn } from '#process/spawn.ts'
-import { downloadEnvironment } from './debian/build.ts'
+import { run, spawn, systemEnvironment } from '#process/spawn.ts'
+import { aptProxyVariables } from './download/proxy.ts'
 import { kernelProgram } from './find-kernel.ts'
 import { tinyNames } from './layout.ts'
 import { stagingPrefix } from './partial.ts'
@@ -199,7 +199,7 @@ async function step(
 ): Promise<void> {
   const child = spawn('/bin/sh', ['-c', 'exec "$@" 2>&1', 'sh', program, ...argv], {
     cwd: folder,
-    env: downloadEnvironment(),
+    env: { TMPDIR: process.env['TMPDIR'], ...aptProxyVariables(process.env), ...systemEnvironment },
     stdio: ['ignore', 'pipe', 'inherit']
   })
   const ended = new Promise<number | null>((resolve) => {

@@ -98,9 +98,14 @@ export async function run(
 }
 
 /** Runs a fast system tool synchronously, and returns its standard output. Kills it after a time-out; 0: none. */
-export function runSync(program: string, args: readonly string[], timeoutMs = 0): string {
+export function runSync(
+  program: string,
+  args: readonly string[],
+  timeoutMs = 0,
+  env: NodeJS.ProcessEnv = systemEnvironment
+): string {
   const stdio = ['ignore', 'pipe', 'pipe'] as const
-  const options = { env: systemEnvironment, cwd: '/', stdio, timeout: timeoutMs }
+  const options = { env, cwd: '/', stdio, timeout: timeoutMs }
   return execFileSync(...launchCommand(program, args, 3), {
     ...options,
     stdio: [...options.stdio],

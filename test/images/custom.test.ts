@@ -13,7 +13,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
-import { debianArchive, mmdebstrapError } from '#images/debian/build.ts'
 import { type Copy, type CustomImage, customImage } from '#images/debian/custom.ts'
 
 const base = { name: 'router', packages: ['frr'] }
@@ -79,33 +78,4 @@ test('rejects invalid names, packages and paths before the build', () => {
   for (const to of ['a', '/', '/a/../../b', '/a/'])
     assert.match(refusal({ copies: [{ from: '/etc', to }] }), /^usage: .* is not an absolute path/, to)
   assert.equal(refusal({ packages: ['python3'] }), 'accepted')
-})
-
-test('names a package that Debian does not have, and reports other errors of mmdebstrap unchanged', () => {
-  const missing = mmdebstrapError(25, [
-    'I: downloading packages',
-    'E: Unable to locate package no-such',
-    'E: failed'
-  ])
-  assert.equal(missing.message, 'Debian has no package no-such')
-  assert.equal(
-    mmdebstrapError(25, ['I: x...', 'E: no mirror']).message,
-    'mmdebstrap ended with status 25: E: no mirror'
-  )
-})
-
-test('reports only the cause of a failed download', () => {
-  const output = [
-    'E: Failed to fetch http://mirror/InRelease  Connection failed',
-    'E: mmdebstrap failed to run'
-  ]
-  assert.match(mmdebstrapError(25, output).message, /^cannot download .* image: Connection failed$/)
-})
-
-test("names Debian's keyring in each source on a system that is not Debian", () => {
-  assert.deepEqual(debianArchive('VERSION_CODENAME=trixie\nID=debian\n'), { suite: 'trixie', sources: [] })
-  const { suite, sources } = debianArchive('VERSION_CODENAME=noble\nID=ubuntu\nID_LIKE=debian\n')
-  assert.equal(suite, 'stable')
-  assert.equal(sources.length, 3)
-  for (const source of sources) assert.match(source, /^deb \[signed-by=\S+\/debian-archive-keyring\.gpg\] /)
 })

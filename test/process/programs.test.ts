@@ -58,5 +58,5 @@ test('names the package of a program for each package manager', () => {
       'install conntrack-tools'
     ]
   )
-  assert.equal(installCommand('mmdebstrap', 'apk'), 'install mmdebstrap from its source')
+  assert.equal(installCommand('criu', 'apk'), 'install criu from its source')
 })

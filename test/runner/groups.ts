@@ -43,7 +43,9 @@ export const groups: Readonly<Record<string, Group>> = {
     ]
   },
   machines: {
-    sources: src('slice/ guest/ images/ process/ archive/ daemon/slices/ daemon/images/ daemon/doctor/'),
+    sources: src(
+      'slice/ guest/ images/ core/debian/ process/ archive/ daemon/slices/ daemon/images/ daemon/doctor/'
+    ),
     tests: [
       ...tests('e2e', 'cleanup daemon disks doctor hosts-file images init nics power restart sessions users'),
       ...tests('e2e', 'failed-script programs stock-programs warnings without-root'),

@@ -13,6 +13,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     ip: [],
     spec: ['base', 'ip'],
     admission: ['base', 'ip'],
+    debian: ['base'],
     election: ['base'],
     shortcuts: ['base', 'election'],
     layout: ['base', 'ip', 'spec'],

@@ -3,7 +3,17 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync
+} from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -11,10 +21,12 @@ import { dirname, join } from 'node:path'
 import { after, beforeEach, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { checkGuestSystem } from '#daemon/doctor/guest-system.ts'
+import { aptAccess, aptMirrors } from '#images/debian/archive/apt-settings.ts'
+import { type Suite, withChosenMirror } from '#images/debian/archive/suites.ts'
+import { unpackPackages } from '#images/debian/packages.ts'
 import { fileNeeds, program } from '../abilities.ts'
-import { aptAccess, aptMirrors } from '../../tools/guest-system/apt-settings.ts'
-import { fetchPackages, type Suite } from '../../tools/guest-system/archive.ts'
-import { installPart, type Places, updatePart, withChosenMirror } from '../../tools/guest-system/install.ts'
+import { fetchPackages } from '../../tools/guest-system/fetch-packages.ts'
+import { installPart, type Places, updatePart } from '../../tools/guest-system/install.ts'
 
 await fileNeeds(
   ...['gpg', 'gpg-agent'].map((name) => program(name)),
@@ -71,16 +83,22 @@ function makeKey(name: string): string {
   return /KEY_CREATED P (\w+)/.exec(status)?.[1] as string
 }
 
-function makePackage(name: string, contents: Readonly<Record<string, Buffer | string>>): Buffer {
+function makePackage(
+  name: string,
+  contents: Readonly<Record<string, Buffer | string>>,
+  links: Readonly<Record<string, string>> = {},
+  compression = 'xz'
+): Buffer {
   const root = mkdtempSync(join(folder, name))
   mkdirSync(join(root, 'DEBIAN'), { mode: 0o755 })
   for (const [path, content] of Object.entries({ ...contents, [`usr/share/doc/${name}/copyright`]: '' })) {
     mkdirSync(join(root, dirname(path)), { recursive: true, mode: 0o755 })
     writeFileSync(join(root, path), content)
   }
+  for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path))
   const control = `Package: ${name}\nVersion: 1\nArchitecture: all\nMaintainer: test\nDescription: test\n`
   writeFileSync(join(root, 'DEBIAN/control'), control)
-  execFileSync('dpkg-deb', ['-Zxz', '-z0', '--build', root], { stdio: 'pipe' })
+  execFileSync('dpkg-deb', [`-Z${compression}`, '-z1', '--build', root], { stdio: 'pipe' })
   return readFileSync(`${root}.deb`)
 }
 
@@ -137,6 +155,26 @@ function publish(
   files = new Map(all.map(([name, file]) => [`/new/pool/${name}`, file]))
   files.set(release, gpg(['--local-user', signer, '--clearsign'], text)).set(index, packed)
   return { release, index, tool: '/new/pool/tool' }
+}
+
+/** Adds the suite `updates` with these packages and their further fields, and unpacks `tool` from both suites. */
+async function unpackWithUpdates(
+  updates: readonly (readonly [name: string, fields: string, file: Buffer])[],
+  { signer = trusted, validUntil = 'Fri, 01 Jan 2100 00:00:00 UTC' } = {}
+): Promise<string> {
+  publish(trusted)
+  const stanzas = updates.map(([name, fields, file]) => {
+    files.set(`/security/${name}`, file)
+    return `Package: ${name}\n${fields}\nFilename: ${name}\nSHA256: ${sha256(file)}\n`
+  })
+  const packed = execFileSync('xz', ['-0'], { input: stanzas.join('\n') })
+  const text = `Codename: updates\nValid-Until: ${validUntil}\nSHA256:\n ${sha256(packed)} 1 main/binary-amd64/Packages.xz\n`
+  files.set('/security/dists/updates/InRelease', gpg(['--local-user', signer, '--clearsign'], text))
+  files.set(`/security/dists/updates/main/binary-amd64/by-hash/SHA256/${sha256(packed)}`, packed)
+  const suites = [suiteAt(`${origin}/new`), { ...suiteAt(`${origin}/security`), codename: 'updates' }]
+  const root = join(mkdtempSync(join(folder, 'image-')), 'root')
+  await unpackPackages(suites, ['tool'], root, () => undefined)
+  return root
 }
 
 function suiteAt(...mirrors: readonly string[]): Suite {
@@ -312,4 +350,38 @@ test('an update keeps the kernel if the new one is of another series or lacks th
   rmSync(places.root, { recursive: true })
   await installPart('x64', places)
   assert.equal(read('linux.uml'), '6.12.1')
+})
+
+test('an image gets the security update of a package and its dependencies, in each compression', async () => {
+  const root = await unpackWithUpdates([
+    ['tool', 'Version: 3\nDepends: library', makePackage('tool', { 'bin/tool': 'corrected' }, {}, 'gzip')],
+    ['library', 'Version: 1\nDepends: busybox-static', makePackage('library', { 'lib/a': 'a' }, {}, 'none')]
+  ])
+  const contents = ['bin/tool', 'lib/a', 'bin/busybox'].map((path) =>
+    readFileSync(join(root, 'usr', path), 'utf8')
+  )
+  assert.deepEqual(contents, ['corrected', 'a', ''])
+  assert.deepEqual(globSync('*', { cwd: dirname(root) }), ['root'])
+})
+
+test('builds no image if the security updates have expired or have the signature of another key', async () => {
+  await assert.rejects(unpackWithUpdates([], { signer: stranger }), /updates at \S+ is not signed by Debian/)
+  await assert.rejects(
+    unpackWithUpdates([], { validUntil: 'Wed, 01 Jan 2020 00:00:00 UTC' }),
+    /expired on Wed/
+  )
+})
+
+test('follows an absolute link of a package inside the image', async () => {
+  const outside = mkdtempSync(join(folder, 'outside-'))
+  const root = await unpackWithUpdates([
+    [
+      'tool',
+      'Version: 3\nDepends: data',
+      makePackage('tool', { [`${outside}/first`]: '' }, { run: outside })
+    ],
+    ['data', 'Version: 1', makePackage('data', { 'run/second': '' })]
+  ])
+  assert.ok(statSync(join(root, outside, 'second')).isFile())
+  assert.deepEqual(globSync('*', { cwd: outside }), [])
 })

@@ -15,30 +15,14 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
 import { systemFiles, type SystemVersions, versionsName } from '#process/guest-system.ts'
-import { type DebianPackage, fetchPackages, type Suite } from './archive.ts'
+import type { Suite } from '#images/debian/archive/suites.ts'
+import { type DebianPackage, fetchPackages } from './fetch-packages.ts'
 import { addPcKernel, pcKernelPackage } from './pc-kernel.ts'
 import { stripModule } from './strip.ts'
 
 /** The guest systems by Node's names of processors, and the kernel for QEMU, which belongs to that of `x64`. */
 export const parts = ['x64', 'arm64', 'qemu'] as const
 export type Part = (typeof parts)[number]
-
-/**
- * A stable release, which keeps its series of the kernel and gets its corrections. The User-Mode Linux 7.2 of Debian 14
- * cannot replace it: that has neither the tables of iptables nor the IP families of nftables, so routers could not
- * filter packets or translate addresses.
- */
-export const debian: Suite = {
-  // Releases move to the second one when their support ends.
-  mirrors: ['http://deb.debian.org/debian', 'http://archive.debian.org/debian'],
-  codename: 'trixie',
-  signers: [
-    // The signing subkey of "Debian Archive Automatic Signing Key (13/trixie)".
-    'B8E5F13176D2A7A75220028078DBA3BC47EF2265',
-    // "Debian Stable Release Key (13/trixie)".
-    '41587F7DB8C774BCCF131416762F67A0B2C39DE4'
-  ]
-}
 
 /** The series of the default kernel, and the options of its firewall. A download that differs replaces nothing. */
 const kernelSeries = '6.12'

@@ -16,9 +16,8 @@ import {
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pcFiles } from '#process/guest-system.ts'
-import { aptMirrors } from './apt-settings.ts'
-import type { Suite } from './archive.ts'
-import { assemblePart, debian, type Part } from './assemble.ts'
+import { debian, type Suite, withChosenMirror } from '#images/debian/archive/suites.ts'
+import { assemblePart, type Part } from './assemble.ts'
 
 /** File with the hash of the code that made a part. */
 const recipeName = 'recipe'
@@ -105,12 +104,6 @@ async function copyPart(part: Part, places: Places): Promise<void> {
 
 export function cacheFolder(): string {
   return join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'violin')
-}
-
-/** Returns the suite at the mirror that the user has named, or else with the mirrors of apt first. */
-export function withChosenMirror(suite: Suite): Suite {
-  const mirror = process.env['VIOLIN_DEBIAN_MIRROR']?.replace(/\/+$/, '')
-  return { ...suite, mirrors: mirror ? [mirror] : [...new Set([...aptMirrors(), ...suite.mirrors])] }
 }
 
 function isCurrent(folder: string): boolean {

@@ -2,9 +2,9 @@
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { unpackXz } from '#images/debian/archive/unpack.ts'
 import { pcFiles } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
-import { unpackXz } from './unpack.ts'
 
 /** The package that depends on the present kernel. */
 export const pcKernelPackage = 'linux-image-amd64'

@@ -28,7 +28,6 @@ export type HostProgram =
   | 'ip'
   | 'journalctl'
   | 'mke2fs'
-  | 'mmdebstrap'
   | 'newgidmap'
   | 'newuidmap'
   | 'nft'
@@ -63,7 +62,6 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   ip: { name: 'iproute2', dnf: 'iproute' },
   journalctl: systemd,
   mke2fs: { name: 'e2fsprogs' },
-  mmdebstrap: { name: 'mmdebstrap', dnf: null, pacman: null, zypper: null, apk: null },
   newgidmap: uidmap,
   newuidmap: uidmap,
   nft: { name: 'nftables' },

@@ -52,7 +52,6 @@ export async function checkOptionalFeatures(): Promise<readonly Check[]> {
     multicast('IPv4', '/proc/net/ip_mr_vif', 'CONFIG_IP_MROUTE'),
     multicast('IPv6', '/proc/net/ip6_mr_vif', 'CONFIG_IPV6_MROUTE'),
     await movingMemory(),
-    imageBuilder(),
     portals(),
     names()
   ]
@@ -179,14 +178,4 @@ function names(): Check {
   const path = findProgram('resolvectl')
   if (path !== null) return passed(name, path)
   return limited(name, 'without resolvectl, private networks use the hosts file', installRemedy('resolvectl'))
-}
-
-function imageBuilder(): Check {
-  const path = findProgram('mmdebstrap')
-  if (path !== null) return passed('image builder', path)
-  return limited(
-    'image builder',
-    'only `violin image build` needs mmdebstrap, which is not installed',
-    installRemedy('mmdebstrap')
-  )
 }

@@ -26,7 +26,7 @@ const debianImages = { router: routerImage, host: hostImage }
 
 /**
  * Builds the image `base`, or the user's image `custom`, which extends `base`. Prints its progress on standard error.
- * Throws ViolinError `usage`, `tool-missing`, `boot-failed`.
+ * Throws ViolinError `usage`, `refused`, `tool-missing`, `boot-failed`.
  */
 export async function buildImage(
   dir: string,

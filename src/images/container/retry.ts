@@ -6,8 +6,7 @@ import { ViolinError } from '#core/base/errors.ts'
 const maxBusyAttempts = 5
 /** Longest pause that a registry can ask for. */
 const maxRetryAfterMs = 60_000
-/** Pause before the second attempt. It doubles before each further one. */
-const firstPauseMs = 500
+const defaultFirstPauseMs = 500
 
 /** A registry limits the rate of requests. */
 export class BusyError extends ViolinError {
@@ -30,6 +29,8 @@ export class BusyError extends ViolinError {
 export interface RetryOptions {
   /** Attempts without progress. */
   readonly maxAttempts: number
+  /** Pause before the second attempt. It doubles before each further one. */
+  readonly firstPauseMs?: number | undefined
   readonly signal: AbortSignal
   readonly report: (text: string) => void
 }
@@ -39,7 +40,7 @@ export interface RetryOptions {
  * with another code than `nobody-reachable`.
  */
 export async function retry<T>(
-  { maxAttempts, signal, report }: RetryOptions,
+  { maxAttempts, firstPauseMs = defaultFirstPauseMs, signal, report }: RetryOptions,
   work: (progressed: () => void) => Promise<T>
 ): Promise<T> {
   for (let attempt = 1; ; attempt++) {

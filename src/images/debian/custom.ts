@@ -4,6 +4,7 @@ import { cp, mkdir, realpath } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
+import { findPackageRemedy } from '#core/debian/dependencies.ts'
 import { kernelImageName } from '#core/spec/image.ts'
 import type { DebianImage } from './build.ts'
 
@@ -30,12 +31,12 @@ export function customImage(base: DebianImage, image: CustomImage): DebianImage 
       `use letters a-z, digits and hyphens, at most ${maxNameLength}`
     )
   for (const name of image.packages)
-    // Debian Policy 5.6.7. mmdebstrap would interpret other text as patterns or paths.
+    // Debian Policy 5.6.7.
     if (!/^[a-z0-9][a-z0-9+.-]+$/.test(name))
       throw new ViolinError(
         'usage',
         `${JSON.stringify(name)} is not a valid name for a package`,
-        'find its name: apt-cache search WORD'
+        findPackageRemedy
       )
   for (const { from, to } of image.copies) {
     if (!existsSync(from))

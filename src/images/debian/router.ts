@@ -15,6 +15,10 @@ export const routerImage: DebianImage = {
     ...['net-tools', 'bridge-utils'],
     // Compatible with dig and host, without the 40 MB of libraries of bind9-dnsutils.
     ...['knot-dnsutils', 'knot-host'],
+    // Scripts of services and labs use options of start-stop-daemon and tar that busybox lacks.
+    ...['dpkg', 'tar'],
+    // FRR depends on cron, which would otherwise bring all of systemd.
+    'systemd-standalone-sysusers',
     // For tcpdump in `netns` entities.
     ...['libnss-wrapper', 'libuid-wrapper']
   ]

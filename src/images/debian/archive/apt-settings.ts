@@ -1,6 +1,6 @@
 /** Reads how this machine's apt reaches Debian (apt-transport-http(1), sources.list(5)). Without apt, the defaults apply. */
-import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
+import { runSync } from '#process/spawn.ts'
 
 export interface MirrorAccess {
   /** This process's environment, with the proxy of apt's configuration if that names one. */
@@ -22,7 +22,13 @@ const queryTimeoutMs = 30_000
 export function aptMirrors(): string[] {
   // Without `--no-release-info`, apt lists nothing before the first `apt-get update`.
   const format = ['--no-release-info', '--format', '$(RELEASE) $(REPO_URI)']
-  const addresses = query('apt-get', 'indextargets', ...format, 'Identifier: Packages', 'Component: main')
+  const addresses = query(
+    '/usr/bin/apt-get',
+    'indextargets',
+    ...format,
+    'Identifier: Packages',
+    'Component: main'
+  )
     .split('\n')
     .map((line) => line.split(' '))
     .flatMap(([suite = '', address = '']) => (debianSuite.test(suite) ? listedMirrors(address) : []))
@@ -35,7 +41,9 @@ export function aptMirrors(): string[] {
 
 /** Returns how apt would download from a mirror. */
 export function aptAccess(mirror: string): MirrorAccess {
-  const lines = query('apt-config', 'dump', '--no-empty', '--format', '%f %v%n', 'Acquire').split('\n')
+  const lines = query('/usr/bin/apt-config', 'dump', '--no-empty', '--format', '%f %v%n', 'Acquire').split(
+    '\n'
+  )
   // The names of options ignore case.
   const setting = (name: string): string => {
     const prefix = `acquire::${name} `.toLowerCase()
@@ -65,6 +73,9 @@ function listedMirrors(address: string): string[] {
 
 /** Returns the output of a program; empty: it is missing or failed. */
 function query(program: string, ...argv: readonly string[]): string {
-  const { status, stdout } = spawnSync(program, argv, { encoding: 'utf8', timeout: queryTimeoutMs })
-  return status === 0 ? stdout.trim() : ''
+  try {
+    return runSync(program, argv, queryTimeoutMs, process.env).trim()
+  } catch {
+    return ''
+  }
 }

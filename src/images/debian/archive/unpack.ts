@@ -1,7 +1,8 @@
 /** Unpacks what Debian's archive delivers, without a program of the host. */
-import { mkdir, writeFile } from 'node:fs/promises'
-import { dirname, join, resolve } from 'node:path'
+import { resolve } from 'node:path'
+import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
+import { createGunzip } from 'node:zlib'
 import xz from 'xz-decompress'
 import { readTar, type TarEntry } from '#archive/tar.ts'
 
@@ -10,15 +11,7 @@ const maxUnpackedBytes: number = 2 ** 30
 
 /** Returns the content of an xz file. Throws Error if it is damaged. */
 export function unpackXz(packed: Uint8Array): Promise<Buffer> {
-  return buffer(readXz(packed))
-}
-
-/** Writes the regular files of a package into a folder. Throws Error if the package is damaged. */
-export async function unpackPackage(file: Buffer, folder: string): Promise<void> {
-  for await (const { name, mode, body } of filesOf(file)) {
-    await mkdir(dirname(join(folder, name)), { recursive: true })
-    await writeFile(join(folder, name), body, { mode: mode & 0o755 })
-  }
+  return buffer(limited(readXz(packed)))
 }
 
 /** Returns the joined contents of a package's files below an absolute path. Throws Error if the package is damaged. */
@@ -30,26 +23,38 @@ export async function readFolder(file: Buffer, folder: string): Promise<Buffer> 
 }
 
 /** Yields the regular files of a package, with absolute names. */
-async function* filesOf(file: Buffer): AsyncGenerator<TarEntry> {
-  for await (const entry of readTar(readXz(dataOf(file))))
+export async function* filesOf(file: Buffer): AsyncGenerator<TarEntry> {
+  for await (const entry of entriesOf(file))
     if (entry.kind === 'file') yield { ...entry, name: resolve('/', entry.name) }
 }
 
-/** Returns the packed files of a package, which is an archive of ar(1) with headers of 60 bytes (deb(5)). */
-function dataOf(file: Buffer): Buffer {
+/** Returns all entries of a package. Throws Error if the package is damaged. */
+export function entriesOf(file: Buffer): AsyncIterable<TarEntry> {
+  return readTar(limited(dataOf(file)))
+}
+
+/** Returns the tar archive in a package, which is an archive of ar(1) with headers of 60 bytes (deb(5)). */
+function dataOf(file: Buffer): AsyncIterable<Uint8Array> {
   for (let at = '!<arch>\n'.length; at + 60 <= file.length;) {
     const size = Number(file.toString('latin1', at + 48, at + 58))
     if (!Number.isInteger(size) || size < 0) break
-    if (file.toString('latin1', at, at + 16).startsWith('data.tar.xz'))
-      return file.subarray(at + 60, at + 60 + size)
+    const name = file.toString('latin1', at, at + 16).replace(/\/? *$/, '')
+    const member = file.subarray(at + 60, at + 60 + size)
+    if (name === 'data.tar.xz') return readXz(member)
+    if (name === 'data.tar.gz') return createGunzip().end(member)
+    if (name === 'data.tar') return Readable.from([member])
     at += 60 + size + (size % 2)
   }
-  throw new Error('it has no data.tar.xz')
+  throw new Error('it has no data.tar in a known format')
 }
 
-async function* readXz(packed: Uint8Array): AsyncGenerator<Uint8Array> {
+function readXz(packed: Uint8Array): AsyncIterable<Uint8Array> {
+  return new xz.XzReadableStream(ReadableStream.from([packed]))
+}
+
+async function* limited(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let bytes = 0
-  for await (const chunk of new xz.XzReadableStream(ReadableStream.from([packed]))) {
+  for await (const chunk of chunks) {
     bytes += chunk.length
     if (bytes > maxUnpackedBytes) throw new Error('it is too large')
     yield chunk

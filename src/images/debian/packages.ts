@@ -1,0 +1,94 @@
+/** Unpacks Debian packages and their dependencies into a root file system. */
+import { chmod, link, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ViolinError } from '#core/base/errors.ts'
+import { withDependencies } from '#core/debian/dependencies.ts'
+import { hostArchitecture } from '../architecture.ts'
+import { FileTree, type FolderNode } from '../container/tree.ts'
+import { type ArchivePackage, downloadPackage, fetchIndex, refuseUnpacking } from './archive/archive.ts'
+import type { Suite } from './archive/suites.ts'
+import { entriesOf } from './archive/unpack.ts'
+
+const parallelDownloads = 8
+/** Links into /usr. Some packages still have files below these names. */
+const mergedFolders: readonly string[] = ['bin', 'lib', 'sbin']
+
+/**
+ * Creates the folder `root` with the newest packages of the suites. Throws ViolinError: `refused` for a missing package,
+ * and `boot-failed` for a failed download.
+ */
+export async function unpackPackages(
+  suites: readonly Suite[],
+  names: readonly string[],
+  root: string,
+  report: (text: string) => void
+): Promise<void> {
+  report("downloading Debian's list of packages")
+  // Without a network, pauses between the attempts would delay each start of a lab by 7 s.
+  const index = await fetchIndex(suites, hostArchitecture, { firstPauseMs: 0 }).catch(failDownload)
+  const packages = withDependencies(index, names)
+  // The tree resolves links, so that an absolute one never leads to a file of the host.
+  const tree = new FileTree()
+  for (const name of mergedFolders) {
+    tree.addFolder(`usr/${name}`)
+    tree.addLink(name, `usr/${name}`)
+  }
+  const contents = await mkdtemp(`${root}-`)
+  try {
+    let count = 0
+    for await (const [name, file] of downloadAll(packages)) {
+      report(`unpacking package ${++count} of ${packages.length}`)
+      await addPackage(tree, file, join(contents, String(count))).catch(refuseUnpacking(name))
+    }
+    await writeFolder(tree.root, root)
+    // The users of slices must enter it, whatever the umask.
+    await chmod(root, 0o755)
+  } finally {
+    await rm(contents, { recursive: true, force: true })
+  }
+}
+
+/** Yields the packages in their order, so that the same one wins on every host if two have the same file. */
+async function* downloadAll(packages: readonly ArchivePackage[]): AsyncGenerator<readonly [string, Buffer]> {
+  for (let at = 0; at < packages.length; at += parallelDownloads) {
+    const downloads = packages
+      .slice(at, at + parallelDownloads)
+      .map(async (listed) => [listed.name, await downloadPackage(listed)] as const)
+    yield* await Promise.all(downloads).catch(failDownload)
+  }
+}
+
+function failDownload(error: unknown): never {
+  if (!(error instanceof ViolinError) || error.code !== 'refused') throw error
+  // The error of a connection names the server, and has a more specific remedy.
+  const isOfConnection = error.cause instanceof ViolinError && error.cause.cause !== undefined
+  const { message: reason, remedy } = isOfConnection ? (error.cause as ViolinError) : error
+  const message = `cannot download the Debian packages of the image: ${reason}`
+  throw new ViolinError('boot-failed', message, remedy, { cause: error })
+}
+
+/** Adds the entries of a package to the tree. Their contents go to files whose paths begin with `prefix`. */
+async function addPackage(tree: FileTree, file: Buffer, prefix: string): Promise<void> {
+  let count = 0
+  for await (const { kind, name, target, mode, body } of entriesOf(file)) {
+    // As in dpkg, a folder and a link to a folder do not replace each other.
+    if (kind === 'other' || tree.findFolder(name) !== null) continue
+    if (kind === 'folder') tree.addFolder(name)
+    else if (kind === 'link') tree.addLink(name, target)
+    else if (kind === 'hard-link') tree.addHardLink(name, target)
+    else {
+      const source = `${prefix}-${count++}`
+      await writeFile(source, body, { mode: (mode & 0o111) === 0 ? 0o644 : 0o755 })
+      tree.addFile(name, source)
+    }
+  }
+}
+
+async function writeFolder({ children }: FolderNode, path: string): Promise<void> {
+  await mkdir(path)
+  for (const [name, node] of children) {
+    if (node.kind === 'folder') await writeFolder(node, join(path, name))
+    else if (node.kind === 'link') await symlink(node.target, join(path, name))
+    else await link(node.source, join(path, name))
+  }
+}
