@@ -1,5 +1,4 @@
 /** Runs an experiment once, in a VIOLIN that it creates and deletes. */
-import { release } from 'node:os'
 import type { Service } from '#api/contract.ts'
 import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -11,6 +10,7 @@ import type { Scenario } from '#topology/scenario/scenario.ts'
 import { join } from 'node:path'
 import { withTrashNotice } from '#client/base/trash-notice.ts'
 import { describeAction, runStep } from './actions.ts'
+import { environmentOf } from './environment.ts'
 import { isMeasuring, type Value } from './measured.ts'
 import { maxMeasuredLines, resultNames, type Results } from './results.ts'
 import { TimingLog } from './timing-log.ts'
@@ -57,9 +57,9 @@ export async function runExperiment(
   const lifecycle = new Lifecycle({ service, isCopy: true })
   const startedAt = new Date().toISOString()
   try {
-    await applyTopology(lifecycle, topology, timeoutMs)
+    const startWarnings = await applyTopology(lifecycle, topology, timeoutMs)
     const results = await createResults()
-    const environment = await environmentOf(service, scenario, startedAt, again)
+    const environment = await environmentOf(service, scenario, { startedAt, warnings: startWarnings, again })
     await results.writeFile(resultNames.environment, `${JSON.stringify(environment, null, 2)}\n`)
     const timing = new TimingLog(
       environment.entities.flatMap(({ host }) => host ?? []),
@@ -108,17 +108,20 @@ function missingValueWarning(
   return `${name} has no value: it printed no reply of ping and no total of an iperf3 receiver`
 }
 
-/** Applies the topology and waits until it runs. */
+/** Applies the topology, waits until it runs, and returns its warnings. */
 async function applyTopology(
   lifecycle: Lifecycle,
   topology: Scenario['topology'],
   timeoutMs: number
-): Promise<void> {
+): Promise<string[]> {
+  const warnings: string[] = []
   using progress = new ProgressLine(`applying ${topology.name}`)
   for await (const row of await lifecycle.apply({ topology, wait: true, timeoutMs })) {
     if (row.kind === 'waiting') progress.show(row.text)
     if (row.kind === 'warning' || row.kind === 'done') progress.report(line(row.text))
+    if (row.kind === 'warning') warnings.push(row.text)
   }
+  return warnings
 }
 
 async function remove(service: Service, lifecycle: Lifecycle, name: string): Promise<void> {
@@ -211,52 +214,6 @@ function logNeverStarted(
     results.add({ kind: 'never', atMs, step: name, reason })
     return { step: name, reason }
   })
-}
-
-interface Environment {
-  readonly violin: string
-  readonly node: string
-  readonly kernel: string
-  readonly startedAt: string
-  readonly seed: number
-  readonly env: Readonly<Record<string, string>>
-  readonly hosts: readonly { readonly name: string; readonly version: string | null }[]
-  readonly entities: readonly {
-    readonly name: string
-    readonly host: string | null
-    readonly driver: string
-  }[]
-  readonly again: string
-}
-
-async function environmentOf(
-  service: Service,
-  { topology, seed, env }: Scenario,
-  startedAt: string,
-  again: string
-): Promise<Environment> {
-  const [about, hosts, show] = await Promise.all([
-    service.about({}),
-    service.hosts({}),
-    service.show({ name: topology.name })
-  ])
-  return {
-    violin: about.version,
-    node: process.version,
-    kernel: release(),
-    startedAt,
-    seed,
-    env,
-    hosts: hosts
-      .filter((host) => !host.hasNotStarted)
-      .map((host) => ({ name: host.name, version: host.version })),
-    entities: show.entities.map((entity) => ({
-      name: entity.name,
-      host: entity.host,
-      driver: entity.driver
-    })),
-    again
-  }
 }
 
 function seconds(ms: number): string {

@@ -7,6 +7,7 @@ import type { Bind } from '#core/files/lab-binds.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityFile, EntityKind, SharedFolder } from '#core/spec/spec.ts'
 import { type NoteKind, noteKinds } from './note-kinds.ts'
+import type { LabTool } from '#core/run/kernel-settings/table.ts'
 
 /** A place in an imported file. */
 export interface Place {
@@ -226,7 +227,7 @@ export interface ForeignInventory {
   }[]
 }
 
-export type LabTool = 'kathara' | 'containerlab' | 'topotest' | 'gns3' | 'core'
+export type { LabTool }
 
 export interface ForeignLab {
   readonly name: string

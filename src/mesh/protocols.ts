@@ -24,6 +24,7 @@ export interface Protocols {
   'round-trips': 'the round trips from a host to others, measured now'
   refusals: 'which entities a host would refuse'
   'kernel-gaps': 'the features that the kernels of a host lack'
+  'kernel-settings': 'the settings that its kernel refuses to `netns` machines'
   'owner-check': 'whether a host would refuse a VIOLIN with a further owner'
   handoff: 'moves a vSwitch'
   // Trunks

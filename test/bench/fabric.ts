@@ -140,6 +140,8 @@ async function killCore(lab: Lab, entities: Shown['entities'], target: string): 
     'fabric/h00-1',
     '--',
     'traceroute',
+    // Routers hash ports, so only ICMP takes the path of the pings.
+    '-I',
     '-n',
     '-q',
     '1',

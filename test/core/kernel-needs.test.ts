@@ -78,3 +78,15 @@ test('a quoted # begins no comment', () => {
   assert.equal(featuresOf('echo "step #1"; ip link add b type bond', 'command').length, 1)
   assert.deepEqual(featuresOf('echo step # ip link add b type bond', 'command'), [])
 })
+
+test('a command that selects BBR names the module that its host must load', () => {
+  for (const command of [
+    'sysctl -w net.ipv4.tcp_congestion_control=bbr',
+    'echo bbr >/proc/sys/net/ipv4/tcp_congestion_control',
+    'iperf3 -c b -C bbr',
+    'iperf3 -c b --congestion=bbr'
+  ])
+    assert.deepEqual(featuresOf(command, 'command'), ['bbr'], command)
+  assert.deepEqual(featuresOf('ping bbr', 'command'), [])
+  assert.match(warnings('netns', 'router', 'bbr', { netns: ['bbr'] }).join(), /`modprobe tcp_bbr` on p1$/)
+})

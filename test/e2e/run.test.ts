@@ -86,7 +86,8 @@ test('the example runs with one command and writes its results', async () => {
   const environment = JSON.parse(readFileSync(join(folder, 'environment.json'), 'utf8')) as {
     seed: number
     hosts: { name: string }[]
-    entities: { name: string; host: string }[]
+    entities: { name: string; host: string; tcp: string }[]
+    warnings: string[]
   }
   const { samples } = JSON.parse(readFileSync(join(folder, 'timing.json'), 'utf8')) as { samples: Timing[] }
   const timing = samples.reduce(addTiming)
@@ -95,6 +96,9 @@ test('the example runs with one command and writes its results', async () => {
     JSON.stringify(timing)
   )
   assert.equal(environment.seed, 1)
+  const [, algorithm = 'cubic'] =
+    /tcp_congestion_control=(\w+) instead/.exec(environment.warnings.join()) ?? []
+  for (const { tcp } of environment.entities) assert.equal(tcp, algorithm)
   assert.deepEqual(environment.hosts.map(({ name }) => name).toSorted(), ['p1', 'p2'])
   assert.deepEqual(
     environment.entities.map(({ name }) => name),

@@ -194,8 +194,11 @@ async function start(
       .trim()
       .split('\n')) {
       const row = JSON.parse(line) as Progress
-      // Every lab gets the warning about this driver.
-      if (row.kind === 'warning' && !row.text.includes('share the kernel of their hosts'))
+      // Every lab gets the warnings about this driver.
+      if (
+        row.kind === 'warning' &&
+        !/share the kernel of their hosts|netns machines get net\./.test(row.text)
+      )
         notes.push(row.text)
     }
   } finally {

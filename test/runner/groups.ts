@@ -48,7 +48,7 @@ export const groups: Readonly<Record<string, Group>> = {
     ),
     tests: [
       ...tests('e2e', 'cleanup daemon disks doctor hosts-file images init nics power restart sessions users'),
-      ...tests('e2e', 'failed-script programs stock-programs warnings without-root'),
+      ...tests('e2e', 'failed-script kernel-settings programs stock-programs warnings without-root'),
       ...tests('daemon', 'control-groups slice-users slices'),
       ...tests('slice/machines', 'netns qemu qemu-saved image-disk'),
       ...tests('images', 'disk kernel registry'),
@@ -104,7 +104,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'checks import lab-edits lab-mirror lab-tools multicast multicast6 ring routing services'
+        'checks equal-paths import lab-edits lab-mirror lab-tools multicast multicast6 ring routing services'
       ),
       ...tests('topology', 'hostile import/hostile ordinary'),
       'cli/import.test.ts'

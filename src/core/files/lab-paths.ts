@@ -1,6 +1,6 @@
 /** Paths by which a command finds the parts of a lab in its running VIOLIN. */
 import type { SharedFolder, TopologyEntity } from '../spec/spec.ts'
-import { isEntityPath, labFunctionsPath } from '../spec/stored-files.ts'
+import { isEntityPath, isImported } from '../spec/stored-files.ts'
 import { type MachineBind, markedBinds, permissionOf } from './lab-binds.ts'
 
 /** The script that runs in a machine before a command stops it. */
@@ -41,7 +41,7 @@ export function labSourceOf(
   { files }: Pick<TopologyEntity, 'files'>,
   { path, source }: SharedFolder
 ): string | null {
-  if (!files.some((file) => file.path === labFunctionsPath)) return null
+  if (!isImported({ files })) return null
   // Only the folder of Kathará can begin empty.
   if (source === '') return path === '/shared' ? 'shared' : null
   const prefix = appliedSourceOf('')

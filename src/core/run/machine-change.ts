@@ -5,7 +5,7 @@
 import { livePaths } from '../routing/config-paths.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { type SpecEntity, type SpecNic, withoutLinkSettings } from '../spec/spec.ts'
-import { labFunctionsPath } from '../spec/stored-files.ts'
+import { isImported } from '../spec/stored-files.ts'
 import { wordList } from '../spec/word-types.ts'
 import { type EntityWords, entityWords } from '../spec/words.ts'
 
@@ -88,7 +88,7 @@ export function restartsForNics(before: readonly NicSettings[], desired: Machine
  * their routes when it loses an address.
  */
 function needsLabScripts(before: readonly NicSettings[], { nics, files, run }: MachineSpec): boolean {
-  if (!files.some(({ path }) => path === labFunctionsPath)) return false
+  if (!isImported({ files })) return false
   return nics.some(({ name, lan, ips }) => {
     const former = before.find((nic) => nic.name === name)
     if (former === undefined) return run.split(/[^\w-]+/).includes(name)

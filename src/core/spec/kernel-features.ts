@@ -13,7 +13,7 @@ export interface KernelFeature {
   readonly probe: string
   /** Prepares the kernel of a virtual machine; absent: the kernel loads the module at its first use. */
   readonly prepare?: string
-  /** The kernel never loads its module by itself. */
+  /** The kernel does not load its module for a `netns` machine. */
   readonly isLoadedByHand?: true
   /** Only the kernel of `violin kernel build` has it, not the default kernel of virtual machines. */
   readonly needsBuiltKernel?: true
@@ -104,6 +104,14 @@ export const kernelFeatures: Readonly<Record<string, KernelFeature>> = {
     frr: /^\s*srv6\s*$/,
     probe: 'ip -6 route add 2001:db8::/64 encap seg6 mode encap segs 2001:db8:1::1 dev probe',
     needsBuiltKernel: true
+  },
+  bbr: {
+    label: 'BBR',
+    module: 'tcp_bbr',
+    command:
+      /^(?=.*\btcp_congestion_control\b).*\bbbr\b|\s(?:-[CZ]|--(?:linux-|tcp-)?congestion|congctl)[\s=]?bbr\b/,
+    probe: 'grep -qw bbr /proc/sys/net/ipv4/tcp_available_congestion_control',
+    isLoadedByHand: true
   },
   netem: queue('netem'),
   tbf: queue('tbf', 'rate 1mbit burst 10kb latency 50ms'),

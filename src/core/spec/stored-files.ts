@@ -99,3 +99,8 @@ export function readPath(value: unknown): string {
   if (!isEntityPath(path)) throw new MalformedDataError('a path is not absolute or not normalised')
   return path
 }
+
+/** Returns whether a machine is a node of another tool's lab. */
+export function isImported({ files }: { readonly files: readonly { readonly path: string }[] }): boolean {
+  return files.some(({ path }) => path === labFunctionsPath)
+}

@@ -8,6 +8,7 @@ import {
   checkDoors,
   checkFlowCache,
   checkKernel,
+  checkKernelSettings,
   checkOptionalFeatures,
   checkPrograms,
   checkUsers
@@ -54,7 +55,13 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   const optional = [
     ...(missing.has('netns')
       ? []
-      : [await checkKernel(), await checkNeighbourTables(), checkUsers(), await checkFlowCache()]),
+      : [
+          await checkKernel(),
+          await checkKernelSettings(),
+          await checkNeighbourTables(),
+          checkUsers(),
+          await checkFlowCache()
+        ]),
     ...(await checkOptionalFeatures())
   ]
   return withPrerequisites([

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { errorData } from '#core/base/errors.ts'
 import { attachedRules } from '#core/doors/jetway-rules.ts'
+import { describeRefusals } from '#core/run/kernel-settings/refusals.ts'
 import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
@@ -12,7 +13,7 @@ import { isResolvedHere } from '../dns/resolved.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/owned-table.ts'
 import { assertSysctlsWritable } from '../doors/tools.ts'
-import { probeKernel } from '../peers/kernel-probe.ts'
+import { probeKernel, probeSettings } from '../peers/kernel-probe.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { failed, limited, passed } from './check.ts'
 import type { Check } from '#api/results.ts'
@@ -75,6 +76,18 @@ export async function checkKernel(): Promise<Check> {
     if (missing.length === 0)
       return passed(name, 'netns machines can use VLANs, VRFs, bonds, tunnels, MPLS and netem')
     return limited(name, `netns machines lack ${missing.join(', ')} (docs/guides/kernel.md)`)
+  } catch (error: unknown) {
+    return limited(name, `not tested: ${errorData(error).message}`)
+  }
+}
+
+export async function checkKernelSettings(): Promise<Check> {
+  const name = 'kernel settings'
+  try {
+    const refusals = describeRefusals(await probeSettings())
+    if (refusals.length === 0) return passed(name, 'netns machines start with those of virtual machines')
+    const remedies = new Set(refusals.map(({ remedy }) => remedy))
+    return limited(name, refusals.map(({ problem }) => problem).join('; '), [...remedies].join('; '))
   } catch (error: unknown) {
     return limited(name, `not tested: ${errorData(error).message}`)
   }

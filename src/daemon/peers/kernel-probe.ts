@@ -1,6 +1,7 @@
-/** Finds the features that this host's kernel lacks, by trying each in a network namespace that ends with the test. */
+/** Finds what this host's kernel lacks or refuses, by trying it in a network namespace that ends with the test. */
 import { readFile } from 'node:fs/promises'
 import { release } from 'node:os'
+import { parseProbe, probeScript, type RefusedValues } from '#core/run/kernel-settings/refusals.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
@@ -19,9 +20,19 @@ export async function probeKernel(): Promise<string[]> {
     )
     .map(([name, { probe }]) => `{ ${probe}; } >/dev/null 2>&1 || echo ${name}`)
   const script = ['ip tuntap add probe mode tap && ip link set probe up || exit', ...tests].join('\n')
-  const asRoot = process.getuid?.() === 0 ? [] : ['--map-root-user']
-  const output = await run(programPath('unshare'), [...asRoot, '--net', programPath('sh'), '-c', script], {
+  const output = await runInNewNetwork(script)
+  return output.split('\n').filter((name) => name !== '')
+}
+
+/** Returns the kernel settings of `netns` machines that this host refuses. Throws if there is no namespace. */
+export async function probeSettings(): Promise<RefusedValues> {
+  // As in a machine, a user namespace hides the settings that older kernels share between all namespaces.
+  return parseProbe(await runInNewNetwork(probeScript(), true))
+}
+
+function runInNewNetwork(script: string, hasOwnUsers = process.getuid?.() !== 0): Promise<string> {
+  const namespaces = [...(hasOwnUsers ? ['--map-root-user'] : []), '--net']
+  return run(programPath('unshare'), [...namespaces, programPath('sh'), '-c', script], {
     timeoutMs: probeTimeoutMs
   })
-  return output.split('\n').filter((name) => name !== '')
 }

@@ -14,6 +14,7 @@ import { ViolinEditor } from './editor.ts'
 import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
 import { KernelChecks } from './kernel-checks.ts'
+import { SettingsChecks } from './settings-checks.ts'
 import { show, wait } from './lookup.ts'
 import { capture, session } from './open-session.ts'
 import { OrderedStarts } from './ordered-starts.ts'
@@ -50,7 +51,11 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const changes = new ViolinEditor(needs)
   cleanup.adopt(new OrderedStarts({ self, records, statuses, changes, eventLog }), (one) => one.close())
   const kernels = new KernelChecks(needs)
-  const topologies = new Topologies({ ...needs, kernels, roundTrips: new RoundTrips(mesh) }, changes)
+  const kernelSettings = new SettingsChecks(needs)
+  const topologies = new Topologies(
+    { ...needs, kernels, kernelSettings, roundTrips: new RoundTrips(mesh) },
+    changes
+  )
   const entityChanges = new EntityChanges({ ...needs, changes })
   const trash = new TrashCommands({ ...needs, self, changes, entityChanges })
   const jetways = new Jetways({ changes, statuses, peers })

@@ -43,6 +43,7 @@ import { isLarge } from '../records/task-thread.ts'
 import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
+import type { SettingsChecks } from './settings-checks.ts'
 import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
 import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
 import type { Statuses } from '../status/statuses.ts'
@@ -90,6 +91,7 @@ export interface PlannerParts extends HostParts<'host' | 'records' | 'peers' | '
   readonly statuses: Statuses
   readonly loads: Loads
   readonly roundTrips: RoundTrips
+  readonly kernelSettings: SettingsChecks
   readonly kernels: KernelChecks
   readonly images: Images
   readonly doors: Pick<Doors, 'assertPortsFree' | 'agreed' | 'deviceOf'>
@@ -247,7 +249,8 @@ export class Planner {
       ...dnsWarnings(spec),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
-      ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder))
+      ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder)),
+      ...(await this.#parts.kernelSettings.warningsOf(loaded.entities, hostOf, changes))
     ]
     const inputs = { loaded, readings, inherited: last.inherited }
     const remarks = { skipped: readers.skipped, notes, warnings, unchosen, away }

@@ -1,5 +1,6 @@
 /** The file that the script of each node of a lab reads first: the kernel settings of its tool, and shell functions. */
-import type { LabTool } from '../foreign.ts'
+import { settingsCommand } from '#core/run/kernel-settings/setting.ts'
+import { type LabTool, toolSettings } from '#core/run/kernel-settings/table.ts'
 
 /**
  * Time for which a machine waits for the scripts of a Kathará lab. Kathará itself does not wait. A host boots few
@@ -11,24 +12,6 @@ const folder = '/run/violin'
 export const toolsFolder: string = `${folder}/bin`
 /** PATH of a node whose user starts a service, with `systemctl` or `service`. */
 export const pathWithTools: string = `${toolsFolder}:/bin:/sbin:/usr/bin:/usr/sbin`
-
-const forwardIpv6 = 'echo 1 >ipv6/conf/all/forwarding'
-/**
- * Kathará enables IPv4 forwarding in every device. containerlab does not set it for Linux nodes: their namespaces inherit
- * it from the host, where Docker enables it. Redirects are the default of Linux, which vRouters change.
- */
-const commonSettings = 'echo 1 >ipv4/ip_forward; for c in ipv4/conf/*; do echo 1 >$c/send_redirects; done'
-const kernelSettings: Readonly<Record<LabTool, readonly string[]>> = {
-  kathara: [
-    'echo 0 >ipv4/icmp_ratelimit; for c in ipv4/conf/*; do echo 0 >$c/rp_filter; done',
-    `${forwardIpv6}; echo 0 >ipv6/icmp/ratelimit`
-  ],
-  containerlab: [],
-  topotest: [forwardIpv6],
-  gns3: [],
-  // Only the service IPForward enables it.
-  core: ['echo 0 >ipv4/ip_forward']
-}
 
 /** Runs one program without a shell, and reports its failure. Programs after `_n=0` are counted as `exec` lines. */
 const runProgram = `run() {
@@ -89,7 +72,7 @@ export const healthScript: readonly string[] = [
 ]
 
 export function labFunctions(tool: LabTool): string {
-  const settings = `(cd /proc/sys/net; ${[commonSettings, ...kernelSettings[tool]].join('; ')}) 2>/dev/null`
+  const settings = settingsCommand(toolSettings[tool])
   const withPrefixes = ['ifconfig_tool() {', ...hereDocument('tool ifconfig', ifconfig), '}']
   return [settings, runProgram, addScript, runScripts, installTool, ...withPrefixes, ''].join('\n')
 }

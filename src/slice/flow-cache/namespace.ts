@@ -5,10 +5,9 @@
 import { write } from 'node:fs'
 import { promisify } from 'node:util'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import { ignoring } from '#core/base/errors.ts'
 import { flowLeaseMs, maxCachedFlows } from '#core/shortcuts/flow-cache.ts'
 import { lanMtu } from '#core/spec/words.ts'
-import { createNetwork, openNetlinkSocket, writeNetworkSetting } from '#syscalls/jails/enter.ts'
+import { createNetwork, openNetlinkSocket, writeNetworkSettings } from '#syscalls/jails/enter.ts'
 import {
   addPortChain,
   chainsDeletion,
@@ -68,9 +67,7 @@ export class CacheNamespace implements AsyncDisposable {
     this.#forDeletions = openBoth()
     this.#forForwarder = { ...openBoth(), events: open('route') }
     // Otherwise its interfaces would send router solicitations.
-    ignoring(['ENOENT'], () =>
-      writeNetworkSetting(network, '/proc/sys/net/ipv6/conf/default/disable_ipv6', '1')
-    )
+    writeNetworkSettings(network, [['ipv6/conf/default/disable_ipv6', 1]])
     createFlowTable(this.#own.netfilter, maxCachedFlows, flowLeaseMs)
     this.#tryAllParts()
     subscribeToLinks(this.#forForwarder.events)

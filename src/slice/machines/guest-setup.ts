@@ -12,6 +12,8 @@ import {
   resolvPath,
   rulesPath
 } from '#core/routing/config-paths.ts'
+import { type KernelSetting, settingsCommand } from '#core/run/kernel-settings/setting.ts'
+import { routerSettings } from '#core/run/kernel-settings/table.ts'
 import { notFoundStatus, tinyRemedy } from '#core/run/missing-program.ts'
 import type { SpecEntity, SpecNic, SpecRoute } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
@@ -43,7 +45,7 @@ export type NetworkStep =
   | { readonly kind: 'up'; readonly device: string }
   | { readonly kind: 'address'; readonly device: string; readonly address: string }
   | ({ readonly kind: 'route' } & SpecRoute)
-  | { readonly kind: 'setting'; readonly path: string; readonly value: '0' | '1' }
+  | { readonly kind: 'settings'; readonly settings: readonly KernelSetting[] }
 
 /** Returns the steps that configure addresses, routes and forwarding. */
 export function networkSteps(entity: SpecEntity): NetworkStep[] {
@@ -53,13 +55,18 @@ export function networkSteps(entity: SpecEntity): NetworkStep[] {
     ...entity.nics.flatMap(nicSteps),
     ...anycast.map((address) => ({ kind: 'address', device: 'lo', address }) as const),
     ...entity.routes.map(({ to, via }) => ({ kind: 'route', to, via }) as const),
-    ...forwardingSteps(entity)
+    ...settingsSteps(routerSettings(entity))
   ]
 }
 
 /** Returns {@link networkSteps} as a shell script (`sh -e`). */
 export function networkScript(entity: SpecEntity): string {
   return script(networkSteps(entity).map(commandOf))
+}
+
+/** Returns a shell script (`sh -e`) that writes kernel settings. */
+export function settingsScript(settings: readonly KernelSetting[]): string {
+  return script(settingsSteps(settings).map(commandOf))
 }
 
 /**
@@ -92,12 +99,11 @@ export function changeScript(before: SpecEntity, after: SpecEntity): string {
   // Set all routes again, because the kernel has removed those that used a removed vNIC or address.
   for (const route of after.routes) lines.push(routeCommand('replace', route))
   // A script or the user may have changed the settings that the machine got before.
-  const applied = new Set(forwardingSteps(before).map(commandOf))
+  const applied = new Set(routerSettings(before).map(([name]) => name))
+  const settings = routerSettings(after).filter(([name]) => !applied.has(name))
   return script([
     ...lines,
-    ...forwardingSteps(after)
-      .map(commandOf)
-      .filter((command) => !applied.has(command)),
+    ...settingsSteps(settings).map(commandOf),
     ...frrCommands(before, after),
     ...rulesCommands(after),
     ...multicast6Commands(before, after),
@@ -167,14 +173,14 @@ function nicSteps({ name: device, ips }: SpecNic): NetworkStep[] {
   return [
     ...ipv4.map(add),
     // Disable duplicate address detection: the addresses are known to be unique, and detection would take a second.
-    ...(ipv6.length > 0 ? [setting(`ipv6/conf/${device}/accept_dad`, '0')] : []),
+    ...(ipv6.length > 0 ? settingsSteps([[`ipv6/conf/${device}/accept_dad`, 0]]) : []),
     ...ipv6.map(add),
     { kind: 'up', device }
   ]
 }
 
-function setting(name: string, value: '0' | '1'): NetworkStep {
-  return { kind: 'setting', path: `/proc/sys/net/${name}`, value }
+function settingsSteps(settings: readonly KernelSetting[]): NetworkStep[] {
+  return settings.length === 0 ? [] : [{ kind: 'settings', settings }]
 }
 
 function commandOf(step: NetworkStep): string {
@@ -185,8 +191,8 @@ function commandOf(step: NetworkStep): string {
       return addressCommand('add', step)
     case 'route':
       return routeCommand('add', step)
-    case 'setting':
-      return `echo ${step.value} > ${quote(step.path)}`
+    case 'settings':
+      return `${settingsCommand(step.settings)} || :`
   }
 }
 
@@ -202,21 +208,6 @@ function addressCommand(
 
 function routeCommand(verb: Verb, { to, via }: SpecRoute): string {
   return `ip ${isIpv6(via) ? '-6 ' : ''}route ${verb} ${quote(to)} via ${quote(via)}`
-}
-
-function forwardingSteps({ kind, nics, click }: SpecEntity): NetworkStep[] {
-  // If a program forwards packets, the kernel must not forward them too: each packet would arrive twice.
-  if (kind !== 'router' || click !== undefined) return []
-  const ipv6 = nics.some(({ ips }) => ips.some(isIpv6))
-  return [
-    setting('ipv4/ip_forward', '1'),
-    // Send no ICMP redirects: a host would keep using the other router after that has failed, and this router could not
-    // correct it.
-    ...['all', ...nics.map(({ name }) => name)].map((where) =>
-      setting(`ipv4/conf/${where}/send_redirects`, '0')
-    ),
-    ...(ipv6 ? [setting('ipv6/conf/all/forwarding', '1')] : [])
-  ]
 }
 
 function script(lines: readonly string[]): string {

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -65,9 +66,35 @@ static int new_network(const struct task *task)
     return unshare(CLONE_NEWUSER | CLONE_NEWNET) ? -1 : open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
 }
 
-static int open_for_writing(const struct task *task)
+/* Reads first, because a write can take the lock of all namespaces' interfaces, and also changes other settings. */
+static int write_setting(int folder, const char *name, const char *line)
 {
-    return open(task->path, O_WRONLY | O_CLOEXEC);
+    int file = openat(folder, name, O_RDWR | O_CLOEXEC);
+    if (file < 0)
+        return errno == ENOENT || errno == EACCES ? 0 : -1;
+    char present[64];
+    ssize_t length = strlen(line);
+    int is_equal = read(file, present, sizeof present) == length && !memcmp(present, line, length);
+    int failed = !is_equal && pwrite(file, line, length, 0) < 0;
+    int is_refused = errno == EPERM || errno == EINVAL || errno == ENOENT;
+    close(file);
+    return failed && !is_refused ? -1 : 0;
+}
+
+/* `path` has the name and the line of each setting as strings, and ends with an empty name. */
+static int write_each_setting(const struct task *task)
+{
+    int folder = open("/proc/sys/net", O_PATH | O_CLOEXEC);
+    if (folder < 0)
+        return -1;
+    int result = 0;
+    for (const char *name = task->path; *name && result == 0;) {
+        const char *line = name + strlen(name) + 1;
+        result = write_setting(folder, name, line);
+        name = line + strlen(line) + 1;
+    }
+    close(folder);
+    return result;
 }
 
 static int open_tun(const struct task *task)
@@ -108,9 +135,9 @@ int open_netlink_socket(int users, int network, int protocol)
     return run((struct task){users, network, netlink_socket, 0, protocol, 0});
 }
 
-int open_setting(int users, int network, const char *path)
+int write_settings(int users, int network, const char *list)
 {
-    return run((struct task){users, network, open_for_writing, path, -1, 0});
+    return run((struct task){users, network, write_each_setting, list, -1, 0});
 }
 
 int open_tun_device(int users, int network)

@@ -2,7 +2,7 @@
  * Makes system calls in the namespaces of a jail, without starting a program there. The caller is root, or the user who
  * has created the jail. It closes the descriptors that it gets. All functions throw SyscallError.
  */
-import { closeSync, openSync, writeSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { loadLibrary, SyscallError } from '../libc.ts'
 import { openUserNamespace } from '../namespace-owner.ts'
@@ -11,7 +11,7 @@ import { netlinkProtocol } from './netlink.ts'
 const library = loadLibrary(fileURLToPath(new URL(`enter-${process.arch}.so`, import.meta.url)))
 const networkCall = library?.func('int create_network()')
 const socketCall = library?.func('int open_netlink_socket(int users, int network, int protocol)')
-const settingCall = library?.func('int open_setting(int users, int network, const char *path)')
+const settingsCall = library?.func('int write_settings(int users, int network, const void *list)')
 const tunCall = library?.func('int open_tun_device(int users, int network)')
 const sysfsCall = library?.func('int open_sysfs(int users, int network)')
 const mountCall = library?.func('int attach_mount(int users, int mounts, int detached, const char *path)')
@@ -45,14 +45,15 @@ export function openNetworkSysfs(network: number): number {
   return enter(network, 'mount sysfs', (users) => sysfsCall?.(users, network))
 }
 
-/** Writes a file below /proc/sys/net for a network namespace. */
-export function writeNetworkSetting(network: number, path: string, value: string): void {
-  const fd = enter(network, `open ${path}`, (users) => settingCall?.(users, network, path))
-  try {
-    writeSync(fd, value)
-  } finally {
-    closeSync(fd)
-  }
+/** Writes files below /proc/sys/net for a network namespace. Skips those that the kernel lacks, and values that it refuses. */
+export function writeNetworkSettings(
+  network: number,
+  settings: readonly (readonly [name: string, value: string | number])[]
+): void {
+  const list = settings.map(([name, value]) => `${name}\0${value}\n\0`).join('')
+  enter(network, 'write to /proc/sys/net', (users) =>
+    settingsCall?.(users, network, Buffer.from(`${list}\0`))
+  )
 }
 
 /** Attaches a detached mount at a path in the mount namespace of a process. */

@@ -187,19 +187,19 @@ const size = (rows: number, columns: number): Uint8Array =>
 test('quotes addresses and routes for the shell', () => {
   const entity = {
     kind: 'router',
+    files: [],
     nics: [{ name: "e'0", lan: 'x', ips: ['10.0.0.1/24', '10.0.1.1/24'] }],
     routes: [{ to: 'default', via: '10.0.0.254' }]
   } as unknown as SpecEntity
   assert.equal(quote("it's"), "'it'\\''s'")
-  assert.deepEqual(networkScript(entity).trim().split('\n'), [
+  const lines = networkScript(entity).trim().split('\n')
+  assert.ok(lines.pop()?.includes("; echo 0 >'ipv4/conf/e'\\''0/send_redirects';"))
+  assert.deepEqual(lines, [
     "ip link set 'lo' up",
     "ip addr add '10.0.0.1/24' broadcast + dev 'e'\\''0'",
     "ip addr add '10.0.1.1/24' broadcast + dev 'e'\\''0'",
     "ip link set 'e'\\''0' up",
-    "ip route add 'default' via '10.0.0.254'",
-    "echo 1 > '/proc/sys/net/ipv4/ip_forward'",
-    "echo 0 > '/proc/sys/net/ipv4/conf/all/send_redirects'",
-    "echo 0 > '/proc/sys/net/ipv4/conf/e'\\''0/send_redirects'"
+    "ip route add 'default' via '10.0.0.254'"
   ])
   assert.match(hostsFile('m', [{ name: 'n', ip: '1.2.3.4' }]), /^1\.2\.3\.4\tn$/m)
 })

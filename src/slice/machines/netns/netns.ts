@@ -10,6 +10,8 @@ import { errorData, ignoring, ViolinError } from '#core/base/errors.ts'
 import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { programFailures } from '#core/routing/program-failure.ts'
+import { namespaceDefaults } from '#core/run/kernel-settings/linux-defaults.ts'
+import { machineSettings } from '#core/run/kernel-settings/table.ts'
 import { listsRawReader } from '#core/run/offload.ts'
 import { isScriptFailure } from '#core/status/reasons.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
@@ -31,7 +33,7 @@ import { startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { JailLayer } from './layer.ts'
-import { configureNetwork } from './network.ts'
+import { configureNetwork, writeSettings } from './network.ts'
 import { JailNics } from './nics.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
 import { linksInRoot, makeTools } from './root.ts'
@@ -194,6 +196,7 @@ class NetnsMachine implements Machine {
     this.layer = new JailLayer(jail)
     const { copy } = this.#setup
     if (copy !== undefined) await this.layer.receive(copy, this.#linksAddedSince(copy.formerPaths))
+    await writeSettings(jail, [...namespaceDefaults, ...machineSettings(entity)])
     for (const { name } of entity.nics) await this.#nics.add(jail, name)
     const warnings = await this.#configure(jail, memory)
     if (this.#stopping || this.#failed) return

@@ -4,11 +4,28 @@
  */
 import { closeSync, openSync } from 'node:fs'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import type { KernelSetting } from '#core/run/kernel-settings/setting.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { attachMount, openNetlinkSocket, writeNetworkSetting } from '#syscalls/jails/enter.ts'
+import { attachMount, canEnter, openNetlinkSocket, writeNetworkSettings } from '#syscalls/jails/enter.ts'
 import { addAddress, addRoute, setLinkUp } from '#syscalls/jails/rtnetlink.ts'
-import { type NetworkStep, networkSteps } from '../guest-setup.ts'
-import type { Jail } from './inside.ts'
+import { type NetworkStep, networkSteps, settingsScript } from '../guest-setup.ts'
+import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
+
+/** Writes kernel settings. `plan` and `doctor` name those that the host refuses. */
+export async function writeSettings(jail: Jail, settings: readonly KernelSetting[]): Promise<void> {
+  if (canEnter) {
+    using descriptors = new DisposableStack()
+    writeNetworkSettings(openNetwork(jail, descriptors), settings)
+  } else {
+    const argv = [`${jail.tools}/sh`, '-ec', settingsScript(settings)]
+    await runInside(jail, argv, { env: {}, timeoutMs: stepTimeoutMs })
+  }
+}
+
+/** `jail.network` is closed when the jail ends, and its number may then be that of another jail. */
+export function openNetwork({ pid }: Jail, descriptors: DisposableStack): number {
+  return descriptors.adopt(openSync(`/proc/${pid}/ns/net`, 'r'), closeSync)
+}
 
 /** Applies the steps of an entity, and attaches the detached mount `sysfs`. Throws ViolinError `boot-failed`. */
 export function configureNetwork(jail: Jail, entity: SpecEntity, sysfs: number | undefined): void {
@@ -17,11 +34,10 @@ export function configureNetwork(jail: Jail, entity: SpecEntity, sysfs: number |
   } catch {
     // A machine with `keep:` may have removed the mount point.
   }
-  // `jail.network` is closed when the jail ends, and its number may then be that of another jail.
-  const network = openSync(`/proc/${jail.pid}/ns/net`, 'r')
-  let socket: number | null = null
+  using descriptors = new DisposableStack()
+  const network = openNetwork(jail, descriptors)
   try {
-    socket = openNetlinkSocket(network)
+    const socket = descriptors.adopt(openNetlinkSocket(network), closeSync)
     for (const step of networkSteps(entity)) apply(network, socket, step)
   } catch (error: unknown) {
     throw new ViolinError(
@@ -30,9 +46,6 @@ export function configureNetwork(jail: Jail, entity: SpecEntity, sysfs: number |
       'correct the topology file and run `violin up FILE` again',
       { cause: error }
     )
-  } finally {
-    if (socket !== null) closeSync(socket)
-    closeSync(network)
   }
 }
 
@@ -44,7 +57,7 @@ function apply(network: number, socket: number, step: NetworkStep): void {
       return addAddress(socket, step.device, step.address)
     case 'route':
       return addRoute(socket, step.to, step.via)
-    case 'setting':
-      return writeNetworkSetting(network, step.path, step.value)
+    case 'settings':
+      return writeNetworkSettings(network, step.settings)
   }
 }

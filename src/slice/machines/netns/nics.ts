@@ -1,11 +1,13 @@
 /** Adds and removes the vNICs of a jail. */
-import { closeSync, openSync } from 'node:fs'
+import { closeSync } from 'node:fs'
 import { ignoring } from '#core/base/errors.ts'
+import { interfaceDefaults } from '#core/run/kernel-settings/linux-defaults.ts'
 import { canEnter, openNetlinkSocket } from '#syscalls/jails/enter.ts'
 import { deleteLink, indexOf } from '#syscalls/jails/rtnetlink.ts'
 import { persistTap } from '#syscalls/tap.ts'
 import type { MachineSetup } from '../contract.ts'
 import type { Jail } from './inside.ts'
+import { openNetwork, writeSettings } from './network.ts'
 
 export class JailNics {
   readonly #setup: MachineSetup
@@ -26,6 +28,7 @@ export class JailNics {
     if (source.kind === 'veth') this.#indexes.set(nic, source.inner.index)
     else if (canEnter)
       this.#indexes.set(nic, indexOf(descriptors.adopt(openNetlinkSocket(network), closeSync), nic))
+    await writeSettings(jail, interfaceDefaults(nic))
   }
 
   remove(jail: Jail, nic: string): void {
@@ -37,9 +40,4 @@ export class JailNics {
     const socket = descriptors.adopt(openNetlinkSocket(openNetwork(jail, descriptors)), closeSync)
     ignoring(['ENODEV'], () => deleteLink(socket, index))
   }
-}
-
-/** `jail.network` is closed when the jail ends, and its number may then be that of another jail. */
-function openNetwork({ pid }: Jail, descriptors: DisposableStack): number {
-  return descriptors.adopt(openSync(`/proc/${pid}/ns/net`, 'r'), closeSync)
 }

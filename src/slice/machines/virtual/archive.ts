@@ -11,11 +11,12 @@ import { hasOffloads } from '#core/run/offload.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { tinyFolders, tinyLinks } from '#images/layout.ts'
+import { machineSettings } from '#core/run/kernel-settings/table.ts'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
-import { environmentOf, networkScript, runScriptOf } from '../guest-setup.ts'
+import { environmentOf, networkScript, runScriptOf, settingsScript } from '../guest-setup.ts'
 import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import type { HostFolder } from '../stored-files.ts'
@@ -47,6 +48,8 @@ export interface ArchiveInput {
   readonly mountScript?: string
   /** The script that connects the vNICs which the kernel has not found by itself. */
   readonly plugScript?: string
+  /** It boots a disk image, whose kernel settings stay. */
+  readonly hasOwnSystem?: boolean
 }
 
 /** Mount points in the guest, which would hide files there. */
@@ -62,6 +65,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
       (input.plugScript ?? '') +
         namingScript(input) +
         prepareKernel(entity) +
+        (input.hasOwnSystem === true ? '' : settingsScript(machineSettings(entity))) +
         networkScript(entity) +
         negotiationScript(entity) +
         cableScript(entity)
