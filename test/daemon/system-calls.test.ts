@@ -56,6 +56,11 @@ test('the filter denies calls that concern the whole machine, on each architectu
   assert.equal(systemCallFilter('s390x'), null)
 })
 
+test('the filter permits mount_setattr, which bubblewrap 0.13 needs for the jail of a machine', () => {
+  for (const name of ['x64', 'arm64'] as const)
+    assert.ok(permits(systemCallFilter(name) as Uint8Array, audit[name], 442), name)
+})
+
 test('the kernel applies the filter to a jail', needs(...forMachines), async (context) => {
   const folder = await mkdtemp(join(tmpdir(), 'filter-'))
   context.after(() => rm(folder, { recursive: true }))

@@ -2,7 +2,7 @@
  * Builds the seccomp filter of a jail, such as a slice with all its machines (seccomp(2)). The filter denies the same calls as most
  * container runtimes: those that affect the whole machine, or expose much of the kernel. Denied calls fail as if the
  * kernel did not implement them. Starting a machine needs `mount`, `unshare`, `setns` and `ptrace`, so these are
- * permitted.
+ * permitted. So is `mount_setattr`, for which some builds of bubblewrap 0.13 have no fallback.
  */
 
 /** Numbers of the denied system calls, on x86-64 and arm64; null: the architecture has none. */
@@ -30,7 +30,6 @@ const denied: Readonly<Record<string, readonly [x64: number | null, arm64: numbe
   kexec_load: [246, 104],
   keyctl: [250, 219],
   lookup_dcookie: [212, 18],
-  mount_setattr: [442, 442],
   move_mount: [429, 429],
   nfsservctl: [180, 42],
   open_by_handle_at: [304, 265],
