@@ -6,6 +6,7 @@ import { limitRepeats, type Log } from '#core/base/log.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { makeFolder } from '#process/durable.ts'
+import { removeDefaultAcl } from '#process/files/default-acl.ts'
 import { assertWritable } from '#process/files/writable.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import type { Store } from '#store/contract.ts'
@@ -102,6 +103,7 @@ function openEventLog(dir: string, log: Log): EventLog {
 async function openImageStore(dir: string): Promise<ImageStore> {
   const imageStore = new ImageStore(imageFolder(dir))
   await makeFolder(imageStore.folder, 0o755)
+  removeDefaultAcl(imageStore.folder)
   // Under root, slices have users of their own. They must read the images, whatever the umask.
   if (process.getuid?.() === 0) await chmod(imageStore.folder, 0o755)
   // A host without a guest system offers no driver, but is a member, and can start VIOLINs on others.

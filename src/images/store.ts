@@ -26,6 +26,7 @@ import {
 } from '#core/spec/image.ts'
 import { isName } from '#core/base/name.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
+import { removeDefaultAcl } from '#process/files/default-acl.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
 import { imageArchitecture } from './architecture.ts'
 import { storedBytesOf } from './disk/holes.ts'
@@ -164,6 +165,7 @@ export class ImageStore {
   /** Creates a folder for a new image. The caller passes it to {@link seal} or {@link place}, or removes it. */
   async staging(): Promise<string> {
     await makeFolder(this.folder, 0o755)
+    removeDefaultAcl(this.folder)
     return mkdtemp(join(this.folder, '.new-'))
   }
 

@@ -48,7 +48,8 @@ export const groups: Readonly<Record<string, Group>> = {
     ),
     tests: [
       ...tests('e2e', 'cleanup daemon disks doctor hosts-file images init nics power restart sessions users'),
-      ...tests('e2e', 'failed-script kernel-settings programs stock-programs warnings without-root'),
+      ...tests('e2e', 'default-acl failed-script kernel-settings programs stock-programs'),
+      ...tests('e2e', 'warnings without-root'),
       ...tests('daemon', 'control-groups slice-users slices'),
       ...tests('slice/machines', 'netns qemu qemu-saved image-disk'),
       ...tests('images', 'disk kernel registry'),

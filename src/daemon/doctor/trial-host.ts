@@ -17,6 +17,7 @@ import { findKernel } from '#images/find-kernel.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { imageFolder } from '../local/build.ts'
 import { ControlGroups } from '../slices/control-groups.ts'
+import { removeDefaultAcl } from '#process/files/default-acl.ts'
 import { findProcess, isAlive } from '#process/process-id.ts'
 import { copyPrograms } from '../slices/program-copy.ts'
 import type { Slice } from '../slices/slice.ts'
@@ -51,6 +52,7 @@ export class TrialHost {
         await new TrialHost(join(parent, name), limits)[Symbol.asyncDispose]()
     const folder = join(parent, `_${randomBytes(3).toString('hex').slice(1)}`)
     await mkdir(folder, { mode: 0o700 })
+    removeDefaultAcl(folder)
     return new TrialHost(folder, limits)
   }
 

@@ -22,6 +22,7 @@ import {
 import { dirname, join } from 'node:path'
 import type { ViolinId } from '#core/base/ids.ts'
 import { replaceFile } from '#process/durable.ts'
+import { removeDefaultAcl } from '#process/files/default-acl.ts'
 import { inFolder } from '#process/folder-jail.ts'
 import { type GrantedIds, grantedIds } from '#process/ids/subordinate-ids.ts'
 import { runSync } from '#process/spawn.ts'
@@ -46,6 +47,8 @@ export function keptFilesFolder(folder: string, violin: ViolinId): string {
 export function openKeptFolder(folder: string, violin: ViolinId, taken: ReadonlySet<number>): number | null {
   const files = keptFilesFolder(folder, violin)
   mkdirSync(files, { recursive: true, mode: 0o700 })
+  // The folder of a machine is prepared beside `files`.
+  for (const path of [dirname(files), files]) removeDefaultAcl(path)
   if (process.getuid?.() !== 0) return null
   const { uid } = statSync(files)
   // A running slice of an earlier release can have a user from another range.

@@ -13,6 +13,7 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { linkTiny } from '#images/tiny.ts'
 import { replaceFile } from '#process/durable.ts'
+import { removeDefaultAcl } from '#process/files/default-acl.ts'
 import { grantedIds } from '#process/ids/subordinate-ids.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { spawn } from '#process/spawn.ts'
@@ -114,6 +115,7 @@ export async function makeFolders(options: SliceOptions, user: number | null): P
       'use a folder with a shorter path (--dir)'
     )
   await mkdir(home, { recursive: true, mode: 0o700 })
+  removeDefaultAcl(home)
   await mkdir(join(home, 'daemon'))
   await mkdir(join(home, 'daemon', movedFolder))
   for (const folder of ['daemon', join('daemon', movedFolder)]) await chmod(join(home, folder), 0o755)

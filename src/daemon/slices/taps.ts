@@ -48,12 +48,7 @@ export class TapMaker {
     rmSync(path, { force: true })
     // The slice's user must be able to send. Other users cannot reach the socket, because the parent folder is closed
     // to them.
-    const umask = process.umask(0)
-    try {
-      this.#socket = bindDescriptorSocket(path)
-    } finally {
-      process.umask(umask)
-    }
+    this.#socket = bindDescriptorSocket(path, 0o666)
   }
 
   /** Creates the requested TAP, or the /sys of the namespace, and sends it to the slice. Throws ViolinError, SyscallError. */

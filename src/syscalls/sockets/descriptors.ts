@@ -2,6 +2,7 @@
  * Passes open descriptors between processes over AF_UNIX datagram sockets (unix(7), SCM_RIGHTS): one descriptor per
  * datagram, with a short text that names it.
  */
+import { chmodSync } from 'node:fs'
 import { check, close, errno, lastErrno, SyscallError } from '../libc.ts'
 import { openUnixSocket, UnixMessage } from './unix-message.ts'
 
@@ -14,13 +15,14 @@ const maxDescriptors = 12
 const message = new UnixMessage(maxDescriptors, textBytes)
 
 /**
- * Binds a non-blocking datagram socket to `path`, which must not exist; the umask sets its permissions. Throws
+ * Binds a non-blocking datagram socket to `path`, which must not exist. `mode` sets its permission bits. Throws
  * SyscallError. The caller closes the descriptor and removes the path.
  */
-export function bindDescriptorSocket(path: string): number {
+export function bindDescriptorSocket(path: string, mode: number = 0o600): number {
   const fd = openDatagramSocket()
   try {
     message.bind(fd, path)
+    chmodSync(path, mode)
     return fd
   } catch (error: unknown) {
     close(fd)
