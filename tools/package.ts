@@ -36,6 +36,7 @@ const files: Readonly<Record<string, string>> = {
   'config/violin.service': 'usr/lib/systemd/system/violin.service',
   'config/violin-exit.service': 'usr/lib/systemd/system/violin-exit.service',
   'config/violin-address@.service': 'usr/lib/systemd/system/violin-address@.service',
+  'config/05-violin.link': 'usr/lib/systemd/network/05-violin.link',
   'config/05-violin.network': 'usr/lib/systemd/network/05-violin.network',
   'config/10-violin.conf': 'usr/lib/sysctl.d/10-violin.conf',
   'config/violin-networkmanager.conf': 'usr/lib/NetworkManager/conf.d/violin.conf',

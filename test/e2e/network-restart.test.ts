@@ -199,6 +199,19 @@ test('a restart of the daemon restores an address that another program removed',
   await reaches(h3, '10.84.3.1')
 })
 
+test('restores a MAC address that another program changed, also while no daemon ran', async () => {
+  const link = async (): Promise<string> => (await h3.run(['ip', '-brief', 'link', 'show', 'violin0'])).stdout
+  const former = await link()
+  for (const isStopped of [false, true]) {
+    if (isStopped) await h3.stopDaemon()
+    succeeded(await h3.run(['ip', 'link', 'set', 'violin0', 'address', '02:00:5e:00:53:07']))
+    if (isStopped) await h3.startDaemon()
+    await until('the former MAC address', link, (now) => now === former)
+    await reaches(h3, '10.84.3.1')
+  }
+  assert.match(await h3.violin('events'), /changed the MAC address of violin0/)
+})
+
 test('the vSwitch leaves a host whose lease has ended, so that a member can attach again', async () => {
   await h1.violin('migrate', 'home/lan', '--to', 'h3')
   await h3.stopDaemon()

@@ -22,13 +22,13 @@ import { configureInterface, openTap } from '#syscalls/tap.ts'
 import { type AdoptedDoor, type Door, type DoorPlan, txQueueLength } from './door.ts'
 import { DhcpClient } from './dhcp-client.ts'
 import { Lease } from './lease.ts'
-import { isUpWith, watchAddresses } from './own-addresses.ts'
+import { hasOtherMac, isUpWith, watchAddresses } from './own-addresses.ts'
 import { OwnedTable } from './owned-table.ts'
 import { deleteTableCommands, ip, ipJson, setSysctl } from './tools.ts'
 
 type AttachedPlan = Pick<
   DoorPlan,
-  'entity' | 'lan' | 'device' | 'reach' | 'ownPorts' | 'leaseKey' | 'onBlocked'
+  'entity' | 'lan' | 'device' | 'mac' | 'reach' | 'ownPorts' | 'leaseKey' | 'onBlocked'
 >
 
 /** Networks that every interface has. */
@@ -242,7 +242,7 @@ export async function adoptAttached(plan: AttachedPlan, lease: Lease): Promise<A
 
 function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
   const wanted = (): readonly string[] => memberAddresses(plan.entity)
-  const watch = watchAddresses(plan.device, wanted, plan.onBlocked, () => routeProblem(plan))
+  const watch = watchAddresses(plan.device, wanted, plan.onBlocked, () => memberProblem(plan))
   return {
     ...describe(plan.device, wanted()),
     device: plan.device,
@@ -250,8 +250,10 @@ function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
     broken: new Promise(() => undefined),
     close: () => watch.close().then(() => lease.end()),
     async restore() {
+      const { device, mac } = plan
       const ips = wanted()
-      if (!(await isUpWith(plan.device, ips)) && lease.isHeld) await enableInterface(plan.device, ips, [])
+      if ((await hasOtherMac(device, mac)) && lease.isHeld) await ip([`link set ${device} address ${mac}`])
+      if (!(await isUpWith(device, ips)) && lease.isHeld) await enableInterface(device, ips, [])
       if (lease.isHeld) await restoreSubnetRoute(plan)
       await watch.check()
     },
@@ -259,8 +261,10 @@ function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
   }
 }
 
-/** Returns why packets to the subnet of a private network do not all reach its interface; empty: they do. */
-async function routeProblem(plan: AttachedPlan): Promise<string> {
+/** Returns why the interface of a private network loses packets although it has its addresses; empty: it loses none. */
+async function memberProblem(plan: AttachedPlan): Promise<string> {
+  if (await hasOtherMac(plan.device, plan.mac))
+    return `another program changed the MAC address of ${plan.device}`
   const clash = await clashOf(plan)
   if (clash !== '' || !(await lacksSubnetRoute(plan))) return clash
   return `another program removed the route of ${plan.device} to ${plan.lan.subnet}`

@@ -7,7 +7,7 @@
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
-import { ascii, hex } from '#core/base/derive.ts'
+import { ascii, hex, macOf } from '#core/base/derive.ts'
 import { isAttached, isDevice, openJetways } from '#core/layout/doors.ts'
 import { attachedPrefix, jetwayPrefix } from '#core/doors/interface-names.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -275,6 +275,7 @@ export class Doors {
     const settings = this.#settingsOf(violin, name)
     const plan = {
       device: lease.device,
+      mac: macOf(crypto, violin, name, permitted?.entity.nics[0]?.name ?? ''),
       leaseKey: lease.key,
       reach: settings.reach,
       ownPorts: this.#parts.ownPorts,

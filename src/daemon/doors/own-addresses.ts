@@ -11,6 +11,7 @@ import { ipJson } from './tools.ts'
 const addressRows = z.array(
   z.object({
     flags: z.array(z.string()).default([]),
+    address: z.string().optional(),
     addr_info: z.array(z.object({ local: z.string().optional() }))
   })
 )
@@ -28,10 +29,19 @@ export async function isUpWith(device: string, addresses: readonly string[]): Pr
   return present !== undefined && addresses.every((one) => present.includes(withoutPrefixLength(one)))
 }
 
+/** Returns whether an interface exists with a MAC address other than `mac`. */
+export async function hasOtherMac(device: string, mac: string): Promise<boolean> {
+  const link = await readInterface(device)
+  return link !== undefined && link.address !== mac
+}
+
+async function readInterface(device: string): Promise<z.infer<typeof addressRows>[number] | undefined> {
+  return addressRows.safeParse(await ipJson('address', 'show', 'dev', device).catch(() => null)).data?.[0]
+}
+
 /** Returns why an interface passes no traffic; empty: it has all `addresses`, or it is gone and its door closes. */
 export async function lostAddressReason(device: string, addresses: readonly string[]): Promise<string> {
-  const [link] =
-    addressRows.safeParse(await ipJson('address', 'show', 'dev', device).catch(() => null)).data ?? []
+  const link = await readInterface(device)
   if (link === undefined) return ''
   const present = link.addr_info.map(({ local }) => local)
   const isLost = addresses.some((one) => !present.includes(withoutPrefixLength(one)))
@@ -41,23 +51,23 @@ export async function lostAddressReason(device: string, addresses: readonly stri
 
 /**
  * Reports {@link lostAddressReason} after every change of this host's addresses, until the result is closed. With
- * `routeProblem`, also reports its answer after every change of the routes.
+ * `otherProblem`, also reports its answer after every change of the interfaces and routes.
  */
 export function watchAddresses(
   device: string,
   addresses: () => readonly string[],
   onBlocked: (why: string) => void,
-  routeProblem?: () => Promise<string>
+  otherProblem?: () => Promise<string>
 ): { check(): Promise<void>; close(): Promise<void> } {
   const loop: ReconcileLoop = new ReconcileLoop(async () => {
     const why =
-      (await lostAddressReason(device, addresses())) || ((await routeProblem?.().catch(() => '')) ?? '')
+      (await lostAddressReason(device, addresses())) || ((await otherProblem?.().catch(() => '')) ?? '')
     if (!loop.isClosed) onBlocked(why)
   })
   const check = (): void => void loop.update()
   // The door also works without the monitor.
   const monitor = monitorNetwork(
-    routeProblem === undefined ? 'addresses' : 'interfaces',
+    otherProblem === undefined ? 'addresses' : 'interfaces',
     check,
     () => undefined
   )
