@@ -203,7 +203,7 @@ test('corrections arrive in whatever form their scripts have, beside the work', 
       state
         .match(/default via|-P FORWARD \w+|(?:vxlan id|dport|permit|router bgp|network|remote-as) \S+|mine/g)
         ?.join(', '),
-      'default via, -P FORWARD DROP, vxlan id #, dport 2#, router bgp 6500#, remote-as 8, network 10.#.0.0/24, permit 10.#.0.0/16, mine'.replaceAll(
+      'default via, -P FORWARD DROP, vxlan id #, dport 2#, permit 10.#.0.0/16, router bgp 6500#, remote-as 8, network 10.#.0.0/24, mine'.replaceAll(
         '#',
         `${number}`
       )

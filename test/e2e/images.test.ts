@@ -238,7 +238,7 @@ test('a custom image has additional packages and files with both drivers', async
   succeeded(await here.runViolin(['apply', '-'], { input }))
   for (const name of ['own/m', 'own/n']) {
     assert.equal(await inside(here, name, 'cat', '/usr/share/lab/motd'), 'welcome')
-    assert.match((await exec(here, name, 'host', '-V')).stderr, /^host 9/)
+    assert.match(await inside(here, name, 'host', '-V'), /^host 9/)
   }
   await remove(here, 'own')
 })

@@ -196,7 +196,7 @@ topology:
   assert.match(output, /\ba: rules\.clab\.yml:13: a command ended with status 1: cat \/missing/)
   assert.doesNotMatch(output, /ip addr \w+ 10\.12\.0\.2/)
   assert.match(output, /r runs ripd, which this file does not enable/)
-  assert.match(output, /r: \S+ line 5: an `exit` before/)
+  assert.match(output, /r: \S+ line 4: this `exit` is one too many/)
   await inside(home, 'rules/a', 'ping', '-c', '1', '-W', '10', '10.12.0.2')
   assert.equal(
     await inside(home, 'rules/a', 'sh', '-c', 'cd /tmp; echo *; cat first second /etc/motd'),

@@ -63,6 +63,26 @@ routers:
     await remove(home, driver)
   })
 
+test('an invalid address and a surplus `exit` are reported, and cost a router no other line', async () => {
+  const addresses = 'interface lo\n ip address 224.0.0.1/8\n ip address 10.9.0.1/32\nexit\n'
+  writeFileSync(
+    join(work, 'frr.conf'),
+    `router ospf\nexit\nexit\n${addresses}ip route 10.7.0.0/16 blackhole\n`
+  )
+  const input = `name: invalid
+driver: netns
+lans: { a: { subnet: 10.1.0.0/24 } }
+routers: { r: { lan: a, frr: frr.conf } }
+`
+  const { stderr } = succeeded(await home.runViolin(['apply', '-'], { input, cwd: work }))
+  assert.match(stderr, /^! r: \S+ line 3: this `exit` is one too many/m)
+  assert.match(stderr, /^! r: FRR refused \S+ line 5: +ip address 224\.0\.0\.1\/8 \(invalid address/m)
+  const running = await inside(home, 'invalid/r', 'vtysh', '-c', 'show running-config')
+  for (const line of ['ip address 10.9.0.1/32', 'ip route 10.7.0.0/16'])
+    assert.ok(running.includes(line), running)
+  await remove(home, 'invalid')
+})
+
 test('a router reports that vtysh failed without refusing a line', async () => {
   writeFileSync(join(work, 'vtysh'), '#!/bin/sh\necho "cannot connect"; exit 3\n', { mode: 0o755 })
   const input = `name: mute
@@ -104,14 +124,14 @@ test('save puts a changed generated configuration beside a file that has its nam
   assert.match(readFileSync(join(work, 'r.2.frr.conf'), 'utf8'), /blackhole/)
 
   const own = join(work, 'r.2.frr.conf')
-  writeFileSync(own, '! daemons: bgpd\nrouter rip\n network eth0\n')
+  writeFileSync(own, '! daemons: bgpd\nrouter ospf\n ospf router-id 1.1.1.1\n')
   await home.violin('apply', file, '--yes')
-  await inside(home, 'saved/r', 'vtysh', '-c', 'configure', '-c', 'router rip', '-c', 'network eth1')
+  await inside(home, 'saved/r', 'vtysh', '-c', 'configure', '-c', 'router ospf', '-c', 'distance 99')
   await home.violin('save', 'saved', file)
-  assert.match(readFileSync(own, 'utf8'), /network eth1[^]*^! daemons: bgpd$/m)
-  await inside(home, 'saved/r', 'killall', '-9', 'ripd')
-  assert.match((await home.runViolin(['save', 'saved', file])).stderr, /not saved: .* ripd is not running/)
-  assert.match(readFileSync(own, 'utf8'), /network eth1/)
+  assert.match(readFileSync(own, 'utf8'), /distance 99[^]*^! daemons: bgpd$/m)
+  await inside(home, 'saved/r', 'killall', '-9', 'ospfd')
+  assert.match((await home.runViolin(['save', 'saved', file])).stderr, /not saved: .* ospfd is not running/)
+  assert.match(readFileSync(own, 'utf8'), /distance 99/)
   await remove(home, 'saved')
 })
 

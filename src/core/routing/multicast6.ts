@@ -1,5 +1,5 @@
 /**
- * Generates the script that forwards IPv6 multicast through a router, because the FRR of Debian 12 has no pim6d.
+ * Generates the script that forwards IPv6 multicast through a router, because images with FRR 8.4 have no pim6d.
  * smcroute forwards along the tree of multicast-tree.ts. On vLANs without another router, a packet filter passes only
  * groups with listeners, which it learns from MLD reports. The script can run again when the tree changes. Pure.
  */

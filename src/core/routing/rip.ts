@@ -1,6 +1,6 @@
 /**
- * RIP version 2 (RFC 2453) for IPv4 and RIPng (RFC 2080) for IPv6. FRR has no BFD for these protocols, so it detects
- * failures only after seconds.
+ * RIP version 2 (RFC 2453) for IPv4 and RIPng (RFC 2080) for IPv6. FRR 8.4 has no BFD for these protocols, so routers
+ * detect failures only after seconds.
  */
 import { isIpv6 } from '../layout/addresses.ts'
 import type { SpecEntity } from '../spec/spec.ts'

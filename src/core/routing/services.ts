@@ -8,6 +8,7 @@ import type { EntityFile, Spec, SpecEntity } from '../spec/spec.ts'
 import { clickStart } from './click.ts'
 import { dnsmasqFiles, dnsmasqServices, type MacOf } from './dnsmasq.ts'
 import { enabledDaemons, frrConf, frrDaemons } from './frr.ts'
+import { loadFrrConf } from './frr-load.ts'
 import { multicast6Script } from './multicast6.ts'
 import { natCommands, natRules, natServices } from './nat.ts'
 import {
@@ -45,21 +46,6 @@ const dnsmasqStart = `said=$(dnsmasq -C ${dnsmasqPath} 2>&1) || echo "no DHCP, D
 const multicastCheck =
   "[ -e /proc/net/ip_mr_vif ] || echo 'no IPv4 multicast is forwarded: the kernel of this host is built without CONFIG_IP_MROUTE; use driver: uml'"
 
-const surplusExit =
-  'an `exit` before this line is one too many; VIOLIN loads the rest, which FRR alone would refuse'
-/**
- * If FRR refuses a `router …` line, the block's `exit` leaves the configuration mode, and vtysh refuses all further
- * lines (`[3]`). In that case, a command without effect replaces `exit`. A surplus `exit` has the same effect, and gets a
- * warning of its own, because no line is refused then.
- */
-const keepBlocks = [
-  `if vtysh -C -f ${frrPath} 2>&1 | grep -q 'command\\[3\\]'; then`,
-  `  sed 's/^exit *$/service integrated-vtysh-config/' ${frrPath} >/run/frr/start.conf`,
-  `  vtysh -C -f ${frrPath} 2>&1 | grep -m 1 '^line ' | sed -n 's|^\\(line [0-9]*\\).*command\\[3\\].*|${frrPath} \\1: ${surplusExit}|p'`,
-  "  load='-f /run/frr/start.conf'",
-  'fi'
-].join('\n')
-
 /** FRR 10 (Debian 13) takes RIP and static routes from this daemon, which older releases lack. */
 const configurationDaemon = '$(! [ -x /usr/lib/frr/mgmtd ] || echo mgmtd)'
 /** Output of the daemons. A pipe would block the script for ever, because daemons of FRR 10 keep it open. */
@@ -73,25 +59,6 @@ const reloadLabels = [
   '  vtysh -f /run/frr/labels.conf >/dev/null 2>&1 || :',
   'done'
 ]
-
-/** Lines refused by FRR that are reported individually. */
-const maxRefusedLines = 10
-/**
- * awk program that converts vtysh's output to one line for each refused one. A daemon's reason precedes the line that
- * it refused. If vtysh fails without refusing a line, its last words are reported.
- */
-const refusedLines = [
-  '/^line [0-9]+: / {',
-  `  if (++count > ${maxRefusedLines}) next`,
-  '  if (!sub(/Failure to communicate.*, line: */, "")) reason = ""',
-  '  sub(/\\[[0-9]+\\]/, "")',
-  `  print "FRR refused ${frrPath} " $0 (reason == "" ? "" : " (" reason ")")`,
-  '  next',
-  '}',
-  `/^failed with status / && !count { print "FRR did not load ${frrPath}: vtysh " $0 " (" reason ")" }`,
-  'NF { reason = $0 }',
-  `END { if (count > ${maxRefusedLines}) print "FRR refused " count - ${maxRefusedLines} " more lines" }`
-].join('\n')
 
 export interface Services {
   /** Generated files, without those that the user provides. */
@@ -197,9 +164,7 @@ function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean,
     // In a virtual machine the image's folders have another owner, and FRR drops the capability to write there.
     ...(isOwn && !hasUsers ? [`chown 0:0 ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
     `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d${account}${options} >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
-    'load=-b',
-    ...(isOwn ? [keepBlocks] : []),
-    `{ vtysh $load 2>&1 || echo "failed with status $?"; } | awk '${refusedLines}'`
+    ...loadFrrConf(isOwn)
   ]
 }
 
