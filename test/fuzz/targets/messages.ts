@@ -22,6 +22,7 @@ const requestsAndAnswers: Target = {
     { confirmed: { at: 1, signature: id + id } },
     { daemon: id },
     { hasClone: true },
+    { refused: { 'ipv4/tcp_congestion_control': 'bbr' } },
     { entities: 1, load: 0.5, ownerFreeMiB: 64 },
     { violin: id, entities: [{ name: 'a', driver: 'uml', image: null, memoryMiB: 64, jetway: null }] },
     [{ name: 'a', reason: 'no memory' }],
