@@ -372,6 +372,13 @@ test('builds no image if the security updates have expired or have the signature
   )
 })
 
+test('uses an expired index if apt is configured to', async () => {
+  configureApt('Acquire::Check-Valid-Until "false";')
+  const update = ['tool', 'Version: 3', makePackage('tool', { 'bin/tool': 'archived' })] as const
+  const root = await unpackWithUpdates([update], { validUntil: 'Wed, 01 Jan 2020 00:00:00 UTC' })
+  assert.equal(readFileSync(join(root, 'usr/bin/tool'), 'utf8'), 'archived')
+})
+
 test('follows an absolute link of a package inside the image', async () => {
   const outside = mkdtempSync(join(folder, 'outside-'))
   const root = await unpackWithUpdates([

@@ -6,6 +6,8 @@ export interface MirrorAccess {
   /** This process's environment, with the proxy of apt's configuration if that names one. */
   readonly env: NodeJS.ProcessEnv
   readonly maxAttempts: number
+  /** Operators permit this for a snapshot of the archive. */
+  readonly acceptsExpired: boolean
 }
 
 /** Suites of Debian's main archive. Ubuntu's have other names, and so have those of security updates. */
@@ -60,7 +62,10 @@ export function aptAccess(mirror: string): MirrorAccess {
   return {
     env:
       proxy === 'DIRECT' ? {} : { ...process.env, ...(proxy === '' ? {} : { [`${scheme}_proxy`]: proxy }) },
-    maxAttempts: 1 + (/^\d+$/.test(retries) ? Number(retries) : defaultRetries)
+    maxAttempts: 1 + (/^\d+$/.test(retries) ? Number(retries) : defaultRetries),
+    acceptsExpired: ['Check-Valid-Until', 'Check-Date'].some((name) =>
+      /^(false|no|off|0)$/i.test(setting(name))
+    )
   }
 }
 

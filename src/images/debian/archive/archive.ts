@@ -126,7 +126,7 @@ async function checkRelease(
     throw new ViolinError('refused', `${place} is not signed by Debian`, retryRemedy)
   // An old index with a valid signature would withhold security updates.
   const validUntil = /^Valid-Until: (.*)$/m.exec(release.text)?.[1]
-  if (validUntil !== undefined && Date.parse(validUntil) < Date.now())
+  if (validUntil !== undefined && Date.parse(validUntil) < Date.now() && !mirror.access.acceptsExpired)
     throw new ViolinError(
       'refused',
       `${place} expired on ${validUntil}`,

@@ -19,6 +19,11 @@ export class Mirror {
     this.address = address
   }
 
+  get access(): MirrorAccess {
+    this.#access ??= aptAccess(this.address)
+    return this.#access
+  }
+
   async downloadChecked(path: string, sha256: string): Promise<Buffer> {
     const url = `${this.address}/${path}`
     const bytes = await this.downloadIfPresent(path)
@@ -30,8 +35,7 @@ export class Mirror {
   /** Repeats a download after a failure of the network or the server, as often as apt would. */
   async downloadIfPresent(path: string, firstPauseMs?: number): Promise<Buffer | null> {
     const url = `${this.address}/${path}`
-    this.#access ??= aptAccess(this.address)
-    const { env, maxAttempts } = this.#access
+    const { env, maxAttempts } = this.access
     const options = {
       maxAttempts,
       firstPauseMs,
