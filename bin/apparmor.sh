@@ -7,15 +7,24 @@ restricts_userns() {
   [ "$userns_setting" = 1 ] || [ -e /etc/apparmor.d/bwrap-userns-restrict ]
 }
 
-# exec_with_userns COMMAND…: as `exec`, but enters the profile if the system needs it and this user may.
+# Succeeds if the profile is installed, and this process is not in it.
+is_outside_profile() {
+  [ -e /etc/apparmor.d/violin ] || return
+  userns_label=
+  { read -r userns_label </proc/self/attr/apparmor/current; } 2>/dev/null || true
+  [ "${userns_label%% *}" != violin ]
+}
+
+# exec_with_userns COMMAND…: as `exec`, but enters the profile if this user may. Outside of it, the host's profiles
+# would attach to the programs of machines by their paths.
 exec_with_userns() {
-  if restricts_userns; then
-    if [ -w /etc/apparmor.d/violin ]; then
+  if is_outside_profile; then
+    # An ordinary user cannot enter a profile by its name under kernel.apparmor_restrict_unprivileged_unconfined.
+    userns_launcher=/etc/violin/userns/$(id -u)
+    [ ! -x "$userns_launcher" ] || exec "$userns_launcher" "$@"
+    # Where the profile lifts a restriction, an ordinary user needs the launcher, which is root's consent.
+    if [ -w /etc/apparmor.d/violin ] || ! restricts_userns; then
       { printf 'exec violin' >/proc/self/attr/apparmor/exec; } 2>/dev/null || true
-    else
-      # An ordinary user cannot enter a profile by its name under kernel.apparmor_restrict_unprivileged_unconfined.
-      userns_launcher=/etc/violin/userns/$(id -u)
-      [ ! -x "$userns_launcher" ] || exec "$userns_launcher" "$@"
     fi
   fi
   exec "$@"

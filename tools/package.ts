@@ -41,6 +41,7 @@ const files: Readonly<Record<string, string>> = {
   'config/10-violin.conf': 'usr/lib/sysctl.d/10-violin.conf',
   'config/violin-networkmanager.conf': 'usr/lib/NetworkManager/conf.d/violin.conf',
   'config/violin.apparmor': 'usr/share/violin/violin.apparmor',
+  'config/violin-abi3.apparmor': 'usr/share/violin/violin-abi3.apparmor',
   'config/settings.json': 'usr/share/violin/settings.json',
   'config/grafana-dashboard.json': 'usr/share/violin/grafana-dashboard.json',
   'config/completions/violin.bash': 'usr/share/bash-completion/completions/violin',

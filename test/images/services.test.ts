@@ -38,6 +38,11 @@ test('services of added packages start without their installation scripts', asyn
     ['sshd', 'usr/sbin/sshd']
   ] as const) {
     assert.match(await textOf(program), new RegExp(`\nexec /usr/lib/violin/${name} "\\$@"\n$`))
+    assert.equal(
+      await readlink(join(root, program)),
+      `../lib/violin/wrappers/${name}`,
+      'no AppArmor profile of the host has this path'
+    )
     assert.equal((await stat(join(root, program))).mode & 0o777, 0o755)
     assert.equal(await textOf(`usr/lib/violin/${name}`), name)
   }

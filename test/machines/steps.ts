@@ -224,9 +224,11 @@ violin delete n --yes ${patience}; systemctl stop violin; violin daemon --detach
 }
 
 export const withOldAppArmor: Step = {
-  title: 'AppArmor 3 gets no profile that it cannot read',
+  title: 'AppArmor 3 gets a profile that it can read, and machines run in it',
   async run(machine) {
-    await machine.run('[ ! -e /etc/apparmor.d/violin ]; systemctl reload apparmor')
+    await machine.run('systemctl reload apparmor')
+    assert.equal(await machine.run('violin exec n/a -- cat /proc/self/attr/current'), 'violin (enforce)\n')
+    assert.equal((await machine.attempt('dmesg | grep \'DENIED.*profile="violin"\'')).output, '')
   }
 }
 

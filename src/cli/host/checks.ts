@@ -5,7 +5,7 @@ import { soleAdminWarning } from '#core/admission/sole-host.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
 import { revokedHostProblem } from '#core/status/revoked-host.ts'
-import { profileOf } from '#process/confinement/apparmor.ts'
+import { profileOf, restrictsUserNamespaces } from '#process/confinement/apparmor.ts'
 import { listeningProcess } from '#process/socket-owner.ts'
 import { columnsOf, emphasis, printLine, type Styled } from '#terminal/print.ts'
 import { wrap } from '#terminal/wrap.ts'
@@ -49,9 +49,9 @@ function markOf({ ok, limited }: Check): Styled {
   return limited === true ? emphasis('yellow', '!') : emphasis('green', '✔')
 }
 
-/** Returns a failed check if this command has the AppArmor profile, and the daemon does not. */
+/** Returns a failed check if machines need the AppArmor profile, and this command has it, but the daemon does not. */
 function profileChecks({ dir }: Context): readonly Check[] {
-  if (profileOf(process.pid) !== 'violin') return []
+  if (!restrictsUserNamespaces() || profileOf(process.pid) !== 'violin') return []
   const daemon = listeningProcess(join(dir, 'api.sock'))
   if (daemon === undefined || profileOf(daemon) !== 'unconfined') return []
   const violin = typedCommand(dir)

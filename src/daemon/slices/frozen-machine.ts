@@ -80,10 +80,11 @@ const sysfsMounts = ['', ...networkFolders.map((folder) => `/${folder}`)]
 
 /**
  * Script with three arguments: the machine's first process, the slice's user, and the folder for the images. Busybox has
- * tools with the same names, but fewer options.
+ * tools with the same names, but fewer options. With securityfs, criu would save the AppArmor profile of each program, and
+ * then refuse to restore it in a jail. The programs inherit the profile of their new jail.
  */
-const saveScript =
-  (): string => `mount -t proc proc /proc && exec ${programPath('nsenter')} --target "$1" --net --ipc --uts --cgroup -- \\
+const saveScript = (): string => `umount -l /sys/kernel/security
+mount -t proc proc /proc && exec ${programPath('nsenter')} --target "$1" --net --ipc --uts --cgroup -- \\
   ${programPath('setpriv')} --reuid "$2" --regid "$2" --clear-groups --no-new-privs \\
   --inh-caps ${capabilities} --ambient-caps ${capabilities} -- \\
   ${programPath('criu')} dump --tree "$1" --images-dir "$3" --log-file ${signs.log} -v1 --action-script "$3/${signs.hook}" \\

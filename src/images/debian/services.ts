@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rename, symlink, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 
 /**
  * Users to which services switch. They have the id of root, because the namespace of a `netns` entity has no other
@@ -69,7 +69,8 @@ async function wrapForSetgroups(root: string, program: string, first: readonly s
 
 /** Replaces a program by a script that runs `first`, then `inNetns` if it cannot change its groups, and then the program. */
 async function wrap(root: string, program: string, first: readonly string[], inNetns: string): Promise<void> {
-  const moved = join('usr/lib/violin', program.slice(program.lastIndexOf('/') + 1))
+  const moved = join('usr/lib/violin', basename(program))
+  const wrapper = join('usr/lib/violin/wrappers', basename(program))
   const script = [
     '#!/bin/sh',
     ...first,
@@ -78,7 +79,9 @@ async function wrap(root: string, program: string, first: readonly string[], inN
     `exec /${moved} "$@"`,
     ''
   ]
-  await mkdir(join(root, dirname(moved)), { recursive: true })
+  await mkdir(join(root, dirname(wrapper)), { recursive: true })
   await rename(join(root, program), join(root, moved))
-  await writeFile(join(root, program), script.join('\n'), { mode: 0o755 })
+  await writeFile(join(root, wrapper), script.join('\n'), { mode: 0o755 })
+  // AppArmor selects a profile of the host by the resolved path, also in a machine. That profile would deny the `exec`.
+  await symlink(relative(dirname(program), wrapper), join(root, program))
 }
