@@ -15,6 +15,7 @@ import * as steps from './steps.ts'
 import { restrictedKernelWords, restrictedPackages, restrictedSteps } from './restricted-steps.ts'
 import { type System, systemFolder } from './systems.ts'
 import { temporaryFolder } from './temporary-folder.ts'
+import { typicalKernelWords, typicalPackages, typicalSteps } from './typical-steps.ts'
 
 interface Variant {
   readonly system: System
@@ -36,6 +37,11 @@ const variants: Readonly<Record<string, Variant>> = {
     steps: [steps.install, ...service, ...limits, ...hardships, steps.purge]
   },
   npm: { system: { suite: 'trixie', emulator: 'uml' }, steps: [steps.installFromNpm, ...service, ...limits] },
+  typical: {
+    system: { suite: 'trixie', emulator: 'uml', packages: typicalPackages },
+    kernelWords: typicalKernelWords,
+    steps: typicalSteps
+  },
   debian13: {
     system: { suite: 'trixie', emulator: 'qemu' },
     steps: [
@@ -45,7 +51,7 @@ const variants: Readonly<Record<string, Variant>> = {
   },
   debian12: {
     system: { suite: 'bookworm', emulator: 'qemu' },
-    steps: [steps.install, steps.withOldAppArmor, ...limits, steps.purge]
+    steps: [steps.install, ...limits, steps.withOldAppArmor, steps.purge]
   },
   network: {
     system: { suite: 'trixie', emulator: 'qemu', packages: networkPackages },

@@ -2,6 +2,7 @@
 import { globSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { giveRouterImage } from '../images/router-image.ts'
 import { execute } from './execute.ts'
 import type { Machine } from './machine.ts'
 import { temporaryFolder } from './temporary-folder.ts'
@@ -28,6 +29,14 @@ export async function copyNpmPackage(machine: Machine): Promise<void> {
   await cp(process.execPath, join(folder, 'node/bin/node'))
   await execute('node/bin/node', ['node/bin/npm', ...install, 'unused', '--cache', 'npm-cache', path], folder)
   for (const name of ['node', 'npm-cache']) await machine.copyIn(join(folder, name))
+}
+
+/** Copies `router.tar`, which adds the image `router` to the folder of a host. */
+export async function copyRouterImage(machine: Machine): Promise<void> {
+  using folder = temporaryFolder()
+  await giveRouterImage(folder.path)
+  await execute('tar', ['-cf', 'router.tar', 'images'], folder.path)
+  await machine.copyIn(join(folder.path, 'router.tar'))
 }
 
 export function packagePath(pattern: string): string {

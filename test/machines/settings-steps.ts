@@ -4,7 +4,7 @@ import { changeHostSettings, differences, printSettings } from '../kernel-settin
 import type { Machine } from './machine.ts'
 import { patience, ping, type Step } from './steps.ts'
 
-function topologyOf(driver: string, run = 'exit'): string {
+function topologyOf(driver: string, run = 'exit 0'): string {
   return `- <<'END'
 name: same
 driver: ${driver}

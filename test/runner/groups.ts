@@ -169,10 +169,16 @@ export const groups: Readonly<Record<string, Group>> = {
   systems: {
     sources: [
       ...inFolder('bin/', 'allow-userns apparmor.sh setup-host'),
-      ...['config/debian/', 'config/violin.apparmor', 'docs/install.md', 'test/machines/']
+      ...[
+        'config/debian/',
+        'config/violin.apparmor',
+        'config/violin-abi3.apparmor',
+        'docs/install.md',
+        'test/machines/'
+      ]
     ],
     tests: ['recursion/'],
-    programs: { ...systems('quick newest-systemd npm'), ...emulatedSystems }
+    programs: { ...systems('quick newest-systemd npm typical'), ...emulatedSystems }
   }
 }
 
