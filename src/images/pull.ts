@@ -146,6 +146,12 @@ async function countValidPieces(file: FileHandle, manifest: ImageManifest): Prom
   return manifest.pieces.length
 }
 
+/** The users of slices must read the folder, whatever the umask. */
+async function makeImageFolder(path: string): Promise<void> {
+  await mkdir(path)
+  await chmod(path, 0o755)
+}
+
 /** Moves the contents into the image, because a copy would need their space twice. */
 async function moveDisk(content: string, path: string): Promise<void> {
   await mkdir(dirname(path))
@@ -163,12 +169,12 @@ async function createTree(
   signal: AbortSignal
 ): Promise<void> {
   await using source = await open(content)
-  await mkdir(root, { mode: 0o755 })
+  await makeImageFolder(root)
   let at = 0
   for (const entry of entries) {
     signal.throwIfAborted()
     const path = join(root, entry.path)
-    if (entry.kind === 'folder') await mkdir(path, { mode: 0o755 })
+    if (entry.kind === 'folder') await makeImageFolder(path)
     else if (entry.kind === 'link') await symlink(entry.target, path)
     else if (entry.kind === 'hard-link') await link(join(root, entry.target), path)
     else {
