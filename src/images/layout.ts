@@ -13,6 +13,9 @@ export const tinyNames = {
   version: 'version'
 } as const
 
+/** Folder of the kernel's modules beside the images of a slice without a jail. */
+export const unjailedModules = 'modules'
+
 /** Folder of VIOLIN's own files, in images other than `tiny`. */
 export const ownFolder = 'usr/lib/violin'
 /** Folder with all commands of busybox for the machine's scripts. */

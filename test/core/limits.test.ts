@@ -258,5 +258,5 @@ test('without a jail, a host refuses what needs one, whatever the owner has plac
   ]
   const claim = { ...claimOf('v', 'self', entities), unjailedOn: 'self' as HostId }
   const refused = refusals([claim], { ...machine(4096), withoutJail: true }).get(claim.violin)
-  assert.deepEqual([...(refused?.keys() ?? [])], ['netns', 'kept', 'router'])
+  assert.deepEqual([...(refused?.keys() ?? [])], ['netns', 'kept'])
 })

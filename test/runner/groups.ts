@@ -53,7 +53,8 @@ export const groups: Readonly<Record<string, Group>> = {
       ...tests('daemon', 'control-groups slice-users slices'),
       ...tests('slice/machines', 'netns qemu qemu-saved image-disk'),
       ...tests('images', 'disk kernel registry'),
-      'process/programs.test.ts'
+      'process/programs.test.ts',
+      'without-jail/router.test.ts'
     ]
   },
   moves: {

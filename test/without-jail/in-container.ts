@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import { childrenOf } from '#process/children.ts'
 import { readProc } from '#process/process-id.ts'
+import { dockerArchive, layerOf } from '../images/saved-image.ts'
 import { until } from '../until.ts'
 import { Host, topology, unprivilegedProcesses } from './host.ts'
 
@@ -13,6 +14,7 @@ const a = new Host('a', 'init')
 const b = new Host('b', 'join', a.try('invite').stdout.trim())
 const hosts = (): HostRow[] => JSON.parse(a.run('hosts', '--json')) as HostRow[]
 const exposure = /without a jail, and can reach the files and the network of an unprivileged user/
+const machines = { x: { on: 'a' }, y: { on: 'b', files: { '/large': 'large' } } }
 const large = randomBytes(2 ** 21)
 writeFileSync('large', large)
 mkdirSync('folder')
@@ -38,7 +40,6 @@ test('refuses what needs a jail, and owners that `allow` does not name', async (
   ])
     assert.match(a.refusal('up', topology('net', { x: settings })), /jail/)
   assert.match(a.refusal('up', topology('net', { x: { on: 'b' } })), /`allow`/)
-  assert.match(a.refusal('up', topology('net', { x: { image: 'router' } })), /the image router needs a jail/)
   writeFileSync('roster.csv', 'name\nAda\n')
   assert.match(a.refusal('class', 'start', topology('net', { x: {} }), 'roster.csv'), /a class needs a jail/)
   assert.deepEqual(unprivilegedProcesses(), [])
@@ -46,7 +47,7 @@ test('refuses what needs a jail, and owners that `allow` does not name', async (
 
 test('each `up` and `status` says what machines can reach', () => {
   b.run('settings', 'set', 'allow', hosts().find(({ self }) => self)?.id ?? '')
-  const file = topology('net', { x: { on: 'a' }, y: { on: 'b', files: { '/large': 'large' } } })
+  const file = topology('net', machines)
   for (const output of [a.run('up', file), a.run('up', file), a.run('status')]) {
     assert.match(output, exposure)
     assert.match(output, /machines on b run without a jail/)
@@ -78,6 +79,14 @@ test('files, `cp`, the console, links and captures work', async () => {
   const output = await until('a captured ping', ping, () => capture.output().includes('ZZZZZZZZ'))
   assert.ok(Number(/time=([\d.]+)/.exec(output)?.[1]) >= 200)
   assert.match(a.refusal('checkpoint', 'net', 'one'), /no machine of net has files or memory/)
+})
+
+test('a running VIOLIN gets a machine with an image of another host', async () => {
+  const layers = [await layerOf([['greeting', 'hello']])]
+  writeFileSync('own.tar', await dockerArchive({ layers }))
+  a.run('image', 'import', 'own.tar', '--as', 'own')
+  a.run('up', topology('net', { ...machines, z: { on: 'b', image: 'own' } }))
+  assert.equal(a.exec('net/z', 'echo " again" >>/greeting; cat /greeting'), 'hello again\n')
 })
 
 test('the next daemon adopts the machines, and stops them when the setting ends', async () => {

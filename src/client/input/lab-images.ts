@@ -7,7 +7,6 @@ import { ProgressLine } from '#terminal/progress-line.ts'
 import type { MissingImages } from '#importer/container.ts'
 import type { Host } from '../base/host.ts'
 import { runDaemonTask } from '../base/program.ts'
-import { assertMeshHasJails } from './needs-jail.ts'
 import { daemonRemedies } from '../base/systemd.ts'
 
 /** Whether images are pulled that this host does not have. */
@@ -78,7 +77,6 @@ export async function getBuiltImage(
   image: string,
   signal?: AbortSignal
 ): Promise<void> {
-  await assertMeshHasJails(service, `the image ${image}`)
   if ((await pullFromMembers(service, [image])).length === 0) return reportLine(`fetched the image ${image}`)
   reportLine(`building the image ${image} from Debian packages; this happens once`)
   await runDaemonTask('build', dir, { image, own: null }, signal).catch((error: unknown) => {

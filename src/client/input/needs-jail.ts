@@ -1,4 +1,4 @@
-/** Refuses early what the placement would refuse after a download, or for each student. */
+/** Refuses early what the placement would refuse for each student. */
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 

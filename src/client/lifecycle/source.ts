@@ -7,7 +7,6 @@ import type { ForeignLab } from '#importer/foreign.ts'
 import type { Host } from '../base/host.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
-import { assertMeshHasJails } from '../input/needs-jail.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { type InlineTopology, type ReadOptions, readTopology } from '../input/topology-file.ts'
 import { withInventory } from '../lab-folder/inventory.ts'
@@ -102,7 +101,6 @@ export function imageSources(host: Host, pull: PullPolicy, json: boolean): ReadO
     buildImage,
     getImages: pullImages(host),
     async pullImage(image) {
-      await assertMeshHasJails(host.service, `the image ${image}`)
       await pullImage(host, image, { json })
     }
   }

@@ -3,7 +3,7 @@ import { hostBridge } from '../spec/host-interface.ts'
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
 import { reserveOf } from './reserve.ts'
 import { driverTraits } from '../spec/drivers.ts'
-import { kernelImageName, tinyImage } from '../spec/image.ts'
+import { kernelImageName, type ImageRef, tinyImage } from '../spec/image.ts'
 import { maxHostNics } from '../spec/limits.ts'
 import type { Jetway, SpecEntity } from '../spec/spec.ts'
 import { isAttached, isDevice } from './doors.ts'
@@ -110,7 +110,8 @@ const namespaceMiB = 2
 const routerNamespaceMiB = 32
 
 /** A resolved or unresolved entity. */
-export type EntitySize = Pick<SpecEntity, 'memoryMiB' | 'users' | 'usr'> & JailNeeds
+export type EntitySize = Pick<SpecEntity, 'memoryMiB' | 'users' | 'usr'> &
+  JailNeeds & { readonly image: string | ImageRef }
 
 /** Returns the memory that an entity takes on its host, MiB. */
 export function memoryOf({ driver, image, memoryMiB }: EntitySize): number {

@@ -1,18 +1,15 @@
 /** What a host with the setting `withoutJail` can run. Pure. */
-import { type ImageRef, tinyImage } from '../spec/image.ts'
 import type { SpecEntity, TopologyEntity } from '../spec/spec.ts'
 
 /** The parts of a resolved or unresolved entity that can need a jail. */
 export type JailNeeds = Pick<SpecEntity, 'driver' | 'keptSince' | 'shared' | 'snapshotSeconds'> &
-  Pick<TopologyEntity, 'keep'> & { readonly image: string | ImageRef }
+  Pick<TopologyEntity, 'keep'>
 
 export const withoutJailCommand = 'violin settings set withoutJail true'
 
 /** Returns the setting of an entity that needs a jail; null: the entity can run without one. */
 export function needOfJail(entity: JailNeeds): string | null {
-  const image = typeof entity.image === 'string' ? entity.image : entity.image.name
   if (entity.driver !== 'uml') return `the driver ${entity.driver}`
-  if (image !== tinyImage.name) return `the image ${image}`
   if (entity.keep === true || entity.keptSince !== undefined) return '`keep:`'
   if (entity.shared !== undefined && entity.shared.length > 0) return '`shared:`'
   return entity.snapshotSeconds === undefined ? null : '`snapshot:`'

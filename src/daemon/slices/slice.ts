@@ -29,6 +29,7 @@ import {
 import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
+import { addImages } from './unjailed-images.ts'
 import { hideView, showView } from './views.ts'
 import { type Haste, silenceError, Watchdog } from './watchdog.ts'
 
@@ -243,6 +244,7 @@ export class Slice {
       showView(join(home, 'daemon'), 'qemu')
       linkQemuKernel(join(this.#options.images, 'tiny'), join(home, 'tiny'))
     }
+    if (this.isUnjailed) await addImages({ home, user: this.user }, this.#options.images, spec.entities)
     this.#spec = spec
     await this.#request('configure', spec)
   }

@@ -7,7 +7,7 @@ import { setPriority } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import type { Readable } from 'node:stream'
 import { ignoring } from '#core/base/errors.ts'
-import { tinyNames } from '#images/layout.ts'
+import { tinyNames, unjailedModules } from '#images/layout.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { loadLibc } from '#process/libc.ts'
 import { spawn } from '#process/spawn.ts'
@@ -15,6 +15,8 @@ import type { HostFolder } from '../stored-files.ts'
 import { machineNiceness, untilEnded, watchConsole } from '../virtual/process.ts'
 import { kernelArguments, kernelEnvironment, type KernelOptions, type KernelProcess } from './kernel.ts'
 import { commandKernelIn } from './mconsole.ts'
+
+type LinkedFolder = Pick<HostFolder, 'source' | 'target'>
 
 const PR_SET_NO_NEW_PRIVS = 38
 /** The folder that the guest's hostfs takes for the root of the host. */
@@ -40,9 +42,9 @@ export function dropPrivileges(user: number | null): void {
 
 /** Starts a machine in the folder of its sockets. All its paths begin there, because its user may reach no other. */
 export function startWithoutJail(options: KernelOptions): KernelProcess {
-  const { kernel, initrd, sockets, folders = [] } = options
+  const { kernel, initrd, image, sockets, folders = [] } = options
   const at = (path: string): string => relative(sockets, path)
-  linkFolders(join(sockets, hostfsRoot), folders)
+  linkFolders(join(sockets, hostfsRoot), [...folders, ...foldersOfImage(image)])
   const preload = [join(dirname(kernel.preload), tinyNames.unjailedPreload), kernel.preload]
   const command = [
     [at(kernel.loader), '--library-path', at(dirname(kernel.libc)), '--preload', preload.map(at).join(':')],
@@ -69,8 +71,18 @@ export function startWithoutJail(options: KernelOptions): KernelProcess {
   }
 }
 
+/** Returns the folders that src/guest/root mounts for the image with this root. */
+function foldersOfImage(root: string | null): LinkedFolder[] {
+  if (root === null) return []
+  const image = dirname(root)
+  return [
+    { source: image, target: '/image' },
+    { source: join(dirname(image), unjailedModules), target: '/modules' }
+  ]
+}
+
 /** Gives each folder the path below `root` that it has in a jail. */
-function linkFolders(root: string, folders: readonly HostFolder[]): void {
+function linkFolders(root: string, folders: readonly LinkedFolder[]): void {
   mkdirSync(root)
   for (const { source, target } of folders) {
     const link = join(root, target)
