@@ -106,7 +106,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'checks equal-paths import lab-edits lab-mirror lab-tools multicast multicast6 ring routing services'
+        'checks equal-paths import lab-edits lab-mirror lab-tools multicast multicast6 ring routing services start-command'
       ),
       ...tests('topology', 'hostile import/hostile ordinary'),
       'cli/import.test.ts'

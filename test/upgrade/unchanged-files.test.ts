@@ -55,8 +55,21 @@ topology:
     'b/etc/network/interfaces': 'auto eth0\niface eth0 inet static\n address 10.0.0.2/24\n'
   }
 }
+const startCommands: Files = {
+  'net.clab.yml': `name: commands
+topology:
+  defaults: { kind: linux, image: missing:1 }
+  nodes:
+    a: { cmd: bash /setup.sh, binds: [setup.sh:/setup.sh], exec: [touch /mark] }
+    b: { cmd: iperf3 -s, memory: 80M }
+    c: { entrypoint: sh -c, cmd: "'date\\ndate'" }
+  links: [endpoints: [a:eth1, b:eth1]]
+`,
+  'setup.sh': 'ip addr add 10.0.0.1/24 dev eth1\n'
+}
 const samples: Readonly<Record<string, Files>> = {
   ...small,
+  startCommands,
   frr: { 'net.clab.yml': containerlab, ...containerlabFiles },
   quagga: { ...kathara, 'lab.conf': kathara['lab.conf']?.replace(/.*\[port\].*/, '') ?? '' },
   large: chainOf(4, 100_000),
@@ -92,8 +105,19 @@ test('so do those of a scenario of CORE in XML', () =>
 
 test('so do those of a lab that lacks the image `router`', async () => {
   const guarded = { 'lab.conf': 'a[0]=wire\n', 'a.startup': 'if tcpdump -D; then true; fi\n' }
-  for (const [name, files] of Object.entries({ ...small, guarded }))
+  for (const [name, files] of Object.entries({ ...small, guarded, startCommands }))
     await assertUnchanged(folderOf(name, files), [])
+})
+
+test('a node with a start command restarts if it was edited since release 0.4.0 read it', async () => {
+  const service = serviceOf(owner, ['router'])
+  const source = folderOf('edited', startCommands)
+  await applyRequest(owner, await released.readRequest(service, source, {}))
+  const text = startCommands['net.clab.yml'] ?? ''
+  folderOf('edited', { 'net.clab.yml': text.replace('/mark', '/other').replace('80M', '90M') })
+  const plan = await applyRequest(owner, await readRequest(service, source, {}))
+  assert.deepEqual(restartsOf(plan), ['a', 'b'])
+  await collect(owner.topologies.delete('commands', 20_000))
 })
 
 test('the commands and daemons of both releases work together, and restart only edited machines', async () => {

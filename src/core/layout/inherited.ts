@@ -63,9 +63,10 @@ export function findInherited(
       present.image === wanted.image && running.image.hash !== (images.get(entry.image) ?? null)
     // The user has built or pulled the image again.
     if (hasNewImage && machine.isDefinedHere) return []
+    const expected = last === undefined ? normalise(present, wanted, entry.driver) : present
     const kept = keepsByDigest(last, readings.get(entry.name))
       ? present
-      : keptByValues(entry, present, last === undefined ? normalise(present) : present, hasNewImage)
+      : keptByValues(entry, present, expected, hasNewImage)
     if (kept === null) return []
     const words = [...(hasNewImage ? [`image ${kept.image}`] : []), ...differences(kept, wanted)]
     return words.length === 0 ? [] : [{ entity: withValues(entry, kept, running), words, fileSets }]

@@ -9,10 +9,12 @@ import { macLines } from '../network/mac.ts'
 import type { Node } from '../node.ts'
 import { withoutAddressRace } from '../services/frr.ts'
 import { type Tools, toolsOf } from '../services/service-tools.ts'
+import { startCommandLines } from '../services/start-command.ts'
 import type { Address, Address6 } from '../network/subnets.ts'
 import { asWord, backgroundPrograms, codeOf, mentionsIpv6 } from '../startup/commands.ts'
 
 const containerBusybox = '/usr/lib/violin/busybox'
+const countPrograms = '_n=0'
 const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
 
 /**
@@ -42,8 +44,10 @@ export function labScript(
   })
   const lines = [
     ...settings.map((line) => (/^(?:ip|sysctl) /.test(line) ? `run ${line}` : line)),
-    ...(programs.length === 0 ? [] : ['_n=0', ...programs.map((line) => `run ${line}`)])
+    ...(programs.length === 0 ? [] : [countPrograms, ...programs.map((line) => `run ${line}`)])
   ]
+  const ordered = tool === 'containerlab' ? withFrrStart(node, lines) : lines
+  const afterSettings = programs.length === 0 ? ordered.length : ordered.indexOf(countPrograms)
   const scripts = scriptCalls(node)
   return [
     `. ${labFunctionsPath}`,
@@ -56,7 +60,7 @@ export function labScript(
       : []),
     ...(needsIfconfig ? ['ifconfig_tool'] : []),
     ...macLines(node, !disablesIpv6 && usesIpv6(node)).map((line) => `run ${line}`),
-    ...(tool === 'containerlab' ? withFrrStart(node, lines) : lines),
+    ...ordered.toSpliced(afterSettings, 0, ...startCommandLines(node, tool)),
     ...(scripts.length === 0 ? [] : [...scripts, 'scripts']),
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'

@@ -42,6 +42,7 @@ import {
   plainlyNeedsRouterImage
 } from '../services/services.ts'
 import { noteMissingPrograms } from '../services/stand-in.ts'
+import { withStartCommand } from '../services/start-command.ts'
 import { memoryOf, noteCpuLimit } from '../startup/resources.ts'
 import { startOrderOf } from '../startup/start-order.ts'
 import {
@@ -354,18 +355,20 @@ function entityOf(node: Node, draft: Draft): Record<string, unknown> {
 function replacementImage(
   node: Node,
   ownFiles: Readonly<Record<string, string>>,
-  { options }: Draft
+  { options, tool }: Draft
 ): { readonly image?: string } {
   const hasBashScript = node.files.some(
     ({ path, data }) =>
       Object.hasOwn(ownFiles, path) && isBashScript(new TextDecoder().decode(data.subarray(0, 100)))
   )
+  // A start command alone must not keep a lab from a host without the image `router`.
+  const started = options.isMinimal === true ? node : withStartCommand(node, tool)
   // A virtual machine has its own kernel, whose module for IPv6 only the image `router` contains.
-  const needsIpv6 = options.driver !== 'netns' && usesIpv6(node)
+  const needsIpv6 = options.driver !== 'netns' && usesIpv6(started)
   const exceedsBusybox = options.isMinimal === true ? plainlyNeedsRouterImage : needsRouterImage
   const hasTools = options.givesTools === true && isToolbox(node.foreign.image?.reference ?? '')
   const needsPrograms =
-    hasTools || Object.hasOwn(ownFiles, dnsmasqPath) || hasBashScript || needsIpv6 || exceedsBusybox(node)
+    hasTools || Object.hasOwn(ownFiles, dnsmasqPath) || hasBashScript || needsIpv6 || exceedsBusybox(started)
   return needsPrograms ? { image: 'router' } : {}
 }
 

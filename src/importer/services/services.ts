@@ -18,7 +18,7 @@ const programs = [
   ...['bash', 'bridge', 'conntrack', 'curl', 'dig', 'dnsmasq', 'ethtool', 'ip6?tables(?:-save|-restore)?'],
   ...['iperf3?', 'mtr', 'nft', 'radvd', 'smcroute(?:d|ctl)?', 'socat', 'ss', 'tcpdump', 'vtysh']
 ].join('|')
-const routerProgram = new RegExp(`^(?:${programs})$`)
+export const routerProgram: RegExp = new RegExp(`^(?:${programs})$`)
 const bashShebang = /^#!\s*\S*[/ ]bash(?=\s|$)/
 
 /** Returns the command that starts a service; undefined: no image has it. */

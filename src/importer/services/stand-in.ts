@@ -3,6 +3,7 @@ import type { LabTool, Notes } from '../foreign.ts'
 import type { Node } from '../node.ts'
 import { noteMissingNetmasks } from '../startup/ifupdown.ts'
 import { calledScripts } from './services.ts'
+import { describeCommand, runnableCommand, statedCommand, withStartCommand } from './start-command.ts'
 import { commandsIn, programOf } from '../startup/commands.ts'
 
 /** Programs of usual lab images. */
@@ -15,33 +16,27 @@ const programs = [
 ]
 const missingProgram = new RegExp(`^(?:${programs.join('|')})$`)
 
-/** Matches no command, or one that only keeps a container running. */
-const idleCommand =
-  /^(?:(?:\S*\/)?(?:a|ba|da|z)?sh(?:$| -c ))?(?:(?:\S*\/)?(?:sleep \w+|tail -f \/dev\/null))?$/
-
 /** Adds a note for the first use of each program, if an image of VIOLIN replaces that of the node. */
 export function noteMissingPrograms(node: Node, tool: LabTool | null, notes: Notes): void {
-  const { name, image, commands, files, foreign } = node
+  const { name, image, files, foreign } = node
   if (image !== null) return
-  const { entrypoint = [], command = [] } = foreign.image?.settings ?? {}
-  const start = [...entrypoint, ...command].join(' ').replaceAll(/\s+/g, ' ').slice(0, 200)
-  // In GNS3, the start command is also the console.
-  const harmless = tool === 'gns3' ? /^(?:\S*sh)?$/ : idleCommand
-  if (tool !== null && !harmless.test(start))
+  const start = statedCommand(node, tool)
+  if (start.length > 0 && runnableCommand(node, tool) === null)
     notes.add(
       foreign.place,
       'programs',
-      `the start command of ${name} does not run without its image: ${start}`
+      `the start command of ${name} does not run without its image: ${describeCommand(start)}`
     )
   const remedy =
     foreign.image === null
       ? 'build an image with it (docs/guides/images.md)'
       : "import the lab's own image: violin image import FILE"
   const known = new Set(files.map(({ path }) => path.slice(path.lastIndexOf('/') + 1)))
+  const started = withStartCommand(node, tool)
   // A script that a command runs reports only the status of its last line.
-  const called = calledScripts(node).flatMap((script) => commandsIn(script))
+  const called = calledScripts(started).flatMap((script) => commandsIn(script))
   if (called.some((one) => programOf(one.words) === 'ifup')) noteMissingNetmasks(foreign, notes)
-  for (const { words, source } of [...commandsIn(commands.lines), ...called]) {
+  for (const { words, source } of [...commandsIn(started.commands.lines), ...called]) {
     const program = programOf(words)
     if (!missingProgram.test(program) || known.has(program)) continue
     known.add(program)

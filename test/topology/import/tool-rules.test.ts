@@ -110,19 +110,25 @@ describe('a node of containerlab', () => {
   it('has a note if its program does not run without its image, unless that only waits', () => {
     const notes = new Notes()
     const nodes = {
-      a: { cmd: 'iperf3 -s' },
+      a: { cmd: 'nginx' },
       b: { cmd: 'sleep infinity' },
       c: { entrypoint: '/start.sh' },
-      d: { cmd: '/bin/bash' }
+      d: { cmd: '/bin/bash' },
+      e: { cmd: '/usr/local/bin/iperf3 -s' },
+      f: { cmd: 'sh /of-the-image.sh' },
+      g: { cmd: '/app', binds: ['app:/app'] },
+      h: { cmd: 'sh -c /usr/lib/frr/docker-start', binds: ['conf:/etc/frr/frr.conf'] },
+      i: { entrypoint: 'sh -ec', cmd: 'date' }
     }
     const text = JSON.stringify({ name: 'l', topology: { defaults: { image: 'x:1' }, nodes } })
-    writeTopology(readContainerlab(text, 'l.clab.yml', folderOf({}), notes), notes, {
+    const folder = folderOf({ app: '#!/usr/bin/env python3\n', conf: 'router ospf\n' })
+    writeTopology(readContainerlab(text, 'l.clab.yml', folder, notes), notes, {
       filesFolder: 'f',
       missingImages: new Map([['x:1', '']])
     })
     assert.deepEqual(
-      notes.all.flatMap((note) => /start command of (\w)/.exec(note.text)?.[1] ?? []),
-      ['a', 'c']
+      notes.all.flatMap((note) => /start command of (\w)/.exec(note.text)?.[1] ?? []).toSorted(),
+      ['a', 'c', 'f', 'g', 'h']
     )
   })
 

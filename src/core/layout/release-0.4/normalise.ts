@@ -1,12 +1,25 @@
 /** Release 0.4.0 stored no digests of inputs. So its machines are compared with their entries by their values. */
+import type { DriverName } from '../../spec/drivers.ts'
+import { tinyImage } from '../../spec/image.ts'
+import { standardMemory } from '../../spec/memory.ts'
 import type { MachineValues } from '../machine-values.ts'
 
+/** Matches the lines of importer/services/start-command.ts. */
+const startCommand = /^# The start command of the container\.\n[^]*?^\[ -e \/proc\/\$!\/exe \] \|\| sed .*\n/m
+
 /**
- * Returns the values that this release reads from the input of which release 0.4.0 read these. Both read all inputs alike.
+ * Returns the values that this release reads from the input of which release 0.4.0 read these. `wanted`: the values of the
+ * machine's entry, for the parts of the input that release 0.4.0 ignored.
  *
  * A change of a reader that fails test/upgrade/unchanged-files.test.ts adds its step here. A step may replace only what
  * release 0.4.0 generated: it would hide an edit if it changed text of the user. It must leave today's values as they are.
  */
-export function normalise(values: MachineValues): MachineValues {
-  return values
+export function normalise(values: MachineValues, wanted: MachineValues, driver: DriverName): MachineValues {
+  // Release 0.4.0 ran no start command in an image of VIOLIN, and chose the image without that command.
+  const { run, image } = wanted
+  if (run === values.run || run.replace(startCommand, '') !== values.run) return values
+  if (values.image !== tinyImage.name || image !== 'router') return { ...values, run }
+  const isMemoryStated = values.memoryMiB === wanted.memoryMiB
+  const addedMiB = isMemoryStated ? 0 : standardMemory(image, driver) - standardMemory(values.image, driver)
+  return { ...values, run, image, memoryMiB: values.memoryMiB + addedMiB }
 }
