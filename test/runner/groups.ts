@@ -54,7 +54,7 @@ export const groups: Readonly<Record<string, Group>> = {
       ...tests('slice/machines', 'netns qemu qemu-saved image-disk'),
       ...tests('images', 'disk kernel registry'),
       'process/programs.test.ts',
-      'without-jail/router.test.ts'
+      ...tests('without-jail', 'mininet router')
     ]
   },
   moves: {
