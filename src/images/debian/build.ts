@@ -22,11 +22,9 @@ export interface DebianImage {
   readonly addFiles?: (root: string) => Promise<void>
 }
 
-/** Documentation, and files that only installation scripts need, such as perl. */
+/** Files that machines do not need, such as the perl of installation scripts. */
 const excludedPaths: readonly string[] = [
-  ...['doc', 'man', 'locale', 'info', 'lintian', 'bash-completion', 'perl', 'perl5', 'gcc', 'bug'].map(
-    (name) => `usr/share/${name}`
-  ),
+  ...['lintian', 'bash-completion', 'perl', 'perl5', 'gcc', 'bug'].map((name) => `usr/share/${name}`),
   ...['dev', 'boot', 'proc', 'sys', 'run', 'tmp', 'media', 'mnt', 'home', 'srv', 'root'],
   ...['etc/hostname', 'etc/resolv.conf', 'etc/machine-id', 'etc/fstab', 'etc/motd', 'etc/apt'],
   ...['var/cache', 'var/log', 'var/tmp', 'var/run', 'var/lock', 'var/lib/apt', 'var/lib/dpkg'],

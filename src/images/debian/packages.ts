@@ -12,6 +12,8 @@ import { entriesOf } from './archive/unpack.ts'
 const parallelDownloads = 8
 /** Links into /usr. Some packages still have files below these names. */
 const mergedFolders: readonly string[] = ['bin', 'lib', 'sbin']
+/** Documentation and translations, which machines do not need. */
+const skippedPath = /^\.\/usr\/share\/(doc|man|locale|info)\//
 
 /**
  * Creates the folder `root` with the newest packages of the suites. Throws ViolinError: `refused` for a missing package,
@@ -71,8 +73,9 @@ function failDownload(error: unknown): never {
 async function addPackage(tree: FileTree, file: Buffer, prefix: string): Promise<void> {
   let count = 0
   for await (const { kind, name, target, mode, body } of entriesOf(file)) {
+    if (kind === 'other' || skippedPath.test(name)) continue
     // As in dpkg, a folder and a link to a folder do not replace each other.
-    if (kind === 'other' || tree.findFolder(name) !== null) continue
+    if (tree.findFolder(name) !== null) continue
     if (kind === 'folder') tree.addFolder(name)
     else if (kind === 'link') tree.addLink(name, target)
     else if (kind === 'hard-link') tree.addHardLink(name, target)
