@@ -196,7 +196,7 @@ test('`apply` and `wait` do not succeed before a live change has ended', async (
   // vtysh waits for this daemon.
   await signal('STOP')
   refused(await here.runViolin(['apply', '-', '--timeout', '2s'], { input: spoken }), /is not running after/)
-  refused(await here.runViolin(['wait', 'spoken', '--timeout', '500ms']), /s is changing/)
+  refused(await here.runViolin(['wait', 'spoken', '--timeout', '500ms']), /\bs (is|are) changing/)
   await signal('CONT')
   await here.violin('wait', 'spoken')
   await remove(here, 'spoken')
