@@ -12,8 +12,7 @@ import { packagePath } from './packages.ts'
 import { patience, type Step } from './steps.ts'
 import { temporaryFolder } from './temporary-folder.ts'
 
-/** The machine has no network, so it has the packages that `npm start` would install. */
-export const restrictedPackages: readonly string[] = ['sudo', 'mmdebstrap']
+export const restrictedPackages: readonly string[] = ['sudo']
 
 /** Debian's other profiles take minutes to load under emulation. */
 export const restrictedKernelWords: readonly string[] = ['systemd.mask=apparmor.service']
