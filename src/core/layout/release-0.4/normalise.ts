@@ -6,6 +6,8 @@ import type { MachineValues } from '../machine-values.ts'
 
 /** Matches the lines of importer/services/start-command.ts. */
 const startCommand = /^# The start command of the container\.\n[^]*?^\[ -e \/proc\/\$!\/exe \] \|\| sed .*\n/m
+/** Matches the lines of routing/frr-load.ts in the program of importer/services/frr-tool.ts. */
+const frrLoad = /^load=-b\n[^]*?^\} 2>&1 \| while read -r l; /m
 
 /**
  * Returns the values that this release reads from the input of which release 0.4.0 read these. `wanted`: the values of the
@@ -15,7 +17,18 @@ const startCommand = /^# The start command of the container\.\n[^]*?^\[ -e \/pro
  * release 0.4.0 generated: it would hide an edit if it changed text of the user. It must leave today's values as they are.
  */
 export function normalise(values: MachineValues, wanted: MachineValues, driver: DriverName): MachineValues {
-  // Release 0.4.0 ran no start command in an image of VIOLIN, and chose the image without that command.
+  return withStartCommand({ ...values, run: withFrrLoad(values.run, wanted.run) }, wanted, driver)
+}
+
+/** Release 0.4.0 loaded the configuration of FRR with other commands, which lack an option of FRR 10. */
+function withFrrLoad(run: string, wanted: string): string {
+  const isCurrent = (commands: string): boolean => commands.includes('--no-fork')
+  const current = frrLoad.exec(wanted)?.[0] ?? ''
+  return run.replace(frrLoad, (former) => (isCurrent(current) && !isCurrent(former) ? current : former))
+}
+
+/** Release 0.4.0 ran no start command in an image of VIOLIN, and chose the image without that command. */
+function withStartCommand(values: MachineValues, wanted: MachineValues, driver: DriverName): MachineValues {
   const { run, image } = wanted
   if (run === values.run || run.replace(startCommand, '') !== values.run) return values
   if (values.image !== tinyImage.name || image !== 'router') return { ...values, run }
