@@ -14,8 +14,15 @@ const pollMs = 100
 const idleCommand =
   /^(?:(?:\S*\/)?(?:a|ba|da|z)?sh(?:$| -c ))?(?:(?:\S*\/)?(?:sleep \w+|tail -f \/dev\/null))?$/
 const shell = /^(?:a|ba)?sh$/
-/** Without `httpd`, which is Apache in most images. */
-const busyboxProgram = /^(?:arping|busybox|ifconfig|ip|nc|ping6?|route|sysctl|tc|udhcp[cd]|wget)$/
+/** Without `httpd`, which is Apache in most images, and without those that start an unknown program, such as `env`. */
+const busyboxPrograms = [
+  'arp|arping|brctl|ifconfig|ifup|ip|nameif|route|sysctl|tc|tunctl|vconfig',
+  'nc|netstat|nslookup|ping6?|telnetd?|tftp|traceroute6?|udhcp(?:c6?|d)|wget',
+  'awk|busybox|cat|chmod|chown|cp|crond|date|dd|echo|hostname|ln|mkdir|mv|printf|rm|sed|syslogd|tail|tar|touch'
+]
+const busyboxProgram = new RegExp(`^(?:${busyboxPrograms.join('|')})$`)
+/** The folders in which Docker searches a program. */
+const containerPath = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin']
 /** Matches the first line of a script for another interpreter than a shell. */
 const otherShebang = /^#!(?!.*[/ ](?:a|ba)?sh\b)/
 /** The services that VIOLIN starts if a node has their files, and how containers start them. */
@@ -66,7 +73,8 @@ export function startCommandLines(node: Node, tool: LabTool): string[] {
 /** Returns how the node calls a program of its container; null: it lacks the program or its script. */
 function findProgram({ files }: Node, path: string, args: readonly string[]): string | null {
   const fileAt = (one: string) => files.find((file) => file.path === posix.resolve('/', one))
-  const own = fileAt(path)
+  const searched = path.includes('/') ? [] : containerPath.map((folder) => `${folder}/${path}`)
+  const [own] = [...searched, path].flatMap((one) => fileAt(one) ?? [])
   if (own !== undefined)
     return otherShebang.test(new TextDecoder().decode(own.data.subarray(0, 100))) ? null : own.path
   // The images of VIOLIN can have it in another folder.

@@ -118,10 +118,12 @@ describe('a node of containerlab', () => {
       f: { cmd: 'sh /of-the-image.sh' },
       g: { cmd: '/app', binds: ['app:/app'] },
       h: { cmd: 'sh -c /usr/lib/frr/docker-start', binds: ['conf:/etc/frr/frr.conf'] },
-      i: { entrypoint: 'sh -ec', cmd: 'date' }
+      i: { entrypoint: 'sh -ec', cmd: 'date' },
+      j: { cmd: 'setup.sh', binds: ['script:/usr/local/bin/setup.sh'] },
+      k: { cmd: 'brctl addbr br0' }
     }
     const text = JSON.stringify({ name: 'l', topology: { defaults: { image: 'x:1' }, nodes } })
-    const folder = folderOf({ app: '#!/usr/bin/env python3\n', conf: 'router ospf\n' })
+    const folder = folderOf({ app: '#!/usr/bin/env python3\n', conf: 'router ospf\n', script: '#!/bin/sh\n' })
     writeTopology(readContainerlab(text, 'l.clab.yml', folder, notes), notes, {
       filesFolder: 'f',
       missingImages: new Map([['x:1', '']])
