@@ -33,7 +33,12 @@ export async function tinyArchive(busybox: string, modules: string): Promise<Uin
     { kind: 'character', path: 'dev/null', mode: 0o666, major: 1, minor: 3 },
     { kind: 'file', path: 'bin/busybox', mode: 0o755, data: await readFile(busybox) },
     { kind: 'file', path: 'lib/violin/copy-tree', mode: 0o755, data: await readFile(copyTreePath) },
-    { kind: 'file', path: 'lib/violin/end-offloads', mode: 0o755, data: await readEndOffloads() },
+    ...(await readGuestPrograms()).map(([name, data]): ArchiveEntry => ({
+      kind: 'file',
+      path: `lib/violin/${name}`,
+      mode: 0o755,
+      data
+    })),
     ...commands.map((name) => link(`bin/${name}`, 'busybox')),
     link('init', 'bin/busybox'),
     link('etc/mtab', '/proc/mounts'),
@@ -49,9 +54,13 @@ function link(path: string, target: string): ArchiveEntry {
   return { kind: 'link', path, target }
 }
 
-/** Returns the program of end-offloads.c. */
-export function readEndOffloads(): Promise<Uint8Array> {
-  return readFile(new URL('end-offloads-x64.so', import.meta.url))
+/** Returns the programs of this folder that run in every virtual machine, with their names. */
+export function readGuestPrograms(): Promise<(readonly [string, Uint8Array])[]> {
+  return Promise.all(
+    ['end-offloads', 'link-events'].map(
+      async (name) => [name, await readFile(new URL(`${name}-x64.so`, import.meta.url))] as const
+    )
+  )
 }
 
 /** Returns a file of src/guest. */

@@ -8,7 +8,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { contains, parseNetwork } from '#core/ip/networks.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
-import { readEndOffloads, readGuestFile } from '#images/tiny-archive.ts'
+import { readGuestPrograms, readGuestFile } from '#images/tiny-archive.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import type { MachineSetup } from '../contract.ts'
 import { guestPath } from '../guest-setup.ts'
@@ -63,12 +63,12 @@ export async function writeSeed(setup: MachineSetup): Promise<Seed> {
     seed: await readGuestFile('seed'),
     first: await readGuestFile('first'),
     archive: archiveOf(setup),
-    'scripts/end-offloads': await readEndOffloads(),
     busybox: '',
     id
   }
   for (const name of ['contents', 'scripts']) await mkdir(join(folder, name), { recursive: true })
   for (const name of agentScripts) await writeFile(join(folder, 'scripts', name), await readGuestFile(name))
+  for (const [name, data] of await readGuestPrograms()) await writeFile(join(folder, 'scripts', name), data)
   for (const [name, data] of Object.entries(files)) await writeFile(join(folder, name), data)
   return {
     mounts: [

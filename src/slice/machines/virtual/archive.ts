@@ -174,13 +174,16 @@ export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'ma
   return `${lines.join('\n')}\n`
 }
 
+/** The folders of our programs in a machine. A disk image gets them from its seed. */
+const guestProgramPath = '/lib/violin:/violin/agent'
+
 /**
- * Keeps the guest's kernel from merging the frames that it receives. A disk image has the program from its seed. Only a
- * machine that release 0.3.0 has saved lacks it.
+ * Keeps the guest's kernel from merging the frames that it receives. Only a machine that release 0.3.0 has saved lacks the
+ * program.
  */
 function endOffloadsCommand(nic: string): string {
   const end = `end-offloads ${quote(nic)} || { echo ${quote(`the offloads of ${nic} cannot be turned off`)}; exit 1; }`
-  return `(PATH=/lib/violin:/violin/agent; ! command -v end-offloads >/dev/null || ${end})`
+  return `(PATH=${guestProgramPath}; ! command -v end-offloads >/dev/null || ${end})`
 }
 
 /** Returns a script after which the cards of a QEMU machine have the state UP. */
@@ -195,20 +198,24 @@ export function negotiationScript(entity: Pick<SpecEntity, 'driver' | 'nics' | '
   return `for _ in $(seq 25); do grep -qsvx up ${files('operstate')} || break; sleep 0.2; done\n`
 }
 
-/** Interval at which a virtual machine checks its interfaces on cables. Busybox cannot wait for their changes. */
-const cableCheckMs = 100
-
 /**
- * Returns a script that replaces the process which reports the interfaces that are down: a virtio device cannot see that.
- * The process uses only builtins, and a machine without cables has none.
+ * Returns a script that replaces the processes which report the interfaces that are down: a virtio device cannot see that.
+ * A machine without cables has none. A machine that release 0.4.0 has saved lacks `link-events`, and polls instead.
  */
 export function cableScript({ nics }: Pick<SpecEntity, 'nics'>): string {
   const names = nics.flatMap(({ name, cable }) => (cable === true ? [quote(name)] : []))
   const stop = `
-if [ -e /run/violin/cables.pid ]; then kill "$(cat /run/violin/cables.pid)" || :; rm /run/violin/cables.pid; fi
+if [ -e /run/violin/cables.pid ]; then kill $(cat /run/violin/cables.pid) || :; rm /run/violin/cables.pid; fi
 `
   if (names.length === 0) return stop
   return `${stop}[ -p /run/violin/idle ] || mkfifo /run/violin/idle
+if events=$(PATH=${guestProgramPath}; command -v link-events); then
+  poll=
+  $events </dev/null 1<>/run/violin/idle 2>/dev/null 3>&- &
+  echo $! >/run/violin/cables.pid
+else
+  poll='-t 0.1'
+fi
 (
   set +e
   # An init may mount its own /run.
@@ -223,10 +230,10 @@ if [ -e /run/violin/cables.pid ]; then kill "$(cat /run/violin/cables.pid)" || :
     done
     [ "$down" = "$reported" ] || echo "down$down" >out
     reported=$down
-    read -r -t ${cableCheckMs / 1_000} _
+    read -r $poll _
   done
 ) <>/run/violin/idle >/dev/null 2>&1 3>&- &
-echo $! >/run/violin/cables.pid
+echo $! >>/run/violin/cables.pid
 `
 }
 
