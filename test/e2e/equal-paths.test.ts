@@ -47,6 +47,18 @@ test('OSPF has a neighbour on each vNIC that a router can have', async () => {
   await remove(home, 'star')
 })
 
+test('a virtual machine keeps an OSPF neighbour on each vNIC', async () => {
+  const topology = JSON.parse(topologyOf('crowd', Array<string>(maxNicsPerEntity).fill('r-s')))
+  topology.routers.s.driver = 'uml'
+  await apply(home, JSON.stringify(topology))
+  for (const protocol of ['ip ospf', 'ipv6 ospf6'])
+    await untilCount('crowd/r', `vtysh -c 'show ${protocol} neighbor'`, 'Full/', maxNicsPerEntity)
+  // A session that was up for ten seconds has not flapped.
+  const lasting = `vtysh -c 'show bfd peers json' | grep -E -o '"uptime": ?[0-9]{2,}'`
+  await untilCount('crowd/r', `${lasting} || :`, 'uptime', 2 * maxNicsPerEntity)
+  await remove(home, 'crowd')
+})
+
 const skip = !existsSync('/proc/sys/net/ipv4/fib_multipath_hash_seed') && 'the seed needs Linux 6.11'
 
 test('two levels of routers spread the flows of one pair over all four paths', { skip }, async (t) => {

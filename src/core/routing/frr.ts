@@ -8,12 +8,9 @@ import { ospf } from './ospf.ts'
 import { pim } from './pim.ts'
 import { rip } from './rip.ts'
 import { bfdProfile, block, type Section } from './section.ts'
+import { timersFor } from './timers.ts'
 
-/**
- * Interval of BFD packets, and the number of lost ones after which a neighbour is down: 0.6 s. The failover of a
- * vSwitch is faster, so it does not change routes.
- */
-const bfdIntervalMs = 200
+/** Number of lost BFD packets after which a neighbour is down. */
 const bfdMultiplier = 3
 
 /**
@@ -60,11 +57,12 @@ export function frrConf(spec: Spec, self: SpecEntity): string | null {
     )
   )
   const blocks = [...interfaces, ...sections.flatMap((section) => section.blocks)]
+  const { bfdMs } = timersFor(spec, [self])
   const bfd = block('bfd', [
     `profile ${bfdProfile}`,
     ` detect-multiplier ${bfdMultiplier}`,
-    ` receive-interval ${bfdIntervalMs}`,
-    ` transmit-interval ${bfdIntervalMs}`,
+    ` receive-interval ${bfdMs}`,
+    ` transmit-interval ${bfdMs}`,
     'exit'
   ])
   const usesBfd = blocks.some((text) => text.includes(` bfd profile ${bfdProfile}`))

@@ -3,12 +3,9 @@ import { isIpv6 } from '../layout/addresses.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { isDefaultGateway, type RoutedNic, routerId } from './routed-nics.ts'
 import { bfdProfile, block, type Section } from './section.ts'
+import { fastTimers, timersFor } from './timers.ts'
 
-/** Hellos find neighbours. BFD detects failures sooner than the dead interval, which is for neighbours without BFD. */
 const helloSeconds = 1
-const deadSeconds = 4
-/** Short, because the first exchange with a neighbour loses packets that arrive too early. */
-const retransmitSeconds = 1
 /** Delay of the first SPF computation, initial hold time, and maximum hold time, in milliseconds. */
 const spfMs = '10 50 500'
 /** Interval between versions of an LSA, in milliseconds; FRR's default of 5,000 would delay the second change. */
@@ -36,6 +33,10 @@ export function ospf(spec: Spec, self: SpecEntity, links: readonly RoutedNic[]):
         add(link.name, [area, `${command} passive`])
         continue
       }
+      // A router with its own configuration expects the same dead interval on every vLAN.
+      const { deadSeconds, retransmitSeconds } = link.mayHaveUnknownRouters
+        ? fastTimers
+        : timersFor(spec, [self, ...link.neighbours.map(({ entity }) => entity)])
       add(link.name, [
         `${command} hello-interval ${helloSeconds}`,
         `${command} dead-interval ${deadSeconds}`,
