@@ -17,6 +17,7 @@ import { probeKernel, probeSettings } from '../peers/kernel-probe.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { failed, limited, passed } from './check.ts'
 import type { Check } from '#api/results.ts'
+import { debian } from '#images/debian/archive/suites.ts'
 
 const programs = [
   ['bwrap', 'sandboxes machines and slices'],
@@ -53,6 +54,7 @@ export async function checkOptionalFeatures(): Promise<readonly Check[]> {
     multicast('IPv4', '/proc/net/ip_mr_vif', 'CONFIG_IP_MROUTE'),
     multicast('IPv6', '/proc/net/ip6_mr_vif', 'CONFIG_IPV6_MROUTE'),
     await movingMemory(),
+    passed('image builder', `built in; it uses Debian ${debian.codename}`),
     portals(),
     names()
   ]
