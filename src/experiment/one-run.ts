@@ -15,6 +15,7 @@ import { isMeasuring, type Value } from './measured.ts'
 import { maxMeasuredLines, resultNames, type Results } from './results.ts'
 import { TimingLog } from './timing-log.ts'
 import { counted } from '#core/base/list-first.ts'
+import { moduleHints } from '#core/run/kernel-needs.ts'
 
 /** Timeout for deleting the VIOLIN afterwards. */
 const deleteTimeoutMs = 60_000
@@ -79,6 +80,8 @@ export async function runExperiment(
     const values = results.values.filter(({ step }) => failed.every((one) => one.step !== step))
     const succeeded = steps.filter(({ name }) => failed.every(({ step }) => step !== name))
     const warnings = succeeded.flatMap((step) => missingValueWarning(step, values, results.cutSteps) ?? [])
+    for (const step of steps)
+      if (!succeeded.includes(step)) warnings.push(...moduleHints(step, environment.entities))
     warnings.push(...verdict.warnings)
     for (const warning of warnings) reportLine(`! ${warning}`)
     return {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
+  moduleHints,
   featuresOf,
   type KernelGaps,
   kernelNeedsOf,
@@ -89,4 +90,15 @@ test('a command that selects BBR names the module that its host must load', () =
     assert.deepEqual(featuresOf(command, 'command'), ['bbr'], command)
   assert.deepEqual(featuresOf('ping bbr', 'command'), [])
   assert.match(warnings('netns', 'router', 'bbr', { netns: ['bbr'] }).join(), /`modprobe tcp_bbr` on p1$/)
+})
+
+test('a failed step with BBR names the module, but only in a netns machine', () => {
+  const hints = (driver: string, run: string) =>
+    moduleHints({ name: 'bulk', action: { kind: 'exec', entity: 'a', run, expect: 0, retryMs: null } }, [
+      { name: 'a', driver, host: 'home' }
+    ])
+  assert.deepEqual(hints('netns', 'sleep 1\niperf3 -c b -C bbr'), [
+    'bulk uses BBR; if home lacks it, run `modprobe tcp_bbr` there'
+  ])
+  assert.deepEqual([...hints('uml', 'iperf3 -c b -C bbr'), ...hints('netns', 'iperf3 -c b')], [])
 })

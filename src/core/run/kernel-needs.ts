@@ -6,6 +6,7 @@ import type { MachineDriver } from '../spec/drivers.ts'
 import { tinyImage } from '../spec/image.ts'
 import { type KernelFeature, kernelFeatures } from '../spec/kernel-features.ts'
 import type { EntityFile, SpecEntity } from '../spec/spec.ts'
+import type { ExperimentStep } from '../spec/experiment.ts'
 
 /** Characters of a line that are searched. */
 const maxLine = 1_000
@@ -115,4 +116,23 @@ function describeGap(name: string, { entity: { driver, image }, host, gaps }: Pl
     ...(isLoadedByHand === true ? [`or try \`modprobe ${module}\` on ${host}`] : [])
   ]
   return `the kernel of ${host} lacks ${label}; ${remedies.join(', ')}`
+}
+
+/** Returns the modules that a failed step may lack, as warnings. A plan cannot name them, because it has only the topology. */
+export function moduleHints(
+  { name, action }: Pick<ExperimentStep, 'name' | 'action'>,
+  machines: readonly { readonly name: string; readonly driver: string; readonly host: string | null }[]
+): string[] {
+  if (action.kind !== 'exec') return []
+  const machine = machines.find((one) => one.name === action.entity)
+  if (machine?.driver !== 'netns' || machine.host === null) return []
+  const lines = action.run.split('\n')
+  return Object.values(kernelFeatures)
+    .filter(
+      ({ isLoadedByHand, command }) => isLoadedByHand === true && lines.some((line) => command.test(line))
+    )
+    .map(
+      ({ label, module }) =>
+        `${name} uses ${label}; if ${machine.host} lacks it, run \`modprobe ${module}\` there`
+    )
 }
