@@ -8,11 +8,18 @@ export interface Hardware {
   /** Folder of the system, with its kernel. */
   readonly system: string
   readonly kernelWords: readonly string[]
+  readonly countsInstructions: boolean
   /** An Ethernet cable between two Unix sockets. */
   readonly link: { readonly local: string; readonly remote: string; readonly mac: string } | undefined
 }
 
-export function qemuCommand({ folder, system, kernelWords, link }: Hardware): readonly string[] {
+export function qemuCommand({
+  folder,
+  system,
+  kernelWords,
+  countsInstructions,
+  link
+}: Hardware): readonly string[] {
   const words = ['root=/dev/vda rw console=ttyS0 quiet mitigations=off panic=-1', ...kernelWords]
   const cable =
     link === undefined
@@ -27,6 +34,7 @@ export function qemuCommand({ folder, system, kernelWords, link }: Hardware): re
     ['qemu-system-x86_64', '-accel', 'tcg', '-machine', 'q35', '-cpu', 'Nehalem', '-m', '3072'],
     // With two emulated processors, Linux can panic while it patches its own code.
     ['-smp', '1'],
+    countsInstructions ? ['-icount', 'shift=0'] : [],
     ['-nodefaults', '-display', 'none', '-no-reboot', '-serial', 'stdio', '-device', 'virtio-rng-pci'],
     ['-kernel', join(system, 'vmlinuz'), '-initrd', join(system, 'initrd.img'), '-append', words.join(' ')],
     // The cache of this machine survives a power cut of the guest, so a flush has nothing to do.

@@ -60,7 +60,14 @@ export class Machine {
   /** Returns when systemd has started all units. */
   async boot(...kernelWords: readonly string[]): Promise<void> {
     const { link, log } = this.#options
-    const hardware = { folder: this.#folder, system: await systemFolder(this.system), kernelWords, link }
+    const { countsInstructions = false } = this.system
+    const hardware = {
+      folder: this.#folder,
+      system: await systemFolder(this.system),
+      kernelWords,
+      countsInstructions,
+      link
+    }
     const command = this.system.emulator === 'qemu' ? qemuCommand(hardware) : await umlCommand(hardware)
     if (link !== undefined) await rm(link.local, { force: true })
     const output = openSync(log, 'a')

@@ -15,7 +15,7 @@ import * as steps from './steps.ts'
 import { restrictedKernelWords, restrictedPackages, restrictedSteps } from './restricted-steps.ts'
 import { type System, systemFolder } from './systems.ts'
 import { temporaryFolder } from './temporary-folder.ts'
-import { typicalKernelWords, typicalPackages, typicalSteps } from './typical-steps.ts'
+import { typicalKernelWords, typicalPackages, typicalQemuSteps, typicalSteps } from './typical-steps.ts'
 
 interface Variant {
   readonly system: System
@@ -38,9 +38,19 @@ const variants: Readonly<Record<string, Variant>> = {
   },
   npm: { system: { suite: 'trixie', emulator: 'uml' }, steps: [steps.installFromNpm, ...service, ...limits] },
   typical: {
-    system: { suite: 'trixie', emulator: 'uml', packages: typicalPackages },
+    system: {
+      suite: 'trixie',
+      emulator: 'uml',
+      packages: [...typicalPackages, 'qemu-system-x86', 'qemu-utils']
+    },
     kernelWords: typicalKernelWords,
     steps: typicalSteps
+  },
+  'typical-qemu': {
+    system: { suite: 'trixie', emulator: 'qemu', packages: typicalPackages, countsInstructions: true },
+    // QEMU translates a library again for each new address.
+    kernelWords: [...typicalKernelWords, 'norandmaps'],
+    steps: typicalQemuSteps
   },
   debian13: {
     system: { suite: 'trixie', emulator: 'qemu' },
@@ -139,8 +149,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { 'no-build': { type: 'boolean' }, script: { type: 'string' } }
 })
-// The five hosts of the demo do not converge in time on a busy machine, so it runs only by name.
-const usual = Object.keys(variants).filter((name) => name !== 'demo')
+// The five hosts of the demo do not converge in time on a busy machine, and `typical-qemu` has them too. Both run only by name.
+const usual = Object.keys(variants).filter((name) => !['demo', 'typical-qemu'].includes(name))
 const chosen = (positionals.length > 0 ? positionals : usual).map((name) => {
   const variant = variants[name]
   if (variant !== undefined) return { name, ...variant }

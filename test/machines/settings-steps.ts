@@ -14,11 +14,11 @@ routers: { r: { lan: l } }
 END`
 }
 
-/** Returns the settings of a new vHost and a new vRouter, in each driver that the system can run. */
+/** Returns the settings of a new vHost and a new vRouter, with `netns` and with the driver that does not run the system itself. */
 async function readMachines(machine: Machine): Promise<string[]> {
   const outputs: string[] = []
-  for (const driver of machine.system.emulator === 'uml' ? ['netns'] : ['netns', 'uml']) {
-    await machine.run(`violin apply ${patience} ${topologyOf(driver)}`)
+  for (const driver of machine.system.emulator === 'uml' ? ['netns', 'qemu'] : ['netns', 'uml']) {
+    await machine.run(`violin up ${patience} ${topologyOf(driver)}`)
     await ping(machine, 'same/h', 'r')
     for (const name of ['h', 'r'])
       outputs.push(await machine.run(`violin exec same/${name} -- sh -c '${printSettings}'`))
@@ -27,7 +27,7 @@ async function readMachines(machine: Machine): Promise<string[]> {
   return outputs
 }
 
-const refusedTcp: Step = {
+export const refusedTcp: Step = {
   title: '`plan` names a missing BBR and a refused CUBIC, and both remedies work',
   async run(machine) {
     const setting = '/proc/sys/net/ipv4/tcp_congestion_control'
@@ -47,7 +47,10 @@ const refusedTcp: Step = {
   }
 }
 
-const changedHost: Step = {
+/** A virtual machine computes these from its free memory, which varies by some pages between boots. */
+const sizedAtBoot = /^ipv4\/(inet_peer_threshold|tcp_mem|udp_mem):/
+
+export const changedHost: Step = {
   title: 'machines start with the same kernel settings after all inheritable ones of the host have changed',
   async run(machine) {
     const readNamespace = (): Promise<string> => machine.run(`unshare --net sh -c '${printSettings}'`)
@@ -56,8 +59,9 @@ const changedHost: Step = {
     const inherited = differences(plain, await readNamespace())
     assert.ok(inherited.length > 250, `a plain namespace inherits only ${inherited.length} changes`)
     for (const [index, after] of (await readMachines(machine)).entries())
-      assert.deepEqual(differences(before[index] ?? '', after), [])
+      assert.deepEqual(
+        differences(before[index] ?? '', after).filter((line) => !sizedAtBoot.test(line)),
+        []
+      )
   }
 }
-
-export const kernelSettings: readonly Step[] = [refusedTcp, changedHost]

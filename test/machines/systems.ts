@@ -9,6 +9,8 @@ export interface System {
   readonly suite: string
   /** QEMU boots the suite's own kernel with AppArmor. UML is five times faster, but runs no virtual machines. */
   readonly emulator: 'qemu' | 'uml'
+  /** Under QEMU, an instruction takes a nanosecond of the system's time, so time limits hold however slow the emulation is. */
+  readonly countsInstructions?: boolean
   /** Packages besides those on which the Debian package depends. */
   readonly packages?: readonly string[]
 }

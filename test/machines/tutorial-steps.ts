@@ -1,8 +1,4 @@
-/**
- * Types the commands of docs/tutorials as root, with the Debian package under User-Mode Linux. Three pages cannot run there:
- * - failover.md: its demo has `uml` machines, and User-Mode Linux does not run inside itself.
- * - two-sites.md, unattended-joins.md: private networks need CONFIG_NF_TABLES_INET, which Debian's User-Mode Linux lacks.
- */
+/** Types the tutorials that have one host, as root with the Debian package. mesh-tutorial-steps.ts has the others. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -54,9 +50,13 @@ const tutorials: readonly Tutorial[] = [
   }
 ]
 
+export function readTutorial(page: string): string {
+  return readFileSync(join(import.meta.dirname, '../../docs/tutorials', page), 'utf8')
+}
+
 /** Returns a script for each block of a page that has commands, or the name of a file to write. */
 function scriptsOf(page: string): string[] {
-  const text = readFileSync(join(import.meta.dirname, '../../docs/tutorials', page), 'utf8')
+  const text = readTutorial(page)
   return Array.from(text.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms), ([, kind, file, block = '']) => {
     if (file !== '') return `printf %s ${quote(block)} >${file}\n`
     if (kind === 'console') return block.match(/(?<=^\$ ).*\n/gm)?.join('') ?? ''

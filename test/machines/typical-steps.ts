@@ -3,8 +3,9 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { commandsUnder } from './install-page.ts'
 import type { Machine } from './machine.ts'
+import { meshTutorialSteps } from './mesh-tutorial-steps.ts'
 import { copyDebianPackage, copyRouterImage } from './packages.ts'
-import { kernelSettings } from './settings-steps.ts'
+import { changedHost, refusedTcp } from './settings-steps.ts'
 import { patience, ping, type Step } from './steps.ts'
 import { tutorialSteps } from './tutorial-steps.ts'
 
@@ -110,5 +111,9 @@ export const typicalSteps: readonly Step[] = [
   routeOneWay,
   keepMac,
   ordinaryUser,
-  ...kernelSettings
+  refusedTcp,
+  changedHost
 ]
+
+/** The steps that User-Mode Linux cannot run. */
+export const typicalQemuSteps: readonly Step[] = [install, ...meshTutorialSteps, changedHost]
