@@ -25,7 +25,8 @@ function blocksOf(page: string, language: string): string[] {
 /** Returns a script that runs a command on a host. A namespace has its own folder and hosts file. */
 function on(host: string, command: string): string {
   if (host === 'office') return `cd /root; ${command}`
-  const script = quote(`mount --bind /srv/${host}.hosts /etc/hosts; ${command}`)
+  // A mount on /etc/hosts alone would vanish when `office` replaces that file.
+  const script = quote(`mount --bind /srv/${host}.etc /etc; ${command}`)
   return `cd /root; VIOLIN_DIR=/srv/${host} nsenter --net=/run/netns/${host} unshare --mount sh -ec ${script}`
 }
 
@@ -33,7 +34,7 @@ function on(host: string, command: string): string {
 async function addHosts(machine: Machine, hosts: readonly string[]): Promise<AsyncDisposable> {
   await machine.run('ip link add wan up type bridge; ip address add 203.0.113.5/24 dev wan')
   for (const [index, host] of hosts.entries())
-    await machine.run(`ip netns add ${host}; cp /etc/hosts /srv/${host}.hosts
+    await machine.run(`ip netns add ${host}; cp -a /etc /srv/${host}.etc
 install -D -m 600 /usr/share/violin/settings.json /srv/${host}/settings.json
 ip link add ${host} up master wan type veth peer name eth0 netns ${host}
 ip -n ${host} link set lo up; ip -n ${host} link set eth0 up
