@@ -98,6 +98,7 @@ const ipv6: Values = {
   router_solicitations: -1,
   rpl_seg_enabled: 0,
   seg6_enabled: 0,
+  seg6_require_hmac: 0,
   suppress_frag_ndisc: 1,
   temp_prefered_lft: 86_400,
   temp_valid_lft: 604_800,
