@@ -7,6 +7,8 @@ export const printSettings = 'cd /proc/sys/net && grep -rs . . || :'
 const exceptions: Readonly<Record<string, RegExp>> = {
   'limits of a whole kernel, which a namespace can only read':
     /^core\/[rw]mem_(default|max)$|_e?hash_entries$|\/nf_conntrack_(buckets|count|max|expect_max)$/,
+  'limits that a virtual machine derives from its free memory':
+    /^ipv4\/(inet_peer_threshold|tcp_mem|udp_mem)$/,
   'lists of modules': /\/tcp_(allowed|available)_|\/nf_log\//,
   'values in units of a kernel: ticks, processors and ids':
     /^ipv6\/neigh\/\w+\/retrans_time$|\/rps_default_mask$|\/ping_group_range$/

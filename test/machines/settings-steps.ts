@@ -47,9 +47,6 @@ export const refusedTcp: Step = {
   }
 }
 
-/** A virtual machine computes these from its free memory, which varies by some pages between boots. */
-const sizedAtBoot = /^ipv4\/(inet_peer_threshold|tcp_mem|udp_mem):/
-
 export const changedHost: Step = {
   title: 'machines start with the same kernel settings after all inheritable ones of the host have changed',
   async run(machine) {
@@ -59,9 +56,6 @@ export const changedHost: Step = {
     const inherited = differences(plain, await readNamespace())
     assert.ok(inherited.length > 250, `a plain namespace inherits only ${inherited.length} changes`)
     for (const [index, after] of (await readMachines(machine)).entries())
-      assert.deepEqual(
-        differences(before[index] ?? '', after).filter((line) => !sizedAtBoot.test(line)),
-        []
-      )
+      assert.deepEqual(differences(before[index] ?? '', after), [])
   }
 }
