@@ -7,3 +7,6 @@ ovsdb-tool create $database
 ovsdb-server $database --remote=punix:/run/openvswitch/db.sock --pidfile --detach --log-file -vconsole:err
 ovs-vsctl --no-wait init
 /usr/lib/openvswitch-switch/ovs-vswitchd --pidfile --detach --log-file -vconsole:err
+
+# Mininet 2.3.0 expects a report of iperf for its own empty test connection. Debian's iperf 2.2 prints none, so net.iperf() would hang.
+sed -i "s/count = 2 if l4Type == 'TCP' else 1/count = 1/" /usr/lib/python3/dist-packages/mininet/net.py

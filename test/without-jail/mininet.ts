@@ -22,3 +22,8 @@ test('a script gets Open vSwitch, a controller and the delay of its link', () =>
 test('`mn` runs', () => {
   assert.match(host.exec('mininet/vm', 'mn --test pingall'), /Results: 0% dropped/)
 })
+
+test('`net.iperf()` reports the rate of a link', () => {
+  const output = host.exec('mininet/vm', 'timeout 100 mn --link tc,bw=5 --test iperf')
+  assert.match(output, /Results: \['[1-5]\.\d+ Mbits\/sec', /)
+})

@@ -44,7 +44,12 @@ const emptyFolders: readonly string[] = [
 ]
 
 /** Usual names of programs; in Debian, installation scripts create these links. */
-const commandAliases: Readonly<Record<string, string>> = { nc: 'nc.openbsd', dig: 'kdig', host: 'khost' }
+const commandAliases: Readonly<Record<string, string>> = {
+  nc: 'nc.openbsd',
+  dig: 'kdig',
+  host: 'khost',
+  telnet: 'inetutils-telnet'
+}
 
 /** Starts bash for `sh -l` at a terminal, because dash has no line editing. */
 const profile = `case $- in *i*) [ -n "$BASH" ] || exec bash -l ;; esac
@@ -104,6 +109,7 @@ async function configure(root: string): Promise<void> {
   }
   for (const [path, text] of Object.entries(texts)) await writeFile(join(root, path), text)
   for (const [name, target] of Object.entries(commandAliases)) {
+    if (!existsSync(join(root, 'usr/bin', target))) continue
     const path = join(root, 'usr/bin', name)
     // A package that the user added, such as bind9-dnsutils, can contain the program itself.
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) await symlink(target, path)
