@@ -4,13 +4,13 @@ import { changeHostSettings, differences, printSettings } from '../kernel-settin
 import type { Machine } from './machine.ts'
 import { patience, ping, type Step } from './steps.ts'
 
-function topologyOf(driver: string, run = 'exit 0'): string {
+function topologyOf(driver: string, run = 'exit 0', routers = '{ r: { lan: l } }'): string {
   return `- <<'END'
 name: same
 driver: ${driver}
 lans: { l: { subnet: 10.9.0.0/24 } }
 hosts: { h: { lan: l, run: '${run}' } }
-routers: { r: { lan: l } }
+routers: ${routers}
 END`
 }
 
@@ -18,6 +18,8 @@ END`
 async function readMachines(machine: Machine): Promise<string[]> {
   const outputs: string[] = []
   for (const driver of machine.system.emulator === 'uml' ? ['netns', 'qemu'] : ['netns', 'uml']) {
+    // Inside User-Mode Linux, two emulated machines that boot together need almost all the time of one command.
+    await machine.run(`violin up ${patience} ${topologyOf(driver, 'exit 0', '{}')}`)
     await machine.run(`violin up ${patience} ${topologyOf(driver)}`)
     await ping(machine, 'same/h', 'r')
     for (const name of ['h', 'r'])

@@ -185,7 +185,7 @@ export const groups: Readonly<Record<string, Group>> = {
 
 /** These measure paths, count lost datagrams, or load all processors. They run one by one after all other jobs. */
 export const runAlone: readonly string[] = [
-  ...tests('test/e2e', 'absences join-storm rights-own sites small-host timed-examples'),
+  ...tests('test/e2e', 'absences equal-paths join-storm rights-own sites small-host timed-examples'),
   ...tests('test/net', 'attacks nat unwell-hosts'),
   ...tests('test/slice/forwarder', 'failover'),
   ...tests('test/upgrade', 'ten-hosts'),
