@@ -56,6 +56,8 @@ export class LinkDirection {
   isListed = false
   /** The configured delay without jitter, or the shortest one of a trace. */
   delayMs = 0
+  /** The part of the delay that frames spend between two real hosts, and therefore not here. */
+  pathMs = 0
   readonly #environment: LinkEnvironment
   readonly #target: number
   readonly #dropped: DropListener
@@ -72,6 +74,8 @@ export class LinkDirection {
   #busyUntilMs = 0
   /** Arrival time of the last frame that was not reordered. Later frames do not arrive before it. */
   #lastDueMs = 0
+  /** Arrival time of the last frame that went into the delay queue. */
+  #lastDelayedMs = -Infinity
   readonly #counts = { sentFrames: 0, sentBytes: 0, sojournMs: 0, drops: 0, marks: 0 }
   readonly #random = (): number => (this.#seeded === null ? this.#environment.random() : this.#seeded.next())
 
@@ -129,8 +133,8 @@ export class LinkDirection {
     const jitterMs = this.#drawJitter()
     const hasTwin = this.#occurs(duplicate)
     const isCorrupt = this.#occurs(corrupt) && bytes > ethernetHeaderBytes
-    if (this.#queue === null && !hasTwin && !isCorrupt && this.#arrivalMs(nowMs, jitterMs) <= nowMs)
-      return true
+    const mayPass = this.#queue === null && !hasTwin && !isCorrupt && !this.#mayHaveOverdueFrame(nowMs)
+    if (mayPass && this.#arrivalMs(nowMs, jitterMs) <= nowMs) return true
     // Other ports may get the same bytes, so only a copy is changed.
     const { frames } = this.#environment.delayed
     const slot = frames.add(this.#target, at, length)
@@ -227,11 +231,17 @@ export class LinkDirection {
       trace?.delaysUs === undefined
         ? this.#settings.delayMs
         : (trace.delaysUs[rowAt(trace, sentMs - this.#traceStartMs)] as number) / 1_000
-    this.#lastDueMs = Math.max(sentMs, this.#lastDueMs, sentMs + delayMs + jitterMs)
+    this.#lastDueMs = Math.max(sentMs, this.#lastDueMs, sentMs + delayMs - this.pathMs + jitterMs)
     return this.#lastDueMs
   }
 
+  /** Returns whether a frame that passes at once could overtake one that is due, but not yet released. */
+  #mayHaveOverdueFrame(nowMs: number): boolean {
+    return this.#environment.delayed.nextDueMs <= Math.min(nowMs, this.#lastDelayedMs)
+  }
+
   #delay(slot: number, twin: number, dueMs: number): void {
+    this.#lastDelayedMs = dueMs
     this.#environment.delayed.push(dueMs, slot)
     if (twin >= 0) this.#environment.delayed.push(dueMs, twin)
   }
