@@ -97,7 +97,8 @@ function valueEvent(kind: 'version' | 'state', from: string, to: string): Change
   return from === to ? [] : [{ kind, from, to }]
 }
 
-function lanEvents(before: ShowLan | undefined, { name, vswitch }: ShowLan): ChangeEvent[] {
+function lanEvents(before: ShowLan | undefined, { name, vswitch, isWire }: ShowLan): ChangeEvent[] {
+  if (isWire === true) return []
   const { active: to, term } = vswitch
   const from = before?.vswitch.active ?? null
   return from === to ? [] : [{ kind: 'vswitch', lan: name, from, to, ...(term === null ? {} : { term }) }]

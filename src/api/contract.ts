@@ -247,11 +247,13 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
   /** Moves a vLAN's vSwitch. */
-  migrate(request: {
-    readonly violin: string
-    readonly lan: string
-    readonly to?: string
-  }): Promise<{ readonly active: string; readonly term: number; readonly warning?: string }>
+  migrate(request: { readonly violin: string; readonly lan: string; readonly to?: string }): Promise<{
+    readonly active: string
+    readonly term: number
+    /** Nothing has moved, because the vLAN has no vSwitch. */
+    readonly isWire?: true
+    readonly warning?: string
+  }>
   /** Moves an entity: it starts with its files on the new host, and stops on the old one. */
   move(request: {
     readonly violin: string

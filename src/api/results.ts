@@ -1,6 +1,7 @@
 /**
  * Results of the methods of the local API. Commands print them with `--json`, so their fields must stay.
  */
+import type { LongLink } from '#core/wires/long-links.ts'
 import type { ProbeSummary } from '#core/status/unwell-hosts.ts'
 import type { Timing } from '#core/status/timing.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
@@ -367,6 +368,8 @@ export interface ShowLan {
   readonly ipv6: string | null
   /** All frames between hosts pass the vSwitch; absent: unicast frames can take shortcuts. */
   readonly switching?: 'central' | 'hub'
+  /** It has two ends and no vSwitch, as a cable. `vswitch.active` then names the host of its first running end. */
+  readonly isWire?: true
   readonly vswitch: {
     readonly active: string | null
     readonly standby: string | null
@@ -466,6 +469,8 @@ export interface Show {
   readonly restrictions?: readonly string[]
   /** How hosts have recently fallen behind their links, each with its remedy; absent: none reports that. */
   readonly behind?: readonly string[]
+  /** As in {@link Stats}. */
+  readonly longLinks?: readonly LongLink[]
   /** Frames dropped since the slices started; absent like `roles`. */
   readonly drops?: readonly ShowDrops[]
   /** Absent like `roles`. */
@@ -602,6 +607,8 @@ export interface Stats {
   readonly hosts?: readonly { readonly host: string; readonly timing: Timing | null }[]
   /** As in {@link Show}. */
   readonly behind?: readonly string[]
+  /** The links whose stated delay the path between two hosts lengthens now; absent: none. */
+  readonly longLinks?: readonly LongLink[]
 }
 
 /** Configuration of the services of an entity: generated files, or its own. */

@@ -1,6 +1,7 @@
 /** Describes the conditions of a run, for the file environment.json of its results. */
 import { release } from 'node:os'
 import type { Service } from '#api/contract.ts'
+import type { ShowPath } from '#api/results.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { settingsFolder } from '#core/run/kernel-settings/setting.ts'
@@ -33,6 +34,8 @@ interface Environment extends Start {
     /** Its congestion control before the first step; null: unknown. */
     readonly tcp: string | null
   }[]
+  /** The paths between its hosts before the first step. */
+  readonly paths: readonly ShowPath[]
 }
 
 export async function environmentOf(
@@ -61,6 +64,7 @@ export async function environmentOf(
       driver: entity.driver,
       tcp: await readAlgorithm(service, topology.name, entity.name)
     })),
+    paths: show.paths ?? [],
     warnings,
     again
   }

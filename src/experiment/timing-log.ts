@@ -2,7 +2,8 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Stats } from '#api/results.ts'
 import { type Timing, timingBetween } from '#core/status/timing.ts'
-import type { TimingSample } from '#core/status/verdict.ts'
+import type { LongLinkSpan, TimingSample } from '#core/status/verdict.ts'
+import type { LongLink } from '#core/wires/long-links.ts'
 
 /** Large VIOLINs are sampled less often, so that sampling does not load their hosts. */
 const pauseMs = 500
@@ -22,6 +23,8 @@ export class TimingLog {
   readonly #totals = new Map<string, { readonly atMs: number; readonly timing: Timing }>()
   #cut = new AbortController()
   #latest: Stats | null = null
+  #latestAtMs = 0
+  readonly #longLinks = new Map<string, LongLinkSpan>()
 
   constructor(hosts: readonly string[], read: () => Promise<Stats>) {
     this.#read = read
@@ -32,6 +35,8 @@ export class TimingLog {
   async sample(atMs: number): Promise<void> {
     const stats = await this.#read().catch(() => null)
     this.#latest = stats
+    for (const link of stats?.longLinks ?? []) this.#addLongLink(link, atMs)
+    this.#latestAtMs = atMs
     for (const { host } of stats?.nics ?? []) this.#hosts.add(host)
     for (const { host, timing } of stats?.hosts ?? []) {
       if (timing === null) continue
@@ -47,6 +52,20 @@ export class TimingLog {
     }
     if (!this.#hasBaseline) for (const host of this.#hosts) if (!this.#totals.has(host)) this.#late.add(host)
     this.#hasBaseline = true
+  }
+
+  get longLinks(): LongLinkSpan[] {
+    return [...this.#longLinks.values()]
+  }
+
+  #addLongLink(link: LongLink, atMs: number): void {
+    const known = this.#longLinks.get(link.lan)
+    const isWorse = known === undefined || link.realMs / link.statedMs > known.realMs / known.statedMs
+    this.#longLinks.set(link.lan, {
+      ...(isWorse ? link : known),
+      fromMs: known?.fromMs ?? this.#latestAtMs,
+      atMs
+    })
   }
 
   /** Samples until `end`, and after it until the samples are complete. */

@@ -5,6 +5,8 @@
  * Invariant: a frame from a vSwitch or a shortcut goes to local ports only; a frame from an edge is switched once, by
  * this host. So each frame passes at most one vSwitch. Therefore no loop is possible, for any graph of trunks and any number of hosts that
  * act as the vSwitch.
+ *
+ * A wire has no vSwitch, and reads no address: each frame goes to the other end.
  */
 import { type DropCounters, type DropIndex, dropReason } from './drops.ts'
 import { isGroup, macHigh, macLow } from './ethernet.ts'
@@ -26,6 +28,9 @@ export class Fabric {
   toSites = false
   /** Whether all destinations count as unknown, so that every frame is flooded. Sources are still checked. */
   isHub = false
+  isWire = false
+  /** The trunk to the other end of a wire; null: no other host has it. */
+  farEnd: TrunkTag | null = null
   readonly shortcuts: ShortcutTable = new ShortcutTable()
 
   readonly #drops: DropCounters
@@ -112,6 +117,7 @@ export class Fabric {
   /** Sets {@link targets} for the frame at `at` from a local port; returns their number. */
   fromPort(memory: Uint8Array, at: number, port: number, nowMs: number): number {
     this.toSites = false
+    if (this.isWire) return this.#toOtherEnd(port)
     const sourceHigh = macHigh(memory, at + 6)
     const isLearned = isGroup(sourceHigh) || this.#macs.learn(sourceHigh, macLow(memory, at + 6), port, nowMs)
     return isLearned ? this.#decide(memory, at, port, nowMs) : this.#drop(dropReason['forged-source'])
@@ -152,6 +158,18 @@ export class Fabric {
     const low = macLow(memory, at)
     const port = this.#macs.isStatic(high, low) ? this.#macs.find(high, low, nowMs) : -1
     return port >= 0 ? this.#put(0, port, 0) : this.#drop(dropReason['no-receiver'])
+  }
+
+  /** As {@link fromTrunk}, for a wire. Only the host of the other end can send on it. */
+  fromFarEnd(trunk: number): number {
+    if (this.#ports.length === 0) return this.#drop(dropReason['no-receiver'])
+    return trunk === this.farEnd?.trunk ? this.#toPorts(-1) : this.#drop(dropReason['forged-source'])
+  }
+
+  #toOtherEnd(port: number): number {
+    const { farEnd } = this
+    if (farEnd !== null) return this.#put(0, ~farEnd.trunk, farEnd.tag)
+    return this.#toPorts(port) || this.#drop(dropReason['no-receiver'])
   }
 
   /** Makes a shortcut the only target of a frame from a port; returns false if the frame must pass the vSwitch. */

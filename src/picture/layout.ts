@@ -417,10 +417,10 @@ function placePills(
   columns: readonly Column[],
   width: number
 ): Pill[] {
-  return lans.flatMap(({ name, vswitch }, row) =>
+  return lans.flatMap(({ name, vswitch, isWire }, row) =>
     (['active', 'standby'] as const).flatMap((role) => {
       const column = columns.find(({ host }) => host === vswitch[role])
-      if (column === undefined) return []
+      if (column === undefined || isWire === true) return []
       return [{ lan: name, role, x: column.x + column.width - 12 - width, y: lineYs[row] as number }]
     })
   )

@@ -45,7 +45,11 @@ export function arcsOf({ lines, columns, density, pillWidth }: Board, shortcuts:
 }
 
 /** Describes the way of the frames of a vLAN that take no shortcut. `shortcuts`: their number; null: it is not known. */
-export function describeOtherFrames({ vswitch, switching }: ShowLan, shortcuts: number | null): string {
+export function describeOtherFrames(
+  { vswitch, switching, isWire }: ShowLan,
+  shortcuts: number | null
+): string {
+  if (isWire === true) return 'All frames go straight to the other end, without a vSwitch.'
   const passes = `pass the vSwitch on ${vswitch.active}`
   if (vswitch.active === null)
     return switching !== undefined || shortcuts === 0

@@ -14,6 +14,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
+import type { WireEnd } from '#core/wires/wired-lans.ts'
 import type { KeyShare, SliceCounters, SliceEvent, SliceStatus, TrunkPathKind } from './status.ts'
 
 /** Version of this protocol; a slice refuses any other. */
@@ -123,6 +124,8 @@ export interface SliceSpec {
     }[]
     /** Absent: all frames pass. */
     readonly access?: LanAccess
+    /** Its ends; absent: it has a vSwitch. */
+    readonly wire?: readonly WireEnd[]
   })[]
   /** The entities to run; all others stop. */
   readonly entities: readonly SliceEntity[]

@@ -11,6 +11,7 @@ import type { HostId, HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { PingOutcome, PingPort } from '#core/status/ping.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
+import type { WireEnd } from '#core/wires/wired-lans.ts'
 import { close } from '#syscalls/libc.ts'
 import { boundPort } from '#syscalls/sockets/udp.ts'
 import { Veths } from './flow-cache/veths.ts'
@@ -332,6 +333,7 @@ export class Slice {
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       ...(lan.access === undefined ? {} : { access: this.#access(lan.access) }),
+      ...(lan.wire === undefined ? {} : { wire: this.#wireEnds(lan.wire) }),
       usesFec: lan.reliability === 'fec',
       hasShortcuts: lan.switching === undefined,
       isCable: lan.cable === true,
@@ -348,6 +350,11 @@ export class Slice {
       macOf(hash, violin, entity, nic),
       { hosts: hosts.map((host) => this.#keyOf(host)), maxClaim: maxClaim ?? Infinity }
     ])
+  }
+
+  #wireEnds(ends: readonly WireEnd[]): NonNullable<LanSpec['wire']> {
+    const { violin } = this.#parts.start
+    return ends.map(({ entity, nic, ...delays }) => ({ mac: macOf(hash, violin, entity, nic), ...delays }))
   }
 
   #access({ ports, ...rules }: LanAccess): NonNullable<LanSpec['access']> {
@@ -378,6 +385,8 @@ export class Slice {
     const before = this.#forwarder.lanReport(key)
     if (before === null || !this.#spec?.lans.some(({ name }) => name === lan))
       throw new ViolinError('unknown-lan', `this host has no vLAN ${lan}`, 'list the vLANs: violin show NAME')
+    // Only a daemon of release 0.4.0 asks for this.
+    if (before.isWire === true) return { active: this.#parts.start.self, term: before.term }
     if (before.active !== this.#self)
       throw new ViolinError(
         'refused',
@@ -409,6 +418,7 @@ export class Slice {
     return {
       contract: contractVersion,
       ...sliceFlags(this.#parts.start.kept !== undefined),
+      hasWires: true,
       keepsBinds: this.#parts.start.kept !== undefined,
       pid: process.pid,
       version: this.#spec?.version ?? 0,
@@ -465,7 +475,8 @@ export class Slice {
       lan: this.#lanNames.get(report.lan) ?? '',
       active: hostOf(report.active),
       standby: hostOf(report.standby),
-      term: report.term
+      term: report.term,
+      ...(report.isWire && { isWire: true })
     }
   }
 

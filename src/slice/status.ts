@@ -96,7 +96,9 @@ export const switchStatus = z.object({
   lan: word,
   active: hostId.nullable(),
   standby: hostId.nullable(),
-  term: count
+  term: count,
+  /** It has no vSwitch (core/wires). Each of its hosts names itself as the active when it is ready. */
+  isWire: z.literal(true).exactOptional()
 })
 
 /** One side's key share of a trunk; the daemons exchange and authenticate it. */
@@ -118,6 +120,8 @@ const trunkStatus = z.object({
   peer: hostId,
   up: z.boolean(),
   rttMs: z.number().nullable(),
+  /** The shortest round trip of about 30 s, which counts towards the delay of cables, and that of the last few probes. */
+  delay: z.object({ baseMs: count, recentMs: count }).exactOptional(),
   /** Smoothed deviation of the round trip; null without a path. */
   jitterMs: count.nullable().exactOptional(),
   /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
@@ -217,6 +221,8 @@ export const sliceStatus = z.object({
   contract: count,
   /** Its machines can have bind stores. Absent in release 0.4.0. */
   keepsBinds: z.boolean().exactOptional(),
+  /** Its cables need no vSwitch. Absent in release 0.4.0. */
+  hasWires: z.boolean().exactOptional(),
   /** Process id in the slice's own PID namespace. */
   pid: count,
   version: count,

@@ -1,13 +1,11 @@
 /** Checks that a vLAN carries any kind of Ethernet frame unchanged, between hosts and drivers and in both directions. */
 import assert from 'node:assert/strict'
-import type { ChildProcess } from 'node:child_process'
 import { test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
 import { vmDriver } from './drivers.ts'
+import { Listening } from './listening.ts'
 import { apply, exec, inside, sharedMesh, succeeded } from './world.ts'
 
-/** Later frames count as lost; long enough for a busy machine. */
-const arrivalMs = 30_000
 /** Bytes of an Ethernet header, and of the largest payload that every vNIC takes. */
 const header = 14
 const mtu = 1_500
@@ -48,53 +46,6 @@ function send(from: string, bytes: Buffer): Promise<Outcome> {
   })
 }
 
-/** Receives all frames on a packet socket of an entity, in hexadecimal. */
-class Listening implements AsyncDisposable {
-  readonly #child: ChildProcess
-  #received = ''
-  #more: (() => void) | null = null
-
-  constructor(at: string) {
-    const socat = ['socat', '-u', '-d', '-d', '-x', '-b', '20000', 'INTERFACE:eth0', 'OPEN:/dev/null']
-    this.#child = home.spawn(home.violinArgv('exec', `net/${at}`, '--', ...socat))
-    this.#child.stderr?.on('data', (chunk: Buffer) => {
-      this.#received += chunk.toString()
-      this.#more?.()
-    })
-  }
-
-  /** Resolves when the frame was received. */
-  async hears(what: string, isHeard: (text: string) => boolean): Promise<void> {
-    const end = AbortSignal.timeout(arrivalMs)
-    while (!isHeard(this.#received)) {
-      assert.ok(!end.aborted, `${what} did not arrive`)
-      const { promise, resolve } = Promise.withResolvers<void>()
-      this.#more = resolve
-      end.addEventListener('abort', () => resolve(), { once: true })
-      await promise
-    }
-  }
-
-  ready(): Promise<void> {
-    return this.hears('its first word', (text) => text.includes('starting data transfer loop'))
-  }
-
-  /** Each line of hexadecimal starts with a space. */
-  frame(what: string, bytes: Buffer): Promise<void> {
-    return this.hears(what, (text) => text.replaceAll(/\s/g, '').includes(bytes.toString('hex')))
-  }
-
-  has(bytes: Buffer): boolean {
-    return this.#received.replaceAll(/\s/g, '').includes(bytes.toString('hex'))
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#child.exitCode !== null) return
-    this.#child.kill('SIGTERM')
-    await new Promise((resolve) => this.#child.once('close', resolve))
-  }
-}
-
 const broadcast = 'ffffffffffff'
 for (const [from, to] of [
   ['a', 'b'],
@@ -103,7 +54,7 @@ for (const [from, to] of [
   ['a', 'd']
 ] as const)
   test(`frames of all types pass unchanged from ${from} to ${to}`, async () => {
-    await using listening = new Listening(to)
+    await using listening = new Listening(home, `net/${to}`)
     await listening.ready()
     const kinds: readonly (readonly [what: string, Buffer])[] = [
       ['MPLS, two labels', frame(macs[to], macs[from], `8847${'00064040'}${'000c8140'}${'c0ffee01'}`)],
@@ -134,7 +85,7 @@ ip addr add ${address}/24 dev tagged; ip link set tagged up`
 })
 
 test('a frame above the MTU of a vNIC is rejected or dropped', async () => {
-  await using listening = new Listening('b')
+  await using listening = new Listening(home, 'net/b')
   await listening.ready()
   const jumbo = frame(macs.b, macs.a, `88b5${'deadbe01'}`, header + mtu + 1)
   const refused = await send('a', jumbo)

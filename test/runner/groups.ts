@@ -25,11 +25,11 @@ export const groups: Readonly<Record<string, Group>> = {
   forwarding: {
     sources:
       src(`frame/ packet/ syscalls/ slice/forwarder/ slice/forwarder-client/ slice/trunks/ core/election/
-      core/shortcuts/ core/trace/ daemon/trunks/ daemon/trace/`),
+      core/shortcuts/ core/wires/ core/trace/ daemon/trunks/ daemon/trace/`),
     tests: [
       ...tests(
         'e2e',
-        'absences bad-paths busy-router capture failover flow-cache frames isolation links mtu shortcuts sites status trace wiring'
+        'absences bad-paths busy-router cable-delays cables capture failover flow-cache frames isolation links mtu shortcuts sites status trace wiring'
       ),
       ...tests(
         'slice/forwarder',
@@ -185,7 +185,10 @@ export const groups: Readonly<Record<string, Group>> = {
 
 /** These measure paths, count lost datagrams, or load all processors. They run one by one after all other jobs. */
 export const runAlone: readonly string[] = [
-  ...tests('test/e2e', 'absences equal-paths join-storm rights-own sites small-host timed-examples'),
+  ...tests(
+    'test/e2e',
+    'absences cable-delays equal-paths join-storm rights-own sites small-host timed-examples'
+  ),
   ...tests('test/net', 'attacks nat unwell-hosts'),
   ...tests('test/slice/forwarder', 'failover'),
   ...tests('test/upgrade', 'ten-hosts'),

@@ -27,7 +27,9 @@ export function entitySteps(show: Show, entity: ShowEntity): readonly Step[] {
 
 function nicStep(show: Show, { name: entity, host }: ShowEntity, nic: ShowEntity['nics'][number]): Step {
   const of = `${nic.name} on ${nic.lan}`
-  const active = show.lans.find(({ name }) => name === nic.lan)?.vswitch.active ?? null
+  const { vswitch, isWire = false, ports = [] } = show.lans.find(({ name }) => name === nic.lan) ?? {}
+  const otherEnd = ports.find((port) => port.entity !== entity)?.host ?? host
+  const [what, active] = isWire ? ['other end', otherEnd] : ['vSwitch', vswitch?.active ?? null]
   if (!nic.up)
     return {
       of,
@@ -35,11 +37,11 @@ function nicStep(show: Show, { name: entity, host }: ShowEntity, nic: ShowEntity
       text: `the link is down; connect it with violin link up ${show.name}/${entity}:${nic.name}`
     }
   if (active === null) return { of, works: false, text: `${nic.lan} has no vSwitch at present` }
-  if (active === host) return { of, works: true, text: 'vSwitch on the same host' }
+  if (active === host) return { of, works: true, text: `${what} on the same host` }
   const path = show.paths?.find(({ hosts }) => hosts.includes(host ?? '') && hosts.includes(active))
   if (path === undefined)
-    return { of, works: false, text: `no report of the path to the vSwitch on ${active}` }
-  return { of, works: path.path !== 'none', text: `vSwitch on ${active}, ${describeFigures(path)}` }
+    return { of, works: false, text: `no report of the path to the ${what} on ${active}` }
+  return { of, works: path.path !== 'none', text: `${what} on ${active}, ${describeFigures(path)}` }
 }
 
 /** Describes a path with its figures, such as `direct, 1.2 ms, 0 % lost, 94 Mbit/s, 1472 bytes`. */

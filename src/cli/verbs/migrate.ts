@@ -41,6 +41,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
     const moved = await this.service.migrate({ violin, lan: what, ...(to === undefined ? {} : { to }) })
     if (moved.warning !== undefined) for (const text of warningLines(moved.warning)) reportLine(text)
     if (json === true) return printJson(moved)
-    printLine(`${moved.active} is now the vSwitch of ${target} (term ${moved.term})`)
+    if (moved.isWire !== true)
+      printLine(`${moved.active} is now the vSwitch of ${target} (term ${moved.term})`)
   }
 })

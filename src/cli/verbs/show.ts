@@ -1,7 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { describeChange } from '#api/changes.ts'
-import type { DroppedFrames, EntityConfig, Show, Stats, Traffic } from '#api/results.ts'
+import type { DroppedFrames, EntityConfig, Show, ShowLan, Stats, Traffic } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { describeLongLinks } from '#core/wires/long-links.ts'
 import { formatRate } from '#picture/rates.ts'
 import { describeFramesOnly, silentHosts } from '#picture/silence.ts'
 import {
@@ -66,15 +67,20 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
       const counters = await this.service.stats({ name })
       if (json === true) return printJson(counters)
       print(statsText(counters))
-      return reportWarnings(counters.behind ?? [])
+      return reportWarnings(timingWarnings(counters))
     }
     const show = await showOf(this, name)
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
     // The hosts of a lab are lost together, and nobody keeps it for long.
-    reportWarnings([...(show.behind ?? []), ...(isLabHost(this.dir) ? [] : (show.warnings ?? []))])
+    reportWarnings([...timingWarnings(show), ...(isLabHost(this.dir) ? [] : (show.warnings ?? []))])
   }
 })
+
+function timingWarnings({ behind = [], longLinks = [] }: Pick<Stats, 'behind' | 'longLinks'>): string[] {
+  const warning = describeLongLinks(longLinks)
+  return warning === null ? [...behind] : [...behind, warning]
+}
 
 function reportWarnings(warnings: readonly string[]): void {
   for (const text of warnings.flatMap(warningLines)) report(paragraph(text, process.stderr))
@@ -266,11 +272,13 @@ function machineTable({ entities }: Show): Styled {
 }
 
 function lanTable({ lans }: Show, isBrief: boolean): Styled {
-  const rows = lans.map(({ name, subnet, ipv6, vswitch, ports }) => [
-    name,
-    [subnet ?? [], ipv6 ?? []].flat().join(' '),
-    ...(isBrief ? [] : [vswitch.active, vswitch.standby, vswitch.term]),
-    ports.length
+  const vswitchCells = ({ vswitch, isWire }: ShowLan): (string | number | null)[] =>
+    isWire === true ? ['not needed', null, null] : [vswitch.active, vswitch.standby, vswitch.term]
+  const rows = lans.map((lan) => [
+    lan.name,
+    [lan.subnet ?? [], lan.ipv6 ?? []].flat().join(' '),
+    ...(isBrief ? [] : vswitchCells(lan)),
+    lan.ports.length
   ])
   return table(['vlan', 'subnet', ...(isBrief ? [] : ['vswitch', 'standby', 'term']), 'ports'], rows)
 }

@@ -12,6 +12,8 @@ import { hasNewMtu, isLiveChange, type MachineSpec, restartCauses } from '../run
 import { machineSpecOf } from '../run/reconcile.ts'
 import { leavesHost } from '../run/claims.ts'
 import { lostSharedPaths } from '../run/shared-folders.ts'
+import { formatMs, roundTripOf } from '../wires/delays.ts'
+import { endsOf } from '../wires/wired-lans.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
 
 export interface Change {
@@ -50,7 +52,9 @@ export function planChanges(
 ): Change[] {
   const changes = violinChanges(before, after)
   for (const lan of after.lans)
-    changes.push(lanChange(findByName(before?.lans ?? [], lan.name), lan, placement))
+    changes.push(
+      withRoundTrip(lanChange(findByName(before?.lans ?? [], lan.name), lan, placement), after, lan)
+    )
   const formerEntities = new Map(before?.entities.map((entity) => [entity.name, entity]))
   for (const entity of after.entities) {
     const former = formerEntities.get(entity.name)
@@ -210,6 +214,15 @@ function lanChange(before: SpecLan | undefined, after: SpecLan, placement: Place
     reasons.push(`changed: ${settings.map((field) => keyOf(lanWords, field)).join(', ')}`)
   if (fields.includes('hosts')) reasons.push(`candidates of its vSwitch: ${why}`)
   return { ...base, kind: 'change', values: lanValueChanges(before, after), why: reasons.join('; ') }
+}
+
+/** Describes a cable by its round trip, which is four times a `delay` that both directions of both ends have. */
+function withRoundTrip(change: Change, spec: Spec, lan: SpecLan): Change {
+  if (lan.cable !== true) return change
+  const ms = roundTripOf(endsOf(spec, lan))
+  const cable = ms === 0 ? 'a cable without a delay' : `a cable with a round trip of ${formatMs(ms)}`
+  if (change.kind === 'add') return { ...change, why: cable }
+  return ms === 0 ? change : { ...change, why: `${change.why}; ${cable}` }
 }
 
 function entityChange(

@@ -18,6 +18,7 @@ import { hostsNamedIn, type MeshView } from '../records/view.ts'
 import { edgeTrunks, fullMeshHosts } from '../base/trunk-limits.ts'
 import { hostsRowsOf } from '../layout/addresses.ts'
 import type { Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
+import { canBeWire, endsOf, type WireEnd } from '../wires/wired-lans.ts'
 
 export interface DesiredViolin {
   readonly violin: ViolinId
@@ -47,6 +48,7 @@ export interface LocalPart {
       readonly maxClaim: number
     }[]
     readonly access?: LanAccess
+    readonly wire?: readonly WireEnd[]
   })[]
   /** Entities, each with the files of its services and the script that starts them. */
   readonly entities: readonly (GeneratedMachine & { readonly claim: number })[]
@@ -56,6 +58,8 @@ export interface LocalPart {
   readonly threads?: number
   readonly mayRest?: true
   readonly slowdown?: number
+  /** The VIOLIN uses wires. This can change without a new record. */
+  readonly usesWires?: true
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
 }
@@ -91,6 +95,7 @@ export function reconcile(
 /** Returns whether two configurations are equal. Even for the same record, claims, revoked hosts and settings can differ. */
 function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
   if (applied?.hash !== part.hash || applied.relays !== part.relays) return false
+  if (applied.usesWires !== part.usesWires) return false
   const hasClaim = ({ name, claim }: LocalPart['entities'][number], index: number): boolean =>
     applied.entities[index]?.name === name && applied.entities[index].claim === claim
   if (part.entities.length !== applied.entities.length || !part.entities.every(hasClaim)) return false
@@ -108,7 +113,8 @@ export function localPart(
   { version, hash }: Pick<LocalPart, 'version' | 'hash'>,
   spec: Spec,
   claims: ReadonlyMap<string, number>,
-  macOf: MacOf
+  macOf: MacOf,
+  usesWires = false
 ): LocalPart | null {
   const entities = spec.entities.flatMap((entity) => {
     const claim = claims.get(entity.name)
@@ -117,7 +123,8 @@ export function localPart(
   const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
   const lans = lansOf(self, spec, membersOf)
   if (entities.length === 0 && lans.length === 0) return null
-  const slowdown = slowdownOf([...membersOf.values()])
+  const wires = new Set(spec.lans.flatMap((lan) => (usesWires && canBeWire(spec, lan) ? lan.name : [])))
+  const slowdown = slowdownOf([...membersOf].filter(([lan]) => !wires.has(lan)).map(([, members]) => members))
   const peers = new Set<HostId>()
   for (const lan of lans)
     for (const peer of trunkPeers(self, lan.hosts, membersOf.get(lan.name) ?? [])) peers.add(peer)
@@ -131,14 +138,24 @@ export function localPart(
       const hosts = switchCandidates(lan.hosts, members)
       const access = lanAccessOf(spec, lan)
       const eligible = hosts.length < lan.hosts.length && { eligible: lan.hosts }
-      return { ...withoutUnknownFields(lan), hosts, ...eligible, members, ports, ...(access && { access }) }
+      const wire = wires.has(lan.name) && { wire: endsOf(spec, lan) }
+      return {
+        ...withoutUnknownFields(lan),
+        hosts,
+        ...eligible,
+        members,
+        ports,
+        ...(access && { access }),
+        ...wire
+      }
     }),
     entities,
     names: hostsRowsOf(spec),
     peers: [...peers].toSorted(),
     ...(spec.threads === undefined ? {} : { threads: spec.threads }),
     ...(mayRest(spec) ? { mayRest: true } : {}),
-    ...(slowdown === 1 ? {} : { slowdown })
+    ...(slowdown === 1 ? {} : { slowdown }),
+    ...(usesWires ? { usesWires } : {})
   }
 }
 

@@ -10,7 +10,7 @@ export const maxFastLans = 64
 const maxSmallSlowdown = 8
 const maxSlowdown = 64
 
-/** Returns by how much the elections of a VIOLIN are slowed, given the hosts of each vLAN. It is a power of two. */
+/** Returns by how much the elections of a VIOLIN are slowed, given the hosts of each vLAN with a vSwitch. It is a power of two. */
 export function slowdownOf<T>(members: readonly (readonly T[])[]): number {
   const lansByHost = new Map<T, number>()
   for (const host of members.flat()) lansByHost.set(host, (lansByHost.get(host) ?? 0) + 1)

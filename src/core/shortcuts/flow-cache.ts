@@ -61,12 +61,19 @@ export interface CachePorts<Port> {
 
 /** Returns the names of the vLANs on which two `netns` vNICs of this host could use the cache. */
 export function cachingLans(
-  lans: readonly { readonly name: string; readonly switching?: string; readonly access?: unknown }[],
+  lans: readonly {
+    readonly name: string
+    readonly switching?: string
+    readonly access?: unknown
+    readonly wire?: unknown
+  }[],
   entities: readonly { readonly driver: string; readonly nics: readonly { readonly lan: string }[] }[]
 ): Set<string> {
   const all = entities.flatMap(({ driver, nics }) => (driver === 'netns' ? nics : []))
   const nicsOn = Map.groupBy(all, ({ lan }) => lan)
-  const plain = lans.filter(({ switching, access }) => switching === undefined && access === undefined)
+  const plain = lans.filter(
+    ({ switching, access, wire }) => (switching === undefined || wire !== undefined) && access === undefined
+  )
   return new Set(plain.map(({ name }) => name).filter((name) => (nicsOn.get(name)?.length ?? 0) > 1))
 }
 

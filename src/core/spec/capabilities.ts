@@ -41,6 +41,8 @@ export const hostCapabilities = {
   quiet: { name: 'quiet', version: 1 },
   /** As the router of a subnet, it answers probes (networks/routers.ts). */
   routerProbes: { name: 'router-probes', version: 1, since: '0.5.0' },
+  /** Its cables need no vSwitch (wires/wired-lans.ts). A host lacks this while a slice of release 0.4.0 has one. */
+  wires: { name: 'wires', version: 1, since: '0.5.0' },
   /** It has ids for machines with `users:`. */
   subordinateIds: { name: 'subordinate-ids', version: 1 },
   /** Its operator permits machines with `usr: host`. */

@@ -79,6 +79,8 @@ function portsOf(
 
 /** What this host knows after a ping. */
 export interface PingEvidence extends Ends {
+  /** The vLAN has no vSwitch, and each host names itself in its place. */
+  readonly isWire?: boolean
   readonly spec: Spec
   readonly route: PingRoute
   /** Null: no frame was sent. */
@@ -136,7 +138,7 @@ function failureAtPeer(evidence: PingEvidence, vswitch: HostId): PingFailure | n
   const name = nameOf(peer)
   if (remote?.isRunning === false) return closedPort('other-port', spec, route.destination, name)
   if (vswitch === self && !evidence.hasTrunk(peer)) return noPath(`this host has no path to ${name}`)
-  if (remote !== null && remote.vswitch !== vswitch)
+  if (remote !== null && remote.vswitch !== vswitch && evidence.isWire !== true)
     return noPath(`${name} has no path to the vSwitch on ${nameOf(vswitch)}`)
   if (outcome === null) return null
   const isDetour = vswitch !== self && vswitch !== peer

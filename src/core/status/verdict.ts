@@ -1,7 +1,8 @@
 /** Decides whether a run of an experiment was faithful. */
+import { describeLongLinks, type LongLink } from '../wires/long-links.ts'
 import { addTiming, type Timing, timingProblem } from './timing.ts'
 
-/** Whether all hosts kept up; null: unknown. */
+/** Whether all hosts kept up, and no path lengthened a link; null: unknown. */
 export type Faithful = boolean | null
 
 export interface Span {
@@ -11,6 +12,9 @@ export interface Span {
 
 /** What a host counted between two readings. */
 export type TimingSample = Span & Timing & { readonly host: string }
+
+/** The time in which a link was too long, with the figures of its worst reading. */
+export type LongLinkSpan = Span & LongLink
 
 export interface Verdict {
   readonly faithful: Faithful
@@ -25,20 +29,26 @@ const minMeasuringMs = 500
 export function verdictOf(
   samples: readonly TimingSample[],
   steps: ReadonlyMap<string, Span>,
-  unknownHosts: readonly string[]
+  unknownHosts: readonly string[],
+  longLinks: readonly LongLinkSpan[] = []
 ): Verdict {
-  const ofRun = problemsIn(samples)
+  const ofRun = [...problemsIn(samples), ...pathProblemsIn(longLinks)]
   const ofSteps = Array.from(steps, ([step, span]) => {
     const own = samplesIn(span, samples)
     const inherited = span.atMs - span.fromMs < minMeasuringMs ? ofRun : []
-    return { step, problems: [...inherited, ...problemsIn(lastingOverloads(own)), ...problemsIn(own)] }
+    const ofHosts = [...problemsIn(lastingOverloads(own)), ...problemsIn(own)]
+    return { step, problems: [...inherited, ...ofHosts, ...pathProblemsIn(samplesIn(span, longLinks))] }
   })
-  const byHost = new Map([...ofRun, ...ofSteps.flatMap(({ problems }) => problems)])
+  const byCause = new Map([
+    ...ofRun,
+    ...ofSteps.flatMap(({ problems }) => problems),
+    ...pathProblemsIn(longLinks)
+  ])
   const otherwise = unknownHosts.length > 0 ? null : true
   return {
-    faithful: byHost.size === 0 && otherwise,
+    faithful: byCause.size === 0 && otherwise,
     warnings: [
-      ...byHost.values(),
+      ...byCause.values(),
       ...unknownHosts.map(
         (host) => `${host} has not reported whether it kept up; check its state and release: violin hosts`
       )
@@ -64,7 +74,7 @@ function isBad(sample: TimingSample): boolean {
   return timingProblem(sample.host, sample) !== null
 }
 
-function samplesIn({ fromMs, atMs }: Span, samples: readonly TimingSample[]): TimingSample[] {
+function samplesIn<Sample extends Span>({ fromMs, atMs }: Span, samples: readonly Sample[]): Sample[] {
   return samples.filter((one) => one.atMs > fromMs && one.fromMs < atMs)
 }
 
@@ -81,4 +91,10 @@ function problemsIn(samples: readonly TimingSample[]): (readonly [host: string, 
     const problem = timingProblem(host, own.reduce(addTiming))
     return problem === null ? [] : [[host, problem] as const]
   })
+}
+
+/** Returns one problem for all links, under a key that is no host's name. */
+function pathProblemsIn(links: readonly LongLink[]): (readonly [cause: string, problem: string])[] {
+  const problem = describeLongLinks(links)
+  return problem === null ? [] : [['', problem]]
 }

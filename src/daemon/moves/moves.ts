@@ -1,5 +1,7 @@
 /** Moves an entity, or the vSwitch of a vLAN, to another host. */
 import { entityOf, withMove } from '#core/layout/edits.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { canBeWire } from '#core/wires/wired-lans.ts'
 import { trustedCandidates } from '#core/access/policy.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -235,8 +237,12 @@ export class Moves {
     name: string,
     lan: string,
     to: string | undefined
-  ): Promise<{ active: string; term: number; warning?: string }> {
-    const { peers, violins, handoffs } = this.#parts
+  ): Promise<{ active: string; term: number; isWire?: true; warning?: string }> {
+    const { peers, violins, handoffs, records } = this.#parts
+    const { spec } = violins.findOwned(name)
+    const specLan = findByName(spec?.lans ?? [], lan)
+    if (spec !== null && specLan !== undefined && canBeWire(spec, specLan) && records.usesWires(spec))
+      return this.#leaveWire(name, lan, to)
     const { active, term } = await this.moveVswitch(name, lan, to)
     const moved = { active: peers.nameOf(active), term }
     try {
@@ -248,6 +254,21 @@ export class Moves {
         ...moved,
         warning: `the vSwitch may leave ${moved.active} again: ${cause}; repeat the command`
       }
+    }
+  }
+
+  /** Accepts the move of a wire's vSwitch, as release 0.4.0 did, and returns what `show` names in its place. */
+  async #leaveWire(name: string, lan: string, to: string | undefined): ReturnType<Moves['placeVswitch']> {
+    const { violins, records, peers } = this.#parts
+    if (to !== undefined) findMember(to, records)
+    const violin = violins.findOwned(name)
+    const { lans } = await violins.showWith(violin, await violins.statusesOf(violin))
+    const { active = null, term = null } = findByName(lans, lan)?.vswitch ?? {}
+    return {
+      active: active ?? peers.nameOf(violin.ownerHost),
+      term: term ?? 1,
+      isWire: true,
+      warning: `${lan} joins its two ends directly, so it has no vSwitch to move; move one of its machines instead`
     }
   }
 

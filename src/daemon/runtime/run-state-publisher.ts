@@ -119,7 +119,7 @@ export class RunStatePublisher {
       violin,
       entities: claims.takeRows(violin),
       switches: [...(running?.switches.values() ?? [])]
-        .filter(({ active }) => active === identity.id)
+        .filter(({ active, isWire }) => active === identity.id && isWire !== true)
         .map(({ lan }) => lan)
     }
     const { now } = records

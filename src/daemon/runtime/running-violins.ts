@@ -125,7 +125,7 @@ export class RunningViolins {
     const { switches } = this.getOrAdd(violin)
     const previous = switches.get(status.lan)
     switches.set(status.lan, status)
-    if (previous?.active === status.active) return
+    if (previous?.active === status.active || status.isWire === true) return
     this.#eventLog.add(
       'vswitch',
       this.subject(violin),

@@ -136,6 +136,11 @@ export class Slice {
     return this.#spec?.entities.some(isMachine) === true
   }
 
+  /** Whether the slice has answered as one of release 0.4.0. */
+  get lacksWires(): boolean {
+    return this.#hello !== null && this.#hello.hasWires !== true
+  }
+
   /** The slice's answer to this daemon's hello. */
   get hello(): SliceStatus {
     if (this.#hello === null) throw new Error('this slice has not sent its first message')

@@ -1,6 +1,8 @@
 /** Merges the counters of a VIOLIN's vNICs, vLANs and trunks from its hosts. Pure. */
 import type { HostId } from '#core/base/ids.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import { timingProblem } from '#core/status/timing.ts'
+import { findLongLinks, type LongLink, type PathRoundTrips } from '#core/wires/long-links.ts'
 import type { DroppedFrames, Stats } from '#api/results.ts'
 import type { SliceCounters } from '#slice/status.ts'
 
@@ -53,6 +55,34 @@ export function mergeCounters(
       : (timingProblem(nameOf(host), timing.recent) ?? [])
   )
   return { at, nics, lans, trunks, hosts, ...(behind.length === 0 ? {} : { behind }) }
+}
+
+/** Returns the links that are too long on the hosts and paths that these reports show. */
+export function measuredLongLinks(
+  reports: ReadonlyMap<HostId, readonly SliceCounters[]>,
+  spec: Spec,
+  usesWires: boolean,
+  nameOf: (host: HostId) => string
+): LongLink[] {
+  const hosts = new Map(
+    [...reports].flatMap(([host, [counters]]) =>
+      (counters?.nics ?? []).map(({ entity }) => [entity, host] as const)
+    )
+  )
+  const measuredBy = (host: HostId, peer: HostId): PathRoundTrips[] => {
+    const {
+      up = false,
+      rttMs = null,
+      delay
+    } = reports.get(host)?.[0]?.trunks.find((one) => one.peer === peer) ?? {}
+    // A host of release 0.4.0 reports only the mean.
+    return up && rttMs !== null ? [delay ?? { baseMs: rttMs, recentMs: rttMs }] : []
+  }
+  // A busy host measures too much, so the shorter report counts.
+  const pathOf = (a: HostId, b: HostId): PathRoundTrips | null =>
+    [...measuredBy(a, b), ...measuredBy(b, a)].toSorted((one, other) => one.recentMs - other.recentMs)[0] ??
+    null
+  return findLongLinks(spec, { hostOf: ({ name }) => hosts.get(name) ?? null, pathOf, usesWires }, nameOf)
 }
 
 function sumDrops(drops: readonly DroppedFrames[]): DroppedFrames[] {

@@ -143,6 +143,7 @@ async function pingRoute(parts: FramePingParts, target: Target, route: PingRoute
   const failure = findPingFailure({
     ...{ spec: violin.spec, self: parts.host.identity.id, peer, entity, route, outcome, remote },
     vswitch: vswitchOf(status, route.lan),
+    isWire: status.switches.some(({ lan, isWire }) => lan === route.lan && isWire === true),
     hasTrunk: (host) => status.trunks.some((trunk) => trunk.peer === host && trunk.up),
     nameOf: (host) => parts.peers.nameOf(host)
   })

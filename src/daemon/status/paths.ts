@@ -80,7 +80,9 @@ export function showPaths(
 
 /** Names the vSwitch of a third host that the frames of a pair pass. An idle pair with a path would take a shortcut. */
 export function withDetours(paths: readonly ShowPath[], lans: readonly ShowLan[]): ShowPath[] {
-  const served = lans.map((lan) => ({ ...lan, hosts: new Set(lan.ports.map(({ host }) => host)) }))
+  const served = lans
+    .filter(({ isWire }) => isWire !== true)
+    .map((lan) => ({ ...lan, hosts: new Set(lan.ports.map(({ host }) => host)) }))
   return paths.map((row) => {
     const detour = served.find(
       ({ name, hosts, switching, vswitch: { active } }) =>

@@ -363,15 +363,14 @@ function switchReport(status: HostStatus | null | undefined, lan: string): Switc
 export function switchOf(
   lan: string,
   statuses: StatusMap
-): { readonly active: HostId | null; readonly standby: HostId | null; readonly term: number | null } {
-  let best: { active: HostId | null; standby: HostId | null; term: number } | null = null
+): Omit<SwitchStatus, 'lan' | 'term'> & { readonly term: number | null } {
+  let best: SwitchStatus | null = null
   for (const status of statuses.values()) {
     const report = switchReport(status, lan)
     // Within a term, prefer a report that names the standby: it is newer.
     if (report === undefined || report.active === null) continue
-    if (best === null || report.term > best.term || (report.term === best.term && best.standby === null)) {
-      best = { active: report.active, standby: report.standby, term: report.term }
-    }
+    if (best === null || report.term > best.term || (report.term === best.term && best.standby === null))
+      best = report
   }
   return best ?? { active: null, standby: null, term: null }
 }
@@ -482,21 +481,28 @@ function showLan(
   nameOf: (host: HostId) => string
 ): ShowLan {
   const named = (host: HostId | null): string | null => (host === null ? null : nameOf(host))
-  const { active, standby, term } = switchOf(name, statuses)
+  const { active, standby, term, isWire } = switchOf(name, statuses)
+  const ends = entitiesOn(spec.entities, name).map((entity) => ({
+    entity,
+    ...entityState(violin, entity, statuses)
+  }))
+  // Each host of a wire names itself, but all hosts must show the same one.
+  const shown = isWire ? (ends.find(({ state }) => state === 'running')?.host ?? active) : active
   return {
     name,
     subnet: subnet ?? null,
     ipv6: ipv6 ?? null,
     ...(switching === undefined ? {} : { switching }),
-    vswitch: { active: named(active), standby: named(standby), term },
-    ports: entitiesOn(spec.entities, name).flatMap((entity) =>
+    ...(isWire && { isWire }),
+    vswitch: { active: named(shown), standby: named(standby), term },
+    ports: ends.flatMap(({ entity, host }) =>
       entity.nics
         .filter((nic) => nic.lan === name)
         .map((nic) => ({
           entity: entity.name,
           nic: nic.name,
           mac: macOf(crypto, violin.id, entity.name, nic.name),
-          host: named(entityState(violin, entity, statuses).host)
+          host: named(host)
         }))
     )
   }

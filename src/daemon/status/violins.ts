@@ -1,6 +1,8 @@
 /** Finds, lists and shows the VIOLINs that this host knows. */
 import { setTimeout } from 'node:timers/promises'
 import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
+import { switchedCablesProblem } from '#core/status/release-0.4/switched-cables.ts'
+import { canHaveWires } from '#core/wires/wired-lans.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ownerRefusal } from '#core/layout/limits.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -39,7 +41,7 @@ import {
   withPublishedStates
 } from './show.ts'
 import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/status.ts'
-import { mergeCounters } from './counters.ts'
+import { measuredLongLinks, mergeCounters } from './counters.ts'
 import type { FrameContacts } from './frame-contacts.ts'
 import type { Patience, SliceReports } from './slice-reports.ts'
 import { meshWarnings } from './mesh-warnings.ts'
@@ -348,6 +350,7 @@ export class Violins {
       drops: rows,
       warnings,
       ...(stats?.behind === undefined ? {} : { behind: stats.behind }),
+      ...(stats?.longLinks === undefined ? {} : { longLinks: stats.longLinks }),
       ...(restrictions.length === 0 ? {} : { restrictions })
     }
   }
@@ -356,6 +359,10 @@ export class Violins {
   restrictionsOf({ spec }: ViolinView): string[] {
     const hosts = spec === null ? [] : [...new Set(namedHosts(spec))]
     const problems = hosts.flatMap((host) => olderHostProblem(this.#parts.records, host) ?? [])
+    const withoutWires =
+      spec !== null && canHaveWires(spec) ? hosts.filter((host) => this.#parts.records.lacksWires(host)) : []
+    if (withoutWires.length > 0)
+      problems.push(switchedCablesProblem(withoutWires.map((host) => this.#parts.peers.nameOf(host))))
     return problems.map(({ what, remedy }) => `${what}; ${remedy}`)
   }
 
@@ -395,7 +402,12 @@ export class Violins {
       violin.id,
       patience
     )
-    return mergeCounters(reports, (host) => this.#parts.peers.nameOf(host), new Date().toISOString())
+    const { spec } = violin
+    const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
+    const stats = mergeCounters(reports, nameOf, new Date().toISOString())
+    const longLinks =
+      spec === null ? [] : measuredLongLinks(reports, spec, this.#parts.records.usesWires(spec), nameOf)
+    return longLinks.length === 0 ? stats : { ...stats, longLinks }
   }
 
   /** Returns the state of a VIOLIN from the answers of its hosts, without the counters. */

@@ -43,6 +43,7 @@ import { isLarge } from '../records/task-thread.ts'
 import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
+import { longLinkWarnings } from './long-links.ts'
 import type { SettingsChecks } from './settings-checks.ts'
 import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
 import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
@@ -247,6 +248,7 @@ export class Planner {
       ...olderHostWarnings(spec, hosts),
       ...accessWarnings(spec),
       ...dnsWarnings(spec),
+      ...longLinkWarnings(this.#parts, spec, hosts, hostOf),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder)),

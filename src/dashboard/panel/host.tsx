@@ -6,7 +6,7 @@ import { Command, Go, type PanelProps } from './parts.tsx'
 export function HostPanel({ show, hosts, name, select }: PanelProps & { readonly name: string }): VNode {
   const row = hosts.find((one) => one.name === name)
   const hostEntities = show.entities.filter(({ host }) => host === name)
-  const switched = show.lans.filter(({ vswitch }) => vswitch.active === name)
+  const switched = show.lans.filter(({ vswitch, isWire }) => vswitch.active === name && isWire !== true)
   return (
     <>
       <h2>{name}</h2>

@@ -13,7 +13,7 @@ export function LanPanel(props: PanelProps & { readonly lan: ShowLan }): VNode {
     <>
       <h2>{lan.name}</h2>
       <p class="dim">{[lan.subnet, lan.ipv6].filter(Boolean).join(' ')}</p>
-      {(show.hosts.length > 1 || active === null) && (
+      {lan.isWire !== true && (show.hosts.length > 1 || active === null) && (
         <dl>
           <dt>vSwitch</dt>
           <dd>
@@ -32,12 +32,14 @@ export function LanPanel(props: PanelProps & { readonly lan: ShowLan }): VNode {
       <Curve values={rates.get(lan.name) ?? []} />
       <div class="actions">
         <CaptureButton {...props} part={lan.name} />
-        <MoveTo
-          title={`Move the vSwitch of ${lan.name}`}
-          hosts={others}
-          obstacle={obstacle}
-          move={(to) => actions.moveVswitch(lan.name, to)}
-        />
+        {lan.isWire !== true && (
+          <MoveTo
+            title={`Move the vSwitch of ${lan.name}`}
+            hosts={others}
+            obstacle={obstacle}
+            move={(to) => actions.moveVswitch(lan.name, to)}
+          />
+        )}
       </div>
       {show.hosts.length > 1 && <FrameWays lan={lan} shortcuts={props.shortcuts} />}
       <h3>{counted(lan.ports.length, 'port')}</h3>

@@ -1,5 +1,6 @@
 /** The panel without a selection: what needs attention, and the vSwitches. */
 import type { VNode } from 'preact'
+import type { ShowLan } from '#api/results.ts'
 import { describeLink, isCut } from '#picture/conditions.ts'
 import { healthOf } from '#picture/summary.ts'
 import { Icon, stateIcon } from '../base/icons.tsx'
@@ -9,6 +10,8 @@ import { counted } from '#core/base/list-first.ts'
 export function Overview({ show, select }: PanelProps): VNode {
   const { name, entities, lans, hosts, owner } = show
   const impaired = entities.filter((entity) => healthOf(entity) !== 'good')
+  const hostOf = ({ vswitch: { active } }: ShowLan): VNode =>
+    active === null ? <span class="broken">none</span> : <Go kind="host" name={active} select={select} />
   return (
     <>
       <h2>{name}</h2>
@@ -37,11 +40,7 @@ export function Overview({ show, select }: PanelProps): VNode {
                 <Go kind="lan" name={lan.name} select={select} />
               </td>
               <td>
-                {lan.vswitch.active === null ? (
-                  <span class="broken">none</span>
-                ) : (
-                  <Go kind="host" name={lan.vswitch.active} select={select} />
-                )}
+                {lan.isWire === true && hosts.length > 1 ? <span class="dim">not needed</span> : hostOf(lan)}
               </td>
               {hosts.length > 1 && <td>{lan.vswitch.standby ?? '-'}</td>}
             </tr>

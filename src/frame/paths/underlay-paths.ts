@@ -8,6 +8,7 @@
  * Indirect paths ({@link pathKind}) are probed only while no direct path is confirmed. When a direct path answers, it
  * replaces an indirect one. The same holds for backups: the copies of a candidate that leave through further uplinks.
  */
+import { PathDelay } from './path-delay.ts'
 import { type Nonces, PendingProbes } from './pending-probes.ts'
 import { ProbeHistory } from './probe-history.ts'
 
@@ -102,6 +103,7 @@ export interface PathCandidate {
   /** Share of the traffic that the peer missed while this path was in use; null: unknown. */
   trafficLoss: { readonly share: number; readonly atMs: number } | null
   readonly history: ProbeHistory
+  readonly delay: PathDelay
   /** Whether the peer has answered here and has not missed {@link maxMissed} probes in a row since then. */
   isReachable: boolean
   missed: number
@@ -129,6 +131,7 @@ export class UnderlayPaths {
   /** Cached, because the worker reads it in every turn; null after a change. */
   #deadlineMs: number | null = null
   #isResting = false
+  #isTimed = false
   /** The relay that had the latest turn. */
   #lastRelay = -1
   /** Datagrams that came on the path in use since its last answer. */
@@ -164,6 +167,14 @@ export class UnderlayPaths {
     for (const candidate of this.#candidates)
       if (candidate.nextMs < Infinity && candidate.nextMs > nowMs + this.#interval(candidate))
         candidate.nextMs = nowMs
+  }
+
+  /** From now on, probes each new path rapidly until its delay is known. */
+  measureDelay(nowMs: number): void {
+    if (this.#isTimed) return
+    this.#isTimed = true
+    this.#deadlineMs = null
+    if (this.current !== null) this.#probeSoon(this.current, nowMs)
   }
 
   /** Sets the further uplinks of this host, by the indexes of their interfaces. */
@@ -272,8 +283,11 @@ export class UnderlayPaths {
     this.#deadlineMs = null
   }
 
-  /** Handles the body of an answer; returns false if it answers no pending probe. */
-  handleAnswer(body: Uint8Array, nowMs: number): boolean {
+  /**
+   * Handles the body of an answer; returns false if it answers no pending probe. `stalledAtMs`: when the clock last left
+   * out a stall, which can make a round trip look shorter than the path.
+   */
+  handleAnswer(body: Uint8Array, nowMs: number, stalledAtMs: number = -Infinity): boolean {
     const probe = this.#probes.take(body, nowMs)
     if (probe === null || !this.#candidates.includes(probe.target)) return false
     const { target: candidate, sentMs } = probe
@@ -282,6 +296,7 @@ export class UnderlayPaths {
     // Neither an outage nor a late answer counts as loss.
     const lost = candidate.isReachable && sample < timeoutOf(candidate) ? candidate.missed : 0
     candidate.history.add(sample, lost, nowMs)
+    if (sentMs > stalledAtMs) candidate.delay.add(sample)
     // If this round trip is much shorter than the average, the earlier samples were delayed: start a new average.
     const restarts = candidate.rttMs === null || !candidate.isReachable || 2 * sample < candidate.rttMs
     candidate.jitterMs = restarts
@@ -407,7 +422,9 @@ export class UnderlayPaths {
   #interval(candidate: PathCandidate): number {
     // Vary the interval by 5 % in both directions, so that trunks do not all probe at the same time.
     const jitter = 0.95 + this.#random() * 0.1
-    if (this.#isExamined(candidate)) return trialPauseMs * jitter
+    const needsSamples = this.#isTimed && candidate === this.current && !candidate.delay.isTrusted
+    if (this.#isExamined(candidate) || (needsSamples && candidate.probesSent === 0))
+      return trialPauseMs * jitter
     const laterMs = isIndirect(candidate) ? relaySearchMs : searchMs
     // A new address gets all its first probes, which can open a NAT.
     const isKnown = candidate.isReachable || candidate.probesSent > searchFastProbes
@@ -485,6 +502,7 @@ function newCandidate(
     loss: 0,
     trafficLoss: null,
     history: new ProbeHistory(),
+    delay: new PathDelay(),
     isReachable: false,
     missed: 0,
     isLossy: false,

@@ -37,7 +37,9 @@ export const controlType = {
   /** One byte: 0 while an end of the cable on the sender's host is down, 1 when it is up again. */
   cableEnd: 14,
   /** A segment from daemon to daemon (reliable-stream.ts). Empty: the sender has no daemon. */
-  daemon: 15
+  daemon: 15,
+  /** The sender's ends of a wire (core/wires/message.ts). */
+  wire: 16
 } as const
 
 export const controlItemHeaderBytes = 7

@@ -15,6 +15,7 @@
 import type { SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, Instant, LanKey } from '#core/base/ids.ts'
 import { unreachable } from '#core/base/ids.ts'
+import { type EndDelays, noDelays } from '#core/wires/delays.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { dropReason } from '#frame/drops.ts'
 import { isPing } from '#frame/ping.ts'
@@ -32,7 +33,7 @@ import { type ElectionFactory, type Lan, Lans } from './lans/lans.ts'
 import { allocateBuffers, type Buffers } from './base/buffers.ts'
 import type { DescriptorWatcher } from './base/port.ts'
 import { replicatedTag } from './base/replicated-frame.ts'
-import { Cables } from './ports/cables.ts'
+import { Carriers } from './ports/carriers.ts'
 import { Replication } from './lans/replication.ts'
 import { type OpenPort, type PortEntry, MachinePorts } from './ports/ports.ts'
 import type { Trunk } from './trunks/trunk.ts'
@@ -64,13 +65,13 @@ export class ForwarderLoop implements DescriptorWatcher {
   readonly #epoll = new Epoll()
   readonly #ready = new Map<number, (events: number) => void>()
   readonly #buffers: Buffers = allocateBuffers()
-  readonly #wire: TrunkSocket | null
+  readonly #socket: TrunkSocket | null
   readonly #trunks: Trunks
   readonly #lans: Lans
   readonly #replication: Replication
   readonly #ports: MachinePorts
   readonly #floods: FloodQueue
-  readonly #cables: Cables
+  readonly #carriers: Carriers
   readonly #flows: CachedFlows
   readonly #captures: WorkerCaptures
   readonly #probes: WorkerProbes
@@ -97,7 +98,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#now = env.now()
     // Without a socket there are no sessions, so nothing is ever written to descriptor -1.
     const wire = new TrunkSocket(start.udpFd, this.#buffers, start.threads)
-    this.#wire = start.udpFd >= 0 ? wire : null
+    this.#socket = start.udpFd >= 0 ? wire : null
     this.#trunks = new Trunks(start.self, this.#buffers, wire, Math.random, {
       frame: (trunk, tag, at, length) => this.#fromTrunk(trunk, tag, at, length),
       message: (peer, item) => this.#receiveControl(peer, item),
@@ -105,20 +106,18 @@ export class ForwarderLoop implements DescriptorWatcher {
       refused: (peer) => this.#lans.peerRefused(peer),
       changed: (trunk, up, fresh) => this.#trunkChanged(trunk, up, fresh),
       directnessChanged: (trunk) => this.#reportTrunk(trunk),
+      delayChanged: (trunk) => this.#lans.delayChanged(trunk),
       sessionNeeded: (peer) => env.report({ kind: 'trunk-wanted', peer }),
       trunkUsed: (peer) => env.report({ kind: 'trunk-used', peer }),
       neighboursChanged: () => this.#lans.neighboursChanged()
     })
     this.#replication = new Replication(start.self, this.#trunks)
-    this.#lans = new Lans(
-      start.self,
-      env.election,
-      this.#trunks,
-      seeded(start.seed),
-      (report) => env.report({ kind: 'lan', report }),
-      (lan, port) => this.#superseded(lan, port),
-      (lan, peers) => env.report({ kind: 'peers', lan, peers })
-    )
+    this.#lans = new Lans(start.self, env.election, this.#trunks, seeded(start.seed), {
+      changed: (report) => env.report({ kind: 'lan', report }),
+      superseded: (lan, port) => this.#superseded(lan, port),
+      needsTrunks: (lan, peers) => env.report({ kind: 'peers', lan, peers }),
+      setPathDelays: (port, delays) => this.#setPathDelays(port, delays)
+    })
     this.#probes = new WorkerProbes(this.#buffers.memory.bytes, env)
     this.#ports = new MachinePorts(this.#buffers, this, env.openPort, seeded(~start.seed), {
       probes: this.#probes,
@@ -134,7 +133,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#flows = new CachedFlows({ memory, watcher: this, lans: this.#lans, probes: this.#probes, env })
     this.#floods = new FloodQueue(this.#buffers, () => env.now(), this.#flood.bind(this))
     this.#pings = new WorkerPings(this.#buffers, this.#ports, env, this.#fromPort.bind(this))
-    this.#cables = new Cables(this.#ports, (host, item) => this.#sendControl(host, item))
+    this.#carriers = new Carriers(this.#ports, (host, item) => this.#sendControl(host, item))
     this.#captures = new WorkerCaptures(this.#buffers.memory.bytes, (id) =>
       env.report({ kind: 'captured', id })
     )
@@ -145,12 +144,12 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.watch(this.#start.wakeFd, epollEvents.in, () => {
       this.#hasCommands = true
     })
-    for (const socket of this.#wire?.sockets ?? [])
+    for (const socket of this.#socket?.sockets ?? [])
       this.watch(socket, epollEvents.in, (events) => {
         this.#received = true
         if ((events & epollEvents.error) !== 0) this.#failed = true
       })
-    const inbox = this.#wire?.links?.inbox
+    const inbox = this.#socket?.links?.inbox
     if (inbox !== undefined)
       this.watch(inbox, epollEvents.in, () => {
         this.#isInboxReadable = true
@@ -183,14 +182,14 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#trunks.begin(this.#now, this.#stallMs)
     if (this.#clockJumps.check(this.#now, bootClockMs(), Date.now(), this.#env.now())) this.#trunks.renewAll()
     if (this.#hasCommands) this.#runCommands()
-    if (this.#received && this.#wire !== null) this.#trunks.receive()
+    if (this.#received && this.#socket !== null) this.#trunks.receive()
     if (this.#isInboxReadable) this.#trunks.receivePassed()
     if (this.#failed) this.#trunks.receiveErrors()
     this.#received = this.#isInboxReadable = this.#failed = false
     this.#ports.receive(this.#now)
     this.#ports.release(this.#now)
     this.#pings.sendReplies()
-    if (this.#now >= this.#cables.deadlineMs) this.#cables.check(this.#now)
+    if (this.#now >= this.#carriers.deadlineMs) this.#carriers.check(this.#now)
     this.#trunks.tick()
     this.#lans.tick()
     this.#trunks.send()
@@ -207,7 +206,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       this.#ports.deadlineMs,
       this.#floods.deadlineMs,
       this.#trunks.deadlineMs,
-      this.#cables.deadlineMs,
+      this.#carriers.deadlineMs,
       this.#flows.cache?.deadlineMs ?? Infinity,
       this.#lans.deadlineMs + this.#stallMs,
       before + maxWaitMs
@@ -234,7 +233,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   #runCommands(): void {
     this.#hasCommands = false
     drain(this.#start.wakeFd)
-    this.#cables.checkSoon()
+    this.#carriers.checkSoon()
     for (;;) {
       const command = this.#env.nextCommand()
       if (command === null) return this.#flows.cache?.revalidate()
@@ -245,8 +244,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   #run(command: Command): void {
     switch (command.kind) {
       case 'lan':
-        this.#lans.configure(command)
-        return this.#cables.configure(command)
+        return this.#configureLan(command)
       case 'lan-remove':
         return this.#removeLan(command)
       case 'port':
@@ -312,6 +310,27 @@ export class ForwarderLoop implements DescriptorWatcher {
     }
   }
 
+  /** A vLAN that gains or loses its vSwitch starts anew, and keeps its ports. */
+  #configureLan(command: Extract<Command, { kind: 'lan' }>): void {
+    const former = this.#lans.get(command.lan)
+    const startsAnew = former !== undefined && (former.wire === null) !== (command.wire === undefined)
+    if (startsAnew) this.#lans.remove(command.lan)
+    this.#lans.configure(command)
+    this.#carriers.configure(command)
+    for (const { lan, index, mac, claim } of startsAnew ? this.#ports : []) {
+      if (lan !== command.lan) continue
+      this.#setPathDelays(index, noDelays)
+      if (claim !== null) this.#lans.addPort(lan, index, mac, claim)
+    }
+  }
+
+  #setPathDelays(port: number, { sendMs, receiveMs }: EndDelays): void {
+    const entry = this.#ports.atIndex(port)
+    if (entry === null) return
+    entry.fromMachine.pathMs = sendMs
+    entry.toMachine.pathMs = receiveMs
+  }
+
   #addPort(command: Extract<Command, { kind: 'port' }>): void {
     this.#removePort(command.port)
     try {
@@ -357,11 +376,11 @@ export class ForwarderLoop implements DescriptorWatcher {
     const ids = Array.from(this.#ports).filter((entry) => entry.lan === command.lan)
     for (const entry of ids) this.#removePort(entry.id)
     this.#lans.remove(command.lan)
-    this.#cables.remove(command.lan)
+    this.#carriers.remove(command.lan)
   }
 
   #receiveControl(peer: HostKey, item: ControlItem): void {
-    if (item.type === controlType.cableEnd) this.#cables.receive(peer, item, this.#now)
+    if (item.type === controlType.cableEnd) this.#carriers.receive(peer, item, this.#now)
     else if (item.type === controlType.daemon)
       this.#env.report({ kind: 'datagram', peer, datagram: item.body })
     else this.#lans.handleMessage(peer, item)
@@ -447,7 +466,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     if (key === undefined || lan === undefined) return this.#buffers.drops.add(dropReason['old-term'])
     const { fabric } = lan
     const { bytes } = this.#buffers.memory
-    const isShortcut = fabric.shortcuts.receives(trunk.index, tag)
+    const isShortcut = fabric.isWire || fabric.shortcuts.receives(trunk.index, tag)
     if (this.#probes.isActive) {
       const role = isShortcut ? 'shortcut' : trunk.tags.isOwn(tag) ? 'to-vswitch' : 'from-vswitch'
       this.#probes.see(key, { point: 'from-trunk', peer: trunk.peer, role }, at, length)
@@ -457,9 +476,10 @@ export class ForwarderLoop implements DescriptorWatcher {
     // Only a vSwitch sends the frames of other hosts.
     if ((isShortcut || isUp) && lan.filter?.fromHost(trunk.peer, at) === false)
       return lan.drops.add(dropReason['forged-source'])
-    const count = isShortcut
-      ? fabric.fromShortcut(bytes, at, trunk.index, this.#now)
-      : fabric.fromTrunk(bytes, at, trunk.index, this.#now, isUp)
+    let count: number
+    if (fabric.isWire) count = fabric.fromFarEnd(trunk.index)
+    else if (isShortcut) count = fabric.fromShortcut(bytes, at, trunk.index, this.#now)
+    else count = fabric.fromTrunk(bytes, at, trunk.index, this.#now, isUp)
     if (this.#probes.isActive) this.#seeDecision(key, lan, count, at, length)
     this.#deliver(lan, count, at, length, ~trunk.index)
   }

@@ -57,6 +57,7 @@ import {
   encodeShortcutMessage,
   type ShortcutMessage
 } from '#core/shortcuts/message.ts'
+import { decodeWireMessage, encodeWireMessage, type WireMessage } from '#core/wires/message.ts'
 
 const term = { counter: 7, host: '0011223344556677' as HostKey }
 const header = { instanceId: 1, stamp: 2, echo: 3, highestCounter: 7, followedTerm: term }
@@ -121,6 +122,33 @@ const shortcuts: Target = {
   decode(bytes) {
     const message = decodeShortcutMessage(bytes)
     if (message !== null) same(encodeShortcutMessage(message), bytes)
+    return message !== null
+  }
+}
+
+const port = { mac: '02:00:00:00:00:01', claim: 3 }
+const wires: Target = {
+  name: 'wire message',
+  enters: ['core/wires/message.ts decodeWireMessage'],
+  form: 'bytes',
+  samples: (
+    [
+      { version: 1, acknowledged: null, wantsAnswer: true, tag: 7, ports: [], superseded: [] },
+      {
+        version: 2,
+        acknowledged: 9,
+        wantsAnswer: false,
+        tag: 7,
+        ports: [port],
+        superseded: [{ ...port, by: term.host }]
+      }
+    ] as unknown as WireMessage[]
+  ).map(encodeWireMessage),
+  maxBytes: maxDatagramBytes,
+  weight: 24,
+  decode(bytes) {
+    const message = decodeWireMessage(bytes)
+    if (message !== null) same(encodeWireMessage(message), bytes)
     return message !== null
   }
 }
@@ -679,6 +707,7 @@ const addresses: Target = {
 export const dataPlane: readonly Target[] = [
   election,
   shortcuts,
+  wires,
   segments,
   items,
   rekeys,

@@ -46,6 +46,7 @@ export class Node {
         directnessChanged: () => undefined,
         trunkUsed: () => undefined,
         sessionNeeded: (peer) => this.wanted.push(peer),
+        delayChanged: () => undefined,
         neighboursChanged: () => undefined
       }
     )

@@ -4,6 +4,8 @@
  */
 import type { HostId } from '../../base/ids.ts'
 import type { Spec, SpecEntity, SpecLan } from '../../spec/spec.ts'
+import { roundTripOf } from '../../wires/delays.ts'
+import { canBeWire, endsOf } from '../../wires/wired-lans.ts'
 import { bySwitchDelay, type RoundTrip } from './shorten-paths.ts'
 
 /** Time for which a shorter path must be available before something moves to it: the default, and its range. */
@@ -79,7 +81,7 @@ function betterSwitches(places: RunningPlaces): Better[] {
     const [present, ...others] = places.candidates(lan)
     const ports = portsOn(places, name)
     const count = total(ports)
-    if (present === undefined || count === 0) return []
+    if (present === undefined || count === 0 || canBeWire(places.spec, lan)) return []
     const delays = new Map(
       [present, ...others].map((host) => [host, switchDelay(host, ports, places.roundTrip) / count])
     )
@@ -96,7 +98,7 @@ function betterRouters(places: RunningPlaces): Better[] {
   return places.spec.entities.filter(isStateless).flatMap((router) => {
     const present = places.hosts.get(router.name)
     const lans = [...new Set(router.nics.map(({ lan }) => lan))]
-    if (present === undefined || lans.length === 0) return []
+    if (present === undefined || lans.length === 0 || hasDelayedCable(places.spec, lans)) return []
     const ports = new Map(lans.map((lan) => [lan, portsOn(places, lan)]))
     const near = [...router.hosts, ...[...ports.values()].flatMap((lan) => [...lan.keys()])]
     const hosts = [...new Set(near)].filter((host) => host === present || places.hasRoom(host, router))
@@ -121,6 +123,13 @@ function betterRouters(places: RunningPlaces): Better[] {
 function isStateless({ kind, pinned, stopped, routing, multicast, nat, restart }: SpecEntity): boolean {
   const hasState = routing !== undefined || multicast !== undefined || nat !== undefined
   return kind === 'router' && !pinned && stopped !== true && restart === 'failover' && !hasState
+}
+
+/** Returns whether one of these vLANs is a cable with a delay. A move would not shorten it, and could lengthen it. */
+function hasDelayedCable(spec: Spec, names: readonly string[]): boolean {
+  return spec.lans.some(
+    (lan) => names.includes(lan.name) && lan.cable === true && roundTripOf(endsOf(spec, lan)) > 0
+  )
 }
 
 /** Returns the mean delay of the router's vLANs per port, with their best vSwitches, if the router ran on `host`. */

@@ -6,10 +6,11 @@
 import type { HostId } from '../../base/ids.ts'
 import { defaultVms } from '../limits.ts'
 import {
+  type CostlyPair,
+  costlyPairs,
   loadCostMs,
   type Movable,
   minGainMs,
-  nearCostMs,
   type Places,
   type Room,
   type RoundTrip
@@ -37,7 +38,8 @@ class BestPlaces {
   readonly #hosts: readonly HostId[]
   readonly #rooms: readonly Room[]
   readonly #roundTrips: readonly (readonly number[])[]
-  /** Entities in a pair of `near`. */
+  readonly #pairs: readonly CostlyPair[]
+  /** Entities in one of these pairs. */
   readonly #paired: ReadonlySet<string>
   readonly #names: readonly string[]
   /** For each vLAN: the number of ports on each host, and the delay of all ports if a host is its vSwitch. */
@@ -60,7 +62,8 @@ class BestPlaces {
       this.#lans.set(lan, { ports: this.#hosts.map(() => 0), delays: this.#hosts.map(() => 0) })
     const indexes = new Map(this.#hosts.map((host, index) => [host, index]))
     for (const [name, host] of places.hosts) this.#count(name, indexes.get(host) as number, 1)
-    this.#paired = new Set(places.near.flat())
+    this.#pairs = costlyPairs(places, roundTrip)
+    this.#paired = new Set(this.#pairs.flatMap(({ entities }) => entities))
     // Equal entities follow each other, so that only one order of their hosts is tried.
     this.#names = [...places.movable.keys()].toSorted((a, b) => {
       const [one, other] = [this.#kindOf(a), this.#kindOf(b)]
@@ -176,14 +179,14 @@ class BestPlaces {
     return boundMs
   }
 
-  /** Returns the cost of loads, and of entities that should be near each other. */
+  /** Returns the cost of loads, and of pairs on different hosts. */
   #commonMs(): number {
     let costMs = 0
     for (const { load } of this.#rooms) costMs += loadCostMs(load)
-    for (const [one, other] of this.#places.near) {
-      const [a, b] = [this.#hostOf.get(one), this.#hostOf.get(other)]
+    for (const pair of this.#pairs) {
+      const [a, b] = [this.#hostOf.get(pair.entities[0]), this.#hostOf.get(pair.entities[1])]
       if (a !== undefined && b !== undefined && a !== b)
-        costMs += nearCostMs(this.#roundTrips[a]?.[b] as number)
+        costMs += pair.costMs(this.#hosts[a] as HostId, this.#hosts[b] as HostId)
     }
     return costMs
   }

@@ -21,30 +21,40 @@ type Measured = (a: HostId, b: HostId) => number | null
 /** Round trips in ms, by both hosts. */
 type Table = Map<HostId, Map<HostId, number>>
 
-/**
- * Returns a function for the round trip between two hosts in ms, which is 0 within a site. The first known value counts:
- * that of `measured`, the hosts' own measurements, their positions, the way through a third host, and {@link unknownMs}
- * or the longest known round trip. Null: all available hosts are known to be at one site.
- */
-export function roundTripsBetween(
-  hosts: readonly Located[],
-  measured: Measured = () => null
-): RoundTrip | null {
+/** The round trips between hosts in ms. */
+export interface Distances {
+  /** Null: nothing is known about the two hosts. */
+  readonly known: (a: HostId, b: HostId) => number | null
+  /** An unknown round trip counts as {@link unknownMs}, or as the longest known one. */
+  readonly exact: RoundTrip
+  /** The same, but 0 within a site. Null: all available hosts are known to be at one site. */
+  readonly bySite: RoundTrip | null
+}
+
+/** The first known value counts: that of `measured`, the hosts' own measurements, their positions, and the way through a third host. */
+export function distancesBetween(hosts: readonly Located[], measured: Measured = () => null): Distances {
   const available = hosts.filter((host) => host.available)
   const direct = tableOf(available, (a, b) => measured(a.id, b.id) ?? reportedMs(a, b) ?? estimateMs(a, b))
   const thirds = [...direct]
     .toSorted(([a, ofA], [b, ofB]) => ofB.size - ofA.size || (a < b ? -1 : 1))
     .slice(0, maxThirdHosts)
     .map(([, row]) => row)
-  const known = tableOf(available, (a, b) => direct.get(a.id)?.get(b.id) ?? detourMs(thirds, a.id, b.id))
+  const table = tableOf(available, (a, b) => direct.get(a.id)?.get(b.id) ?? detourMs(thirds, a.id, b.id))
   let longestMs = 0
-  for (const row of known.values()) longestMs = Math.max(longestMs, ...row.values())
-  const isComplete = [...known.values()].every(({ size }) => size === available.length - 1)
-  if (isComplete && longestMs < sameSiteMs) return null
-  return (a, b) => {
-    const ms = a === b ? 0 : (known.get(a)?.get(b) ?? Math.max(unknownMs, longestMs))
+  for (const row of table.values()) longestMs = Math.max(longestMs, ...row.values())
+  const isComplete = [...table.values()].every(({ size }) => size === available.length - 1)
+  const known: Measured = (a, b) => (a === b ? 0 : (table.get(a)?.get(b) ?? null))
+  const exact: RoundTrip = (a, b) => known(a, b) ?? Math.max(unknownMs, longestMs)
+  const bySite: RoundTrip = (a, b) => {
+    const ms = exact(a, b)
     return ms < sameSiteMs ? 0 : ms
   }
+  return { known, exact, bySite: isComplete && longestMs < sameSiteMs ? null : bySite }
+}
+
+/** Returns {@link Distances.bySite}. */
+export function roundTripsBetween(hosts: readonly Located[], measured?: Measured): RoundTrip | null {
+  return distancesBetween(hosts, measured).bySite
 }
 
 function tableOf(hosts: readonly Located[], between: (a: Located, b: Located) => number | null): Table {

@@ -22,8 +22,9 @@ import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec
 import type { Acceleration, DriverName } from '../../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity } from '../../spec/spec.ts'
-import { type RoundTrip, shortenPaths } from './shorten-paths.ts'
-import { type Located, roundTripsBetween } from './distances.ts'
+import { cableCosts } from './cable-costs.ts'
+import { type CostlyPair, type RoundTrip, shortenPaths } from './shorten-paths.ts'
+import { distancesBetween, type Located } from './distances.ts'
 import { isUnbound, type Unchosen, unchosenReasons } from './unchosen-hosts.ts'
 import { findHost, type NamedHost } from './find-host.ts'
 import { compareRanks, placeSwitch } from './switch-hosts.ts'
@@ -132,8 +133,9 @@ export function placeEntities(
   for (const entity of all) assertDriverBoots(entity, entity.image, entity.needs?.format)
   for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
     entities.set(entity.name, placeEntity(entity, rooms, formerHosts.get(entity.name) ?? [], rank))
-  const roundTrip = roundTripsBetween(hosts)
-  const quality = moveCloser(all, entities, rooms, new Set(formerHosts.keys()), roundTrip)
+  const { exact, bySite: roundTrip } = distancesBetween(hosts)
+  const cables = cableCosts(topology, exact, roundTrip ?? (() => 0))
+  const quality = moveCloser(all, entities, rooms, new Set(formerHosts.keys()), { roundTrip, cables })
   for (const entity of all) {
     const placed = entities.get(entity.name) as EntityPlace
     if (!placed.pinned)
@@ -318,9 +320,11 @@ function moveCloser(
   entities: Map<string, EntityPlace>,
   rooms: readonly Room[],
   existing: ReadonlySet<string>,
-  roundTrip: RoundTrip | null
+  { roundTrip, cables }: { roundTrip: RoundTrip | null; cables: ReadonlyMap<string, CostlyPair> }
 ): Quality | null {
-  const lans = new Map(all.map(({ name, nics }) => [name, nics.map(({ lan }) => lan)]))
+  const lans = new Map(
+    all.map(({ name, nics }) => [name, nics.flatMap(({ lan }) => (cables.has(lan) ? [] : lan))])
+  )
   const hosts = new Map(Array.from(entities, ([name, placed]) => [name, placed.hosts[0] as HostId]))
   const isFree = (place?: EntityPlace): boolean => place?.pinned === false && place.isLastResort !== true
   const movable = all.filter(({ name }) => !existing.has(name) && isFree(entities.get(name)))
@@ -329,6 +333,7 @@ function moveCloser(
   const places = {
     hosts,
     lans,
+    cables: [...cables.values()],
     rooms: roomsById,
     near: all.flatMap(({ name, near = [] }) => near.map((other) => [name, other] as const)),
     movable: new Map(
@@ -348,10 +353,10 @@ function moveCloser(
     )
   }
   // The entities are distributed evenly already, which is best within a site.
-  if (roundTrip === null && places.near.length === 0) return findBestPlaces(places, () => 0, 0)
+  if (roundTrip === null && places.near.length + cables.size === 0) return findBestPlaces(places, () => 0, 0)
   shortenPaths(places, roundTrip ?? (() => 0))
   const quality = findBestPlaces(places, roundTrip ?? (() => 0))
-  for (const { name, near } of movable) {
+  for (const { name, near, nics } of movable) {
     const placed = entities.get(name) as EntityPlace
     const host = hosts.get(name) as HostId
     if (host === placed.hosts[0]) continue
@@ -359,7 +364,7 @@ function moveCloser(
     roomsById.get(host)?.entities.add(name)
     const reason =
       near === undefined
-        ? `shortest delay in ${[...new Set(lans.get(name))].join(', ')}`
+        ? `shortest delay in ${[...new Set(nics.map(({ lan }) => lan))].join(', ')}`
         : `near ${near.join(', ')}`
     entities.set(name, { ...placed, hosts: [host], why: reason })
   }

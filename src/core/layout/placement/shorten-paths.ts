@@ -22,6 +22,18 @@ export function nearCostMs(roundTripMs: number): number {
   return otherHostMs + roundTripMs
 }
 
+/** Two entities, and the cost of running them on two different hosts. */
+export interface CostlyPair {
+  readonly entities: Pair
+  readonly costMs: (a: HostId, b: HostId) => number
+}
+
+/** Returns the entities that should be near each other, and the ends of cables. */
+export function costlyPairs({ near, cables = [] }: Places, roundTrip: RoundTrip): CostlyPair[] {
+  const costMs = (a: HostId, b: HostId): number => nearCostMs(roundTrip(a, b))
+  return [...near.map((entities) => ({ entities, costMs })), ...cables]
+}
+
 /** Returns the round trip between two hosts in ms; 0 within a site. */
 export type RoundTrip = (a: HostId, b: HostId) => number
 
@@ -47,6 +59,8 @@ export interface Places {
   readonly lans: ReadonlyMap<string, readonly string[]>
   /** Pairs of entities that should run near each other. */
   readonly near: readonly Pair[]
+  /** Cables with costs of their own, which `lans` leaves out. */
+  readonly cables?: readonly CostlyPair[]
   /** Entities that may move. */
   readonly movable: ReadonlyMap<string, Movable>
   /** Free memory and load of each host; changed by {@link shortenPaths}. */
@@ -54,12 +68,12 @@ export interface Places {
 }
 
 /**
- * Moves entities, alone and all of a vLAN together, until no move shortens the paths by more than it unbalances the
+ * Moves entities, alone, with those that cables tie to them, and all of a vLAN together, until no move shortens the paths by more than it unbalances the
  * hosts. The result is a local optimum.
  */
 export function shortenPaths(places: Places, roundTrip: RoundTrip): void {
   const search = new Search(places, roundTrip)
-  const groups = [...places.movable.keys()].map((name) => [name])
+  const groups = [...tiedGroups(places), ...[...places.movable.keys()].map((name) => [name])]
   const ofLan = Map.groupBy(
     [...places.movable.keys()].flatMap((name) => (places.lans.get(name) ?? []).map((lan) => ({ name, lan }))),
     ({ lan }) => lan
@@ -71,6 +85,39 @@ export function shortenPaths(places: Places, roundTrip: RoundTrip): void {
     for (const group of groups) if (search.moveToBest(group)) moved = true
     if (!moved) return
   }
+}
+
+/**
+ * Returns the groups of movable entities whose cables are too short or too fast for some of their present hosts. Moving
+ * one entity of such a group would only make other cables cross.
+ */
+function tiedGroups({ cables = [], hosts, movable }: Places): string[][] {
+  const [first, ...others] = new Set(hosts.values())
+  const groups = new Map<string, string[]>()
+  // Each distance from the first host ties other cables.
+  for (const host of others.slice(0, idleHosts)) {
+    const ties = cables.filter(
+      ({ entities, costMs }) =>
+        entities.every((name) => movable.has(name)) && costMs(first as HostId, host) > otherHostMs
+    )
+    for (const group of connectedGroups(ties.map(({ entities }) => entities)))
+      groups.set(group.toSorted().join(' '), group)
+  }
+  return [...groups.values()]
+}
+
+function connectedGroups(pairs: readonly Pair[]): string[][] {
+  const edges = Map.groupBy([...pairs, ...pairs.map(([a, b]): Pair => [b, a])], ([from]) => from)
+  const groups: string[][] = []
+  for (const start of edges.keys()) {
+    const group = new Set([start])
+    for (const name of group) {
+      for (const [, neighbour] of edges.get(name) ?? []) group.add(neighbour)
+      edges.delete(name)
+    }
+    groups.push([...group])
+  }
+  return groups
 }
 
 /**
@@ -94,16 +141,16 @@ class Search {
   readonly #roundTrip: RoundTrip
   /** For each vLAN the number of ports on each host. */
   readonly #ports = new Map<string, Map<HostId, number>>()
-  /** The positions in `near` of each entity's pairs. A move changes the cost of no other pair. */
-  readonly #pairs = new Map<string, number[]>()
+  /** The pairs of each entity. A move changes the cost of no other pair. */
+  readonly #pairs = new Map<string, CostlyPair[]>()
 
   constructor(places: Places, roundTrip: RoundTrip) {
     this.#places = places
     this.#roundTrip = roundTrip
     for (const [name, host] of places.hosts) this.#countPorts(name, host, 1)
     for (const name of places.movable.keys()) this.#pairs.set(name, [])
-    for (const [index, pair] of places.near.entries())
-      for (const name of pair) this.#pairs.get(name)?.push(index)
+    for (const pair of costlyPairs(places, roundTrip))
+      for (const name of pair.entities) this.#pairs.get(name)?.push(pair)
   }
 
   /** Moves all entities of a group to the host that saves most; returns false if no host saves enough. */
@@ -111,8 +158,6 @@ class Search {
     const lans = new Set(group.flatMap((name) => this.#places.lans.get(name) ?? []))
     const before = group.map((name) => this.#places.hosts.get(name) as HostId)
     const pairs = [...new Set(group.flatMap((name) => this.#pairs.get(name) ?? []))]
-      .toSorted((a, b) => a - b)
-      .map((index) => this.#places.near[index] as Pair)
     let best = this.#costOf(lans, pairs) - minGainMs
     let bestHost: HostId | null = null
     for (const host of this.#candidates(lans, pairs)) {
@@ -130,9 +175,10 @@ class Search {
   }
 
   /** Returns the hosts of the vLANs and of entities that should be near, then the hosts with the lowest load. */
-  #candidates(lans: ReadonlySet<string>, pairs: readonly Pair[]): Set<HostId> {
+  #candidates(lans: ReadonlySet<string>, pairs: readonly CostlyPair[]): Set<HostId> {
     const near = [...lans].flatMap((lan) => [...(this.#ports.get(lan)?.keys() ?? [])])
-    for (const pair of pairs) near.push(...pair.map((name) => this.#places.hosts.get(name) as HostId))
+    for (const { entities } of pairs)
+      near.push(...entities.map((name) => this.#places.hosts.get(name) as HostId))
     const idle = [...this.#places.rooms].toSorted(([, a], [, b]) => a.load - b.load).slice(0, idleHosts)
     return new Set([...near, ...idle.map(([host]) => host)])
   }
@@ -156,13 +202,13 @@ class Search {
   }
 
   /** Returns the delay of the vLANs, and the costs of distant neighbours and unequal loads, in ms. */
-  #costOf(lans: ReadonlySet<string>, pairs: readonly Pair[]): number {
+  #costOf(lans: ReadonlySet<string>, pairs: readonly CostlyPair[]): number {
     let cost = 0
     for (const lan of lans)
       cost += bySwitchDelay(this.#ports.get(lan) ?? new Map(), this.#roundTrip)[0]?.ms ?? 0
-    for (const [one, other] of pairs) {
-      const [a, b] = [this.#places.hosts.get(one), this.#places.hosts.get(other)] as [HostId, HostId]
-      if (a !== b) cost += nearCostMs(this.#roundTrip(a, b))
+    for (const { entities, costMs } of pairs) {
+      const [a, b] = entities.map((name) => this.#places.hosts.get(name)) as [HostId, HostId]
+      if (a !== b) cost += costMs(a, b)
     }
     for (const { load } of this.#places.rooms.values()) cost += loadCostMs(load)
     return cost

@@ -10,6 +10,7 @@ import type { Place } from '#core/trace/sighting.ts'
 import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { PingOutcome } from '#core/status/ping.ts'
+import type { EndDelays } from '#core/wires/delays.ts'
 import type { DropCount } from '#frame/drops.ts'
 import type { LinkDirectionName } from '#core/spec/link.ts'
 import type { Lateness, QueueReport } from '#frame/links/direction.ts'
@@ -119,8 +120,10 @@ export type Command =
       readonly hasShortcuts?: boolean
       /** Whether every port receives every frame. */
       readonly isHub?: boolean
-      /** Whether a port that is down removes the carrier of the other one (ports/cables.ts). */
+      /** Whether a port that is down removes the carrier of the other one (ports/carriers.ts). */
       readonly isCable?: boolean
+      /** Present if it has no vSwitch (core/wires): its ends, with the delays towards which the path counts. */
+      readonly wire?: readonly (EndDelays & { readonly mac: Mac })[]
       /** Whether its hosts stop their beats while it is idle (core/election/rest.ts). */
       readonly mayRest?: boolean
       readonly slowdown?: number
@@ -204,12 +207,16 @@ export interface LanReport {
   readonly standby: HostKey | null
   readonly term: number
   readonly role: 'active' | 'standby' | 'edge'
+  /** It has no vSwitch. Each of its hosts names itself as the active when it is ready. */
+  readonly isWire?: true
 }
 
 export interface TrunkReport {
   readonly peer: HostKey
   readonly up: boolean
   readonly rttMs: number | null
+  /** Round trips of the path (frame/paths/path-delay.ts); absent: none is known. */
+  readonly delay?: { readonly baseMs: number; readonly recentMs: number }
   readonly jitterMs: number | null
   /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
   readonly loss: number | null

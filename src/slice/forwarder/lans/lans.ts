@@ -1,5 +1,5 @@
 /**
- * The vLANs of a worker. Each vLAN has an election for its vSwitch. The election's decisions are applied to the fabric.
+ * The vLANs of a worker. Each vLAN has an election for its vSwitch, or is a wire. Their decisions are applied to the fabric.
  */
 import type { ElectionMessage } from '#core/election/message.ts'
 import type { MacOwners, SupersededPort } from '#core/election/ports.ts'
@@ -16,6 +16,7 @@ import type { Command, LanDrops, LanReport } from '../base/contract.ts'
 import { decodeShortcutMessage } from '#core/shortcuts/message.ts'
 import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import { LanFilter } from './lan-filter.ts'
+import { LanWire, type SetPathDelays } from './lan-wire.ts'
 import { createShortcuts } from './shortcuts.ts'
 import type { Trunk } from '../trunks/trunk.ts'
 import { aliveIntervalMs, type Trunks } from '../trunks/trunks.ts'
@@ -48,6 +49,8 @@ export interface Lan {
   /** Null: it has no access rules. */
   filter: LanFilter | null
   readonly election: Elector
+  /** The same object as `election`; null: the vLAN has a vSwitch. */
+  readonly wire: LanWire | null
   readonly shortcuts: Shortcuts
   /** Candidates and members. */
   hosts: ReadonlySet<HostKey>
@@ -76,14 +79,20 @@ export interface Lan {
   dueAt: number
 }
 
+/** Notifications of the vLANs to the loop. */
+interface LansEvents {
+  changed(report: LanReport): void
+  superseded(lan: LanKey, port: SupersededPort): void
+  needsTrunks(lan: LanKey, peers: readonly HostKey[]): void
+  readonly setPathDelays: SetPathDelays
+}
+
 export class Lans {
   readonly #self: HostKey
   readonly #elections: ElectionFactory
   readonly #trunks: Trunks
   readonly #random: () => number
-  readonly #changed: (report: LanReport) => void
-  readonly #superseded: (lan: LanKey, port: SupersededPort) => void
-  readonly #needsTrunks: (lan: LanKey, peers: readonly HostKey[]) => void
+  readonly #events: LansEvents
   readonly #byKey = new Map<LanKey, Lan>()
   /** Time of this turn on the stall-compensated clock. */
   now: Instant = 0 as Instant
@@ -100,17 +109,13 @@ export class Lans {
     elections: ElectionFactory,
     trunks: Trunks,
     random: () => number,
-    changed: (report: LanReport) => void,
-    superseded: (lan: LanKey, port: SupersededPort) => void,
-    needsTrunks: (lan: LanKey, peers: readonly HostKey[]) => void
+    events: LansEvents
   ) {
     this.#self = self
     this.#elections = elections
     this.#trunks = trunks
     this.#random = random
-    this.#changed = changed
-    this.#superseded = superseded
-    this.#needsTrunks = needsTrunks
+    this.#events = events
   }
 
   get(key: LanKey): Lan | undefined {
@@ -135,7 +140,7 @@ export class Lans {
     }))
   }
 
-  /** Changes the configuration of a vLAN. Creates the vLAN if it does not exist. */
+  /** Changes the configuration of a vLAN. Creates the vLAN if it does not exist. It must not gain or lose `wire`. */
   configure(command: Extract<Command, { kind: 'lan' }>): void {
     const {
       lan: key,
@@ -150,7 +155,8 @@ export class Lans {
     const owners = command.owners === undefined ? null : new Map(command.owners)
     let lan = this.#byKey.get(key)
     const known = lan !== undefined
-    lan ??= this.#make(key)
+    lan ??= this.#make(key, command.wire !== undefined)
+    if (lan.wire !== null) lan.wire.ends = command.wire ?? []
     const before = lan.hosts
     lan.hosts = new Set([...eligible, ...members])
     lan.eligible = new Set(eligible)
@@ -163,11 +169,11 @@ export class Lans {
     lan.threads = threads
     this.#slowdown = slowdown
     lan.fabric.setSize(owners?.size ?? 0)
-    lan.fabric.isHub = command.isHub === true
+    lan.fabric.isHub = command.isHub === true && lan.wire === null
     lan.reportBusyAt = mayRest ? this.now : Infinity
     if (usedFec || usesFec) this.#updateRepairs(new Set([...before, ...lan.hosts]))
     // Of two hosts, one is the vSwitch.
-    this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2)
+    this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2 && lan.wire === null)
     this.#feed(lan, {
       kind: 'configure',
       eligible,
@@ -223,6 +229,9 @@ export class Lans {
   handleMessage(peer: HostKey, { type, lan: key, body }: ControlItem): void {
     const lan = this.#byKey.get(key as LanKey)
     if (lan === undefined || !lan.hosts.has(peer)) return
+    // While a vLAN gains or loses its vSwitch, its hosts send messages of both kinds.
+    if ((type === controlType.wire) !== (lan.wire !== null)) return
+    if (lan.wire !== null) return this.#applyAll(lan, lan.wire.receive(peer, body, this.now))
     if (type === controlType.shortcut) {
       const message = decodeShortcutMessage(body)
       if (message !== null) lan.shortcuts.receive(peer, message, this.now)
@@ -243,13 +252,13 @@ export class Lans {
     if (this.#slowdown > 1 && isRecent) return
     this.#aliveAt.set(peer, this.now)
     for (const lan of this.#byKey.values()) {
-      if (lan.hosts.has(peer)) this.#feed(lan, { kind: 'alive', from: peer })
+      if (lan.wire === null && lan.hosts.has(peer)) this.#feed(lan, { kind: 'alive', from: peer })
     }
   }
 
   peerRefused(peer: HostKey): void {
     for (const lan of this.#byKey.values()) {
-      if (lan.hosts.has(peer)) this.#feed(lan, { kind: 'refused', from: peer })
+      if (lan.wire === null && lan.hosts.has(peer)) this.#feed(lan, { kind: 'refused', from: peer })
     }
   }
 
@@ -259,6 +268,11 @@ export class Lans {
       lan.shortcuts.trunkChanged(trunk.peer, this.now)
       this.#feed(lan, this.#trunkInput(trunk, up, fresh))
     }
+  }
+
+  delayChanged(trunk: Trunk): void {
+    for (const { fabric, wire } of this.#byKey.values())
+      if (fabric.farEnd?.trunk === trunk.index) wire?.updateDelays()
   }
 
   /** Acts as if frames went to the MACs that these hosts may own. */
@@ -328,26 +342,26 @@ export class Lans {
         )
   }
 
-  #make(key: LanKey): Lan {
+  #make(key: LanKey, isWire: boolean): Lan {
     const tags: Tags = {
       allocate: (peer) => this.#trunks.toPeer(peer).tags.allocate(),
       release: (peer, tag) => this.#trunks.toPeer(peer).tags.release(tag)
     }
     const drops = new DropCounters(this.#trunks.buffers.drops)
     const fabric = new Fabric(drops)
+    const common = { self: this.#self, lan: key, random: this.#random }
+    const { setPathDelays } = this.#events
+    const wire = isWire
+      ? new LanWire({ ...common, fabric, trunks: this.#trunks, setPathDelays }, this.now)
+      : null
     const lan: Lan = {
       key,
       fabric,
-      shortcuts: createShortcuts(this.#self, key, tags, fabric.shortcuts, this.#trunks),
+      shortcuts: createShortcuts(this.#self, key, fabric.shortcuts, this.#trunks),
       drops,
       filter: null,
-      election: this.#elections.create({
-        self: this.#self,
-        lan: key,
-        tags,
-        random: this.#random,
-        now: this.now
-      }),
+      election: wire ?? this.#elections.create({ ...common, tags, now: this.now }),
+      wire,
       hosts: new Set(),
       eligible: new Set(),
       candidates: new Set(),
@@ -378,7 +392,11 @@ export class Lans {
   }
 
   #feed(lan: Lan, input: ElectionInput<ElectionMessage>): void {
-    for (const effect of lan.election.handle(input, this.now)) this.#apply(lan, effect)
+    this.#applyAll(lan, lan.election.handle(input, this.now))
+  }
+
+  #applyAll(lan: Lan, effects: readonly ElectionEffect<ElectionMessage>[]): void {
+    for (const effect of effects) this.#apply(lan, effect)
     this.#updateDeadline(lan)
   }
 
@@ -403,17 +421,17 @@ export class Lans {
         lan.shortcuts.setOwned(effect.peer, effect.macs, this.now)
         return
       case 'superseded':
-        this.#superseded(lan.key, effect)
+        this.#events.superseded(lan.key, effect)
         return
       case 'candidates':
         lan.candidates = new Set(effect.candidates)
         if (lan.switches) this.#updateSites(lan)
-        this.#needsTrunks(lan.key, effect.peers)
+        this.#events.needsTrunks(lan.key, effect.peers)
         return
       case 'view':
-        lan.report = { lan: lan.key, ...effect.view }
+        lan.report = { lan: lan.key, ...effect.view, ...(lan.wire !== null && { isWire: true }) }
         lan.shortcuts.setActive(effect.view.active, this.now)
-        this.#changed(lan.report)
+        this.#events.changed(lan.report)
         return
       default:
         unreachable(effect)

@@ -1,32 +1,16 @@
 /** Connects the shortcuts of a vLAN (core/shortcuts) to the trunks and to its fabric. */
 import type { HostKey, LanKey } from '#core/base/ids.ts'
-import type { Tags } from '#core/election/types.ts'
 import { encodeShortcutMessage } from '#core/shortcuts/message.ts'
 import { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import type { ShortcutTable } from '#frame/shortcut-table.ts'
 import { controlType } from '#frame/trunk/control.ts'
 import type { Trunks } from '../trunks/trunks.ts'
+import { acceptingTags } from './accepting-tags.ts'
 
-export function createShortcuts(
-  self: HostKey,
-  lan: LanKey,
-  tags: Tags,
-  table: ShortcutTable,
-  trunks: Trunks
-): Shortcuts {
+export function createShortcuts(self: HostKey, lan: LanKey, table: ShortcutTable, trunks: Trunks): Shortcuts {
   return new Shortcuts({
     self,
-    tags: {
-      allocate: (peer) => {
-        const tag = tags.allocate(peer)
-        trunks.toPeer(peer).tags.accept(tag, lan)
-        return tag
-      },
-      release: (peer, tag) => {
-        trunks.toPeer(peer).tags.retire(tag, lan)
-        tags.release(peer, tag)
-      }
-    },
+    tags: acceptingTags(lan, trunks),
     send: (to, message) =>
       trunks.toPeer(to).control.queue(controlType.shortcut, lan, encodeShortcutMessage(message)),
     setShortcut: (peer, shortcut) => table.set(trunks.toPeer(peer).index, shortcut),

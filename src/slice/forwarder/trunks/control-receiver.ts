@@ -35,6 +35,7 @@ export function handleControl(
       case controlType.election:
       case controlType.shortcut:
       case controlType.cableEnd:
+      case controlType.wire:
         passOn(item)
         break
       case controlType.daemon:

@@ -39,6 +39,10 @@ export interface TrunkEnvironment extends TrunkServices {
   changed(trunk: Trunk, up: boolean, fresh: boolean): void
   /** The path in use became direct or indirect. */
   directnessChanged(trunk: Trunk): void
+  /** {@link Trunk.baseRoundTripMs} changed. */
+  delayChanged(trunk: Trunk): void
+  /** When the stall-compensated clock last left out a stall, by that clock. */
+  readonly stalledAtMs: number
   /** The trunk needs a new session. */
   sessionNeeded(trunk: Trunk): void
   /** Adds or removes a receiver index, which assigns received datagrams to their session. */
@@ -74,6 +78,8 @@ export class Trunk implements FrameSink, TrunkContext {
   up = false
   /** Whether it has a direct path, without a relay. */
   direct = false
+  /** The shortest recent round trip of the path in use, or of the last one; 0: none is known. */
+  baseRoundTripMs = 0
 
   readonly #frames: FrameSender
   readonly #unpacker: Unpacker
@@ -247,7 +253,7 @@ export class Trunk implements FrameSink, TrunkContext {
     const { unstalledMs } = this.env
     if (this.measurements.mtu.handleAnswer(body, unstalledMs)) return
     if (this.dataPort.handleAnswer(body, unstalledMs)) return
-    if (this.paths.handleAnswer(body, unstalledMs)) this.#refresh()
+    if (this.paths.handleAnswer(body, unstalledMs, this.env.stalledAtMs)) this.#refresh()
   }
 
   handleRekey(session: TrunkSession, body: Uint8Array): void {
@@ -310,10 +316,12 @@ export class Trunk implements FrameSink, TrunkContext {
   report(): TrunkReport {
     const path = this.paths.current
     const drops = this.measurements.traffic.drops(this.env.nowMs)
+    const recentMs = path?.delay.recentMs ?? null
     return {
       peer: this.peer,
       up: this.up,
       rttMs: path?.rttMs ?? null,
+      ...(recentMs === null ? {} : { delay: { baseMs: this.baseRoundTripMs, recentMs } }),
       jitterMs: path?.jitterMs ?? null,
       loss: this.measurements.lossShare,
       ...(path === null ? {} : { probes: { ...path.history.summary, ...(drops !== null && { drops }) } }),
@@ -379,6 +387,10 @@ export class Trunk implements FrameSink, TrunkContext {
     if (!up && this.#requestAtMs === Infinity && this.hasSession) this.#requestAtMs = nowMs + sessionRetryMs
     if (up && this.sessions.pending === null) this.#requestAtMs = Infinity
     this.#reportUp(up, up)
+    const baseMs = path?.delay.baseMs ?? this.baseRoundTripMs
+    if (baseMs === this.baseRoundTripMs) return
+    this.baseRoundTripMs = baseMs
+    this.env.delayChanged(this)
   }
 
   #reportUp(up: boolean, fresh: boolean): void {

@@ -50,6 +50,7 @@ export interface TrunkEvents {
   refused(peer: HostKey): void
   changed(trunk: Trunk, up: boolean, fresh: boolean): void
   directnessChanged(trunk: Trunk): void
+  delayChanged(trunk: Trunk): void
   sessionNeeded(peer: HostKey): void
   trunkUsed(peer: HostKey): void
   /** The neighbours of this host or of a peer changed. */
@@ -67,6 +68,7 @@ export class Trunks implements TrunkEnvironment {
   nowMs = 0
   unstalledMs = 0
   stallMs = 0
+  stalledAtMs: number = -Infinity
   /** Whether this host forwards datagrams that one peer sealed for another. */
   relays = true
 
@@ -227,7 +229,10 @@ export class Trunks implements TrunkEnvironment {
   /** Sets the time of this turn. The stall-compensated clock is `stallMs` behind `nowMs`. */
   begin(nowMs: number, stallMs: number): void {
     // Recompute the deadlines, because those on the stall-compensated clock have moved.
-    if (stallMs !== this.stallMs) this.deadlineChanged()
+    if (stallMs !== this.stallMs) {
+      this.deadlineChanged()
+      this.stalledAtMs = nowMs - stallMs
+    }
     this.nowMs = nowMs
     this.stallMs = stallMs
     this.unstalledMs = nowMs - stallMs
@@ -366,6 +371,10 @@ export class Trunks implements TrunkEnvironment {
 
   directnessChanged(trunk: Trunk): void {
     this.#events.directnessChanged(trunk)
+  }
+
+  delayChanged(trunk: Trunk): void {
+    this.#events.delayChanged(trunk)
   }
 
   sessionNeeded(trunk: Trunk): void {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostKey, LanKey } from '#core/base/ids.ts'
-import { cableCheckMs, cableNoticeMs, Cables } from '#slice/forwarder/ports/cables.ts'
+import { cableCheckMs, cableNoticeMs, Carriers } from '#slice/forwarder/ports/carriers.ts'
 import type { PortEntry } from '#slice/forwarder/ports/ports.ts'
 
 const lan = 1 as LanKey
@@ -13,8 +13,8 @@ const newEnd = (): PortEntry =>
 test('the carrier stays off while notices of a member arrive, and returns when they end', () => {
   const [near, far] = [newEnd(), newEnd()]
   let [nowMs, from] = [0, here]
-  const receiver = new Cables([far], () => assert.fail('its end is up'))
-  const sender = new Cables([near], (to, item) => {
+  const receiver = new Carriers([far], () => assert.fail('its end is up'))
+  const sender = new Carriers([near], (to, item) => {
     if (to === there) receiver.receive(from, item, nowMs)
   })
   const command = { kind: 'lan', lan, candidates: [], members: [here, there], isCable: true } as const

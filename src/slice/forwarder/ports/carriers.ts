@@ -1,5 +1,5 @@
 /**
- * The cables of a worker: vLANs on which a port loses its carrier while the other one is down. A host notifies the other
+ * The carriers of a worker's cables: a port loses its carrier while the other one is down. A host notifies the other
  * hosts of the cable while its end is down. These notices expire, so a lost datagram or host leaves no carrier off.
  */
 import type { HostKey, LanKey } from '#core/base/ids.ts'
@@ -21,7 +21,7 @@ interface Cable {
   repeatAtMs: number
 }
 
-export class Cables {
+export class Carriers {
   /** Time of the next {@link check}; Infinity: there is no cable. */
   deadlineMs = Infinity
   readonly #ports: Iterable<PortEntry>
