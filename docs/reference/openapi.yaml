@@ -2005,6 +2005,9 @@ paths:
                         type: string
                       term:
                         type: number
+                      isWire:
+                        description: Nothing has moved, because the vLAN has no vSwitch.
+                        const: true
                       warning:
                         type: string
         4XX:
@@ -8609,6 +8612,31 @@ components:
           type: array
           items:
             type: string
+        longLinks:
+          description: As in Stats.
+          type: array
+          items:
+            type: object
+            required:
+              - lan
+              - hosts
+              - statedMs
+              - realMs
+            properties:
+              lan:
+                type: string
+              hosts:
+                type: array
+                prefixItems:
+                  - type: string
+                  - type: string
+                minItems: 2
+                maxItems: 2
+              statedMs:
+                description: Round trips between two of its vNICs.
+                type: number
+              realMs:
+                type: number
         drops:
           description: Frames dropped since the slices started; absent like `roles`.
           type: array
@@ -8829,6 +8857,10 @@ components:
           enum:
             - central
             - hub
+        isWire:
+          description: It has two ends and no vSwitch, as a cable. `vswitch.active` then names the host of its first
+            running end.
+          const: true
         vswitch:
           type: object
           required:
@@ -9070,6 +9102,31 @@ components:
           type: array
           items:
             type: string
+        longLinks:
+          description: "The links whose stated delay the path between two hosts lengthens now; absent: none."
+          type: array
+          items:
+            type: object
+            required:
+              - lan
+              - hosts
+              - statedMs
+              - realMs
+            properties:
+              lan:
+                type: string
+              hosts:
+                type: array
+                prefixItems:
+                  - type: string
+                  - type: string
+                minItems: 2
+                maxItems: 2
+              statedMs:
+                description: Round trips between two of its vNICs.
+                type: number
+              realMs:
+                type: number
     StoredState:
       description: The part of a host's store that belongs into a recovery file.
       type: object
@@ -9619,6 +9676,31 @@ components:
                   type: array
                   items:
                     type: string
+                longLinks:
+                  description: As in Stats.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - lan
+                      - hosts
+                      - statedMs
+                      - realMs
+                    properties:
+                      lan:
+                        type: string
+                      hosts:
+                        type: array
+                        prefixItems:
+                          - type: string
+                          - type: string
+                        minItems: 2
+                        maxItems: 2
+                      statedMs:
+                        description: Round trips between two of its vNICs.
+                        type: number
+                      realMs:
+                        type: number
                 drops:
                   description: Frames dropped since the slices started; absent like `roles`.
                   type: array

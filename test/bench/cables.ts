@@ -8,7 +8,8 @@ import { json, numberOption, readOptions } from './usage.ts'
 
 const options = readOptions({
   command: 'npm run bench -- cables',
-  measures: 'The silence after the host of a vSwitch is cut off, beside cables between two other hosts. Needs root.',
+  measures:
+    'The silence after the host of a vSwitch is cut off, beside cables between two other hosts. Needs root.',
   options: { json, cables: numberOption('cables', 1000, 1, 4000), runs: numberOption('failovers', 5) }
 })
 const timeoutMs = 600_000
@@ -35,7 +36,9 @@ async function measureGaps(cables: number): Promise<number[]> {
   await using lab = await Lab.create(['p1', 'p2', 's1', 's2'].map((name) => ({ name, delayMs: nearMs })))
   await lab.foundMesh()
   const user = lab.host('p1')
-  succeeded(await user.runViolin(['apply', '--timeout', '10m', '-'], { input: topologyOf(cables), timeoutMs }))
+  succeeded(
+    await user.runViolin(['apply', '--timeout', '10m', '-'], { input: topologyOf(cables), timeoutMs })
+  )
   const gapsMs: number[] = []
   while (gapsMs.length < options.runs) {
     const { lans } = await until(

@@ -35,22 +35,17 @@ function topologyOf(hostOf: (router: number) => string | undefined): string {
   })
 }
 
-/** Returns the shortest round trip, because a busy computer only ever adds to it. */
+const toleranceMs = (cable: Cable): number => Math.max(1, (2 * cable.delayMs) / 10)
+
+/** Returns the shortest round trip of up to 100 pings. A busy computer, and code that is not yet compiled, only ever add to it. */
 async function roundTripMs(cable: Cable): Promise<number> {
-  const address = `10.0.${cables.indexOf(cable)}.2`
-  const output = await inside(
-    home,
-    `backbone/r${cable.ends[0]}`,
-    'ping',
-    '-c',
-    '8',
-    '-i',
-    '0.02',
-    '-w',
-    '20',
-    address
-  )
-  return Number(/min\/avg\/max = ([\d.]+)/.exec(output)?.[1])
+  const ping = `ping -c 10 -i 0.02 -w 20 10.0.${cables.indexOf(cable)}.2`
+  let shortestMs = Infinity
+  for (let round = 0; round < 10 && shortestMs > 2 * cable.delayMs + toleranceMs(cable); round++) {
+    const output = await inside(home, `backbone/r${cable.ends[0]}`, 'sh', '-c', ping)
+    shortestMs = Math.min(shortestMs, Number(/min\/avg\/max = ([\d.]+)/.exec(output)?.[1]))
+  }
+  return shortestMs
 }
 
 /** Runs the backbone, and measures each cable that its plan does not name. Returns the number of the named ones. */
@@ -68,10 +63,7 @@ async function check(input: string, diagnostic: (text: string) => void): Promise
   const errorsMs: number[] = []
   for (const cable of others) {
     const [statedMs, ms] = [2 * cable.delayMs, await roundTripMs(cable)]
-    assert.ok(
-      Math.abs(ms - statedMs) <= Math.max(1, statedMs / 10),
-      `${cable.name}: ${ms} ms instead of ${statedMs}`
-    )
+    assert.ok(Math.abs(ms - statedMs) <= toleranceMs(cable), `${cable.name}: ${ms} ms instead of ${statedMs}`)
     errorsMs.push(Math.abs(ms - statedMs))
   }
   const used = new Set(hosts.values()).size

@@ -38,7 +38,7 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
       output: textFlag('DIR', 'Folder to write (default: NAME.results)'),
       keep: switchFlag('Keep the VIOLIN running'),
       force: switchFlag('Replace the folder'),
-      strict: switchFlag('Fail unless all hosts report that they kept up'),
+      strict: switchFlag('Fail unless all hosts kept up, and no path lengthened a link'),
       timeout: durationFlag('Longest time until the VIOLIN runs', '120s'),
       ...topologyFlags,
       ...jsonFlag

@@ -133,7 +133,8 @@ export const lanWords: Words<LanWords> = {
   },
   cable: {
     type: { kind: 'flag' },
-    brief: 'It has at most two vNICs, and passes every frame between them. Each loses its carrier while the other one is down',
+    brief:
+      'It has at most two vNICs, and passes every frame between them. Each loses its carrier while the other one is down',
     format: recordFormats.labWiring
   }
 }
