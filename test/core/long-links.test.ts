@@ -80,7 +80,7 @@ test('a run is not faithful while a link is too long, and its warning names ever
   const verdict = verdictOf([], steps, [], [{ ...link!, fromMs: 1_500, atMs: 4_000 }])
   assert.deepEqual([verdict.faithful, verdict.steps], [false, { before: true, during: false }])
   assert.match(verdict.warnings.join(), /^the path .* round trip of l from 2 ms to 20 ms \(h0 – h1\); run /)
-  const many = [...'vwxyz'].map((name) => ({ ...link!, lan: name }))
+  const many = ['v', 'w', 'x', 'y', 'z'].map((name) => ({ ...link!, lan: name }))
   assert.match(describeLongLinks(many)!, /of v from .* of w from .* of x from .*, and those of y, z;/)
 })
 
