@@ -45,7 +45,7 @@ test('link settings are numbers with a unit', () => {
     ['loss', '1 %', 10_000],
     ['queue', '100 ', null],
     ['queue', '100', 100],
-    ['queue', '4097', null],
+    ['queue', '65537', null],
     ['queue', '0', 0],
     ['queue', 'constructor', null],
     ['queue', '', null]

@@ -32,7 +32,9 @@ export const recordFormats = {
   siteRules: 21,
   renamedMachines: 22,
   /** Access rules that say who may offer which routes. */
-  routeRules: 23
+  routeRules: 23,
+  /** The queue of a link has over 4,096 frames. */
+  longQueues: 24
 } as const
 
 export type RecordFormat = keyof typeof recordFormats

@@ -7,7 +7,7 @@ import { Red } from './red.ts'
 import type { LinkImpairment } from './settings.ts'
 
 /** Longest queue in any unit. */
-export const maxQueueFrames = 4_096
+export const maxQueueFrames = 65_536
 const defaultFrames = { droptail: 100, managed: 1_000 }
 const pieDefaultMs = 15
 

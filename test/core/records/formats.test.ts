@@ -163,6 +163,17 @@ test('the directions and later conditions of a link need a host that knows them'
   }
 })
 
+test('a queue of over 4,096 frames needs a host that reads it', () => {
+  const spec = specOn([self])
+  const { name: entity, nics } = spec.entities[0] ?? assert.fail('no entity')
+  const having = (set: LinkChange): Spec => withLink(spec, { entity, nic: nics[0]?.name ?? '', set })
+  assert.equal(recordVersionOf(having({ queueFrames: 4_096 })).version, 1)
+  for (const set of [{ queueFrames: 4_097 }, { receive: { queueFrames: 4_097 } }]) {
+    const { version, words } = recordVersionOf(having(set))
+    assert.deepEqual([version, words[0]], [recordFormats.longQueues, `\`queue: 4097\` of ${entity}`])
+  }
+})
+
 test('over 16 vNICs and an MTU over 9000 need version 9 of the format', () => {
   const spec = specOn([self])
   const sized = (length: number, mtu: number): Spec => ({

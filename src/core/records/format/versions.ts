@@ -3,7 +3,8 @@
  * or misread. core/spec/record-formats.ts lists the versions.
  */
 import { type RecordFormat, recordFormats } from '../../spec/record-formats.ts'
-import { formatLinkSettings } from '../../spec/link.ts'
+import { conditionsIn, formatLinkSettings, linkDirections } from '../../spec/link.ts'
+import { formerMaxQueueFrames } from '../../spec/link/parameters.ts'
 import { formerMaxNics, type Spec, type SpecEntity } from '../../spec/spec.ts'
 import { wordList, type Words } from '../../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../../spec/words.ts'
@@ -91,6 +92,7 @@ function needsOfEntity(entity: SpecEntity): Need[] {
         }
       ]
     }),
+    ...needsOfQueues(entity),
     ...need('publishedPorts', 'ports', jetway?.ports),
     ...need('keptFiles', 'keep', keptSince),
     ...(entity.keptAs ? [{ version: recordFormats.renamedMachines, word: `the new name ${name}` }] : []),
@@ -102,6 +104,18 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       ? [{ version: recordFormats.labWiring, word: `${nics.length} vNICs of ${name}` }]
       : [])
   ]
+}
+
+function needsOfQueues({ name, nics }: SpecEntity): Need[] {
+  const lengths = nics.flatMap(({ link }) =>
+    link === undefined
+      ? []
+      : linkDirections.map((direction) => conditionsIn(link, direction).queueFrames ?? 0)
+  )
+  const frames = lengths.find((length) => length > formerMaxQueueFrames)
+  return frames === undefined
+    ? []
+    : [{ version: recordFormats.longQueues, word: `\`queue: ${frames}\` of ${name}` }]
 }
 
 /**

@@ -140,7 +140,7 @@ export const conditionWords: Readonly<Record<ConditionName, ConditionWord>> = {
       example: '100',
       brief: 'Limit of the queue in frames, bytes (64kB) or time (50ms)'
     }),
-    hint: 'write it as 100 (at most 4096), 64kB or 50ms, or 0'
+    hint: 'write it as 100 (at most 65536), 64kB or 50ms, or 0'
   },
   discipline: choiceWord('discipline', disciplines, 'Discipline of the queue'),
   ecn: {

@@ -25,6 +25,9 @@ export interface Unit<Field extends string = LinkField> {
 const time = { max: 10_000_000, least: 0, scales: { us: 1, ms: 1_000, s: 1_000_000 } }
 const share = { max: 1_000_000, least: 0, scales: { '%': 10_000 } }
 
+/** Longest queue in frames that a record before the format `longQueues` can have. */
+export const formerMaxQueueFrames = 4_096
+
 /** Records list the numbers in this order. */
 export const linkParameters: Readonly<Record<LinkParameter, Unit>> = {
   delay: { ...time, field: 'delayUs', example: '20ms', brief: 'One-way delay, at most 10s' },
@@ -57,7 +60,7 @@ export const linkParameters: Readonly<Record<LinkParameter, Unit>> = {
   },
   queue: {
     field: 'queueFrames',
-    max: 4_096,
+    max: 65_536,
     least: 1,
     scales: { '': 1 },
     example: '100',
