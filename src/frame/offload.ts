@@ -53,8 +53,13 @@ export function isLongUdp(memory: Uint8Array, at: number): boolean {
   return memory[at + offloadAt.segmentation] === segmentation.udp
 }
 
-/** Returns the number of UDP packets in a long frame. */
-export function countUdp(view: DataView, at: number, length: number): number {
+/** Returns whether the frame whose header is at `at` contains several TCP segments. */
+export function isLongTcp(memory: Uint8Array, at: number): boolean {
+  return hasSegments(memory, at) && !isLongUdp(memory, at)
+}
+
+/** Returns the number of TCP segments or UDP packets in a long frame. */
+export function countSegments(view: DataView, at: number, length: number): number {
   const payload = length - offloadHeaderBytes - headersLength(view, at)
   return Math.ceil(payload / view.getUint16(at + offloadAt.segment, true))
 }
@@ -178,6 +183,28 @@ export class FrameSplitter {
     this.#next = at + offloadHeaderBytes + this.#headerBytes
   }
 
+  /** Leaves out the next `count` segments. */
+  skip(count: number): void {
+    this.#next += count * this.#segmentBytes
+    this.#count += count
+  }
+
+  /**
+   * Adapts the headers of a long TCP frame at `at`, which has kept only some of its segments: those from number `first`
+   * on. The frame keeps its offload. Ends the division of any other frame.
+   */
+  adaptHeaders(at: number, length: number, first: number, hasLast: boolean): void {
+    const frame = at + offloadHeaderBytes
+    const bytes = length - offloadHeaderBytes
+    this.start(at, length)
+    this.#count = first
+    this.#writeIp(frame, bytes)
+    this.#writeTcp(frame, first * this.#segmentBytes, hasLast)
+    this.#writePseudoSum(frame, bytes, ipProtocol.tcp, tcp.checksumAt)
+    if (bytes <= this.#headerBytes + this.#segmentBytes)
+      this.#memory.fill(0, at + offloadAt.segmentation, at + offloadAt.checksumStart)
+  }
+
   /** Makes the next frame; returns false after the last. It is valid until the next call. */
   next(): boolean {
     if (this.#next >= this.#end) return false
@@ -239,17 +266,22 @@ export class FrameSplitter {
   }
 
   #writeChecksum(frame: number, bytes: number, protocol: number, field: number): void {
-    const view = this.#view
     const at = frame + this.#transport
-    // Write the sum of the pseudo-header into the checksum field first, so that the sum over the segment includes it.
+    this.#writePseudoSum(frame, bytes, protocol, field)
+    const checksum = onesComplement(this.#memory, at, frame + bytes)
+    // In UDP, zero means "no checksum". In ones' complement, 0xffff has the same value as zero.
+    this.#view.setUint16(at + field, checksum === 0 ? 0xffff : checksum)
+  }
+
+  /** Writes the sum of the pseudo-header into the checksum field, so that the sum over the segment includes it. */
+  #writePseudoSum(frame: number, bytes: number, protocol: number, field: number): void {
+    const view = this.#view
     const isIp6 = view.getUint16(frame + this.#ip - 2) === etherType.ip6
     const addresses = frame + this.#ip + (isIp6 ? 8 : 12)
     const pseudo = ~onesComplement(this.#memory, addresses, addresses + (isIp6 ? 32 : 8)) & 0xffff
     const sum = pseudo + protocol + bytes - this.#transport
-    view.setUint16(at + field, (sum & 0xffff) + (sum >>> 16))
-    const checksum = onesComplement(this.#memory, at, frame + bytes)
-    // In UDP, zero means "no checksum". In ones' complement, 0xffff has the same value as zero.
-    view.setUint16(at + field, checksum === 0 ? 0xffff : checksum)
+    const folded = (sum & 0xffff) + (sum >>> 16)
+    view.setUint16(frame + this.#transport + field, (folded & 0xffff) + (folded >>> 16))
   }
 }
 

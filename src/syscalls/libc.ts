@@ -98,6 +98,17 @@ export function free(memory: NativeMemory): void {
   freeCall(memory.address)
 }
 
+const adviseCall = libc.func('int madvise(uint64_t address, uint64_t length, int advice)')
+const MADV_DONTNEED = 4
+const pageBytes = libc.func('int getpagesize()')() as number
+
+/** Returns the whole pages within `length` bytes at `at` to the kernel. They are zero at their next use. */
+export function discardPages(memory: NativeMemory, at: number, length: number): void {
+  const start = Math.ceil((memory.address + at) / pageBytes) * pageBytes
+  const end = Math.floor((memory.address + at + length) / pageBytes) * pageBytes
+  if (start < end) adviseCall(start, end - start, MADV_DONTNEED)
+}
+
 const closeCall = libc.func('int close(int fd)')
 const readCall = libc.func('int64_t read(int fd, uint64_t buffer, uint64_t length)')
 const writeCall = libc.func('int64_t write(int fd, uint64_t buffer, uint64_t length)')

@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { completeChecksum, onesComplement } from '#frame/checksum.ts'
 import {
   checkOffload,
-  countUdp,
+  countSegments,
   FrameSplitter,
   isLongUdp,
   offloadAt,
@@ -121,7 +121,7 @@ function send(packets: readonly Packet[]): Uint8Array[][] {
     const divided = divide(start, length)
     frames.push(divided)
     assert.equal(divided.length, count)
-    if (isLongUdp(memory, start)) assert.equal(countUdp(view, start, length), count)
+    if (isLongUdp(memory, start)) assert.equal(countSegments(view, start, length), count)
     assert.ok(checkOffload(memory, view, start, length))
     assert.deepEqual(split(start, length), divided, 'the forwarder divides the frame like Linux')
   }

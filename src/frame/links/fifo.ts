@@ -3,16 +3,25 @@
 /** Bytes of a full frame, by which limits in frames and in bytes are compared. */
 export const fullFrameBytes = 1_514
 
+/** The value of `segment` for a frame that is stored by itself. */
+export const wholeFrame = -1
+
 /** A stored frame that waits for its transmission, with the decisions that were drawn for it. */
-export interface Waiting {
-  readonly slot: number
+export class Waiting {
+  slot = -1
   /** Slot of its duplicate, or -1. */
-  readonly twin: number
-  readonly bytes: number
-  readonly sinceMs: number
+  twin = -1
+  bytes = 0
+  sinceMs = 0
   /** Deviation from the delay; null: the frame skips the delay. */
-  readonly jitterMs: number | null
-  next: Waiting | null
+  jitterMs: number | null = 0
+  /** Its number among the segments of the long frame in `slot`, or {@link wholeFrame}. */
+  segment: number = wholeFrame
+  /** Bytes of the later segments of that long frame. */
+  followingBytes = 0
+  /** Whether this segment has an ECN mark. The stored headers belong to all segments. */
+  isMarked = false
+  next: Waiting | null = null
 }
 
 export interface Limit {
@@ -30,12 +39,15 @@ export interface QueueActions {
   random(): number
 }
 
+/** `signal`: the frame is marked if possible, and otherwise dropped. */
+export type Admission = 'accept' | 'signal' | 'drop'
+
 export interface Discipline {
   /** Number and size of the waiting frames. */
   readonly frames: number
   readonly bytes: number
-  /** Decides about an arriving frame before it is stored. `signal`: it is marked if possible, and otherwise dropped. */
-  admit(nowMs: number, bytes: number): 'accept' | 'signal' | 'drop'
+  /** Decides about an arriving frame before it is stored. */
+  admit(nowMs: number, bytes: number): Admission
   push(frame: Waiting): void
   /** Removes the frame whose transmission starts now; null: there is none. */
   pop(nowMs: number): Waiting | null
@@ -82,7 +94,7 @@ export class Fifo extends FrameList implements Discipline {
     this.#limit = limit
   }
 
-  admit(_nowMs: number, bytes: number): 'accept' | 'signal' | 'drop' {
+  admit(_nowMs: number, bytes: number): Admission {
     const isFull = this.frames >= this.#limit.frames || this.bytes + bytes > this.#limit.bytes
     return isFull && this.frames > 0 ? 'drop' : 'accept'
   }

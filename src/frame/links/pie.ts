@@ -2,7 +2,7 @@
  * PIE (RFC 8033): drops arriving frames with a probability that follows the delay of the queue. As in Linux, time
  * stamps give the delay, and the optional parts 5.1, 5.4 and 5.5 apply.
  */
-import { Fifo, fullFrameBytes, type Limit, type QueueActions, type Waiting } from './fifo.ts'
+import { type Admission, Fifo, fullFrameBytes, type Limit, type QueueActions, type Waiting } from './fifo.ts'
 
 /** Gains of the controller, per second of delay. */
 const alpha = 0.125
@@ -35,7 +35,7 @@ export class Pie extends Fifo {
     this.#actions = actions
   }
 
-  override admit(nowMs: number, bytes: number): 'accept' | 'signal' | 'drop' {
+  override admit(nowMs: number, bytes: number): Admission {
     this.#catchUp(nowMs)
     const isFull = super.admit(nowMs, bytes) === 'drop'
     if (!isFull && !this.#dropsEarly()) return 'accept'

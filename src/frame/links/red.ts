@@ -2,7 +2,7 @@
  * RED (Floyd and Jacobson, 1993): drops arriving frames with a probability that rises with the average length of the
  * queue. Its parameters follow from the limit, as tc-red(8) derives them.
  */
-import { Fifo, fullFrameBytes, type Limit, type QueueActions, type Waiting } from './fifo.ts'
+import { type Admission, Fifo, fullFrameBytes, type Limit, type QueueActions, type Waiting } from './fifo.ts'
 
 /** The probability at the upper threshold. Above it, every frame is dropped or marked. */
 const maxProbability = 0.02
@@ -31,7 +31,7 @@ export class Red extends Fifo {
     this.#frameMs = (fullFrameBytes * 8_000) / rateBps
   }
 
-  override admit(nowMs: number, bytes: number): 'accept' | 'signal' | 'drop' {
+  override admit(nowMs: number, bytes: number): Admission {
     const length = this.#countsBytes ? this.bytes / fullFrameBytes : this.frames
     if (this.#idleSinceMs === null) this.#average += this.#weight * (length - this.#average)
     else this.#average *= (1 - this.#weight) ** (Math.max(0, nowMs - this.#idleSinceMs) / this.#frameMs)

@@ -54,8 +54,8 @@ export class DelayQueue {
       const last = this.#heap[--this.#size] as number
       if (this.#size > 0) this.#down(last)
     } else {
-      this.#ringStart = (this.#ringStart + 1) % this.#ring.length
-      this.#ringSize--
+      // An empty ring starts at the beginning again, so that light traffic touches few pages.
+      this.#ringStart = --this.#ringSize === 0 ? 0 : (this.#ringStart + 1) % this.#ring.length
     }
     return slot
   }

@@ -1,9 +1,10 @@
 /** One direction of a link in virtual time, with real frames. */
 import { onesComplement } from '#frame/checksum.ts'
 import { DropCounters } from '#frame/drops.ts'
+import { BurstStore } from '#frame/links/burst-store.ts'
 import { LinkDirection } from '#frame/links/direction.ts'
 import { type LinkImpairment, noImpairment } from '#frame/links/settings.ts'
-import { offloadHeaderBytes } from '#frame/offload.ts'
+import { FrameSplitter, offloadHeaderBytes, splitAreaBytes } from '#frame/offload.ts'
 import { DelayQueue } from '#frame/queues/delay-queue.ts'
 import { frameStoreBytes } from '#frame/queues/frame-store.ts'
 
@@ -26,7 +27,9 @@ export interface Arrival {
 }
 
 const slots = 4_200
-const storeAt = 16_384
+const splitAt = splitAreaBytes
+const burstAt = 2 * splitAreaBytes
+const storeAt = 3 * splitAreaBytes
 const ip = 14
 const idAt = ip + 28
 /** All links of a test use the same memory, one after the other. */
@@ -45,7 +48,9 @@ export class TestLink {
   constructor(settings: Partial<LinkImpairment>, seed = 1) {
     let state = seed
     const random = (): number => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff
-    const environment = { memory: { bytes, view }, delayed: this.#delayed, random }
+    const splitter = new FrameSplitter(bytes, view, splitAt)
+    const bursts = new BurstStore(view, this.#delayed.frames, splitter, burstAt)
+    const environment = { memory: { bytes, view }, delayed: this.#delayed, bursts, splitter, random }
     this.direction = new LinkDirection(environment, 0, (reason) => this.drops.add(reason))
     this.set(settings, 0)
   }

@@ -28,8 +28,8 @@ export const controlSlots = 32
 export const slotBytes = 2048
 /** Maximum number of kept datagrams with incomplete frames, for all trunks together. */
 export const fragmentSlots: number = reorderWindow
-/** Maximum number of delayed frames, for all ports together. A delay of 20 ms at 500 Mbit/s needs 830. */
-export const delayedFrames = 8192
+/** Maximum number of waiting and delayed frames, for all ports together: 256 MiB. 200 ms at 1 Gbit/s need 16,500. */
+export const delayedFrames = 131_072
 /** Maximum number of frames of 1,500 bytes that wait for a busy uplink: 250 ms at 100 Mbit/s. */
 export const waitingFrames = 2048
 /** Maximum number of frames of 1,500 bytes that wait to be copied to all ports of their vLAN. */
@@ -59,6 +59,8 @@ export interface Buffers {
   readonly delayedAt: number
   readonly waitingAt: number
   readonly floodedAt: number
+  /** Area for a burst that leaves a link. */
+  readonly burstAt: number
   /** Area for a frame with the trailer of replicated-frame.ts. */
   readonly replicationAt: number
   /** Start of the frames received from a port; they may fill the rest of the memory. */
@@ -89,7 +91,8 @@ export function allocateBuffers(): Buffers {
   const splitAt = floodedAt + frameStoreBytes(floodedFrames)
   const coalescedAt = Math.ceil((splitAt + splitAreaBytes) / 64) * 64
   const combinedAt = Math.ceil((coalescedAt + coalescedBytes) / 64) * 64
-  const replicationAt = Math.ceil((combinedAt + combinedBytes) / 64) * 64
+  const burstAt = Math.ceil((combinedAt + combinedBytes) / 64) * 64
+  const replicationAt = Math.ceil((burstAt + splitAreaBytes) / 64) * 64
   const arenaAt = Math.ceil((replicationAt + replicationAreaBytes) / 64) * 64
   const memory = allocate(arenaAt + arenaBytes)
   const arena: Arena = {
@@ -112,6 +115,7 @@ export function allocateBuffers(): Buffers {
     delayedAt,
     waitingAt,
     floodedAt,
+    burstAt,
     replicationAt,
     arenaAt,
     arena,

@@ -5,6 +5,7 @@
 import { RawReader } from '#core/run/offload.ts'
 import { DropCounters, type DropIndex, dropReason } from '#frame/drops.ts'
 import { ethernetHeaderBytes, parseMac } from '#frame/ethernet.ts'
+import { BurstStore } from '#frame/links/burst-store.ts'
 import { type Lateness, LinkDirection, type LinkEnvironment } from '#frame/links/direction.ts'
 import { seedFor } from '#frame/links/random.ts'
 import { type LinkImpairment, noImpairment } from '#frame/links/settings.ts'
@@ -12,9 +13,11 @@ import { WaitingLinks } from '#frame/links/waiting.ts'
 import { DelayQueue } from '#frame/queues/delay-queue.ts'
 import {
   checkOffload,
-  countUdp,
+  countSegments,
   hasOffload,
+  hasSegments,
   headersLength,
+  isLongTcp,
   isLongUdp,
   offloadHeaderBytes
 } from '#frame/offload.ts'
@@ -24,6 +27,7 @@ import { type LinkDirectionName, linkDirections } from '#core/spec/link.ts'
 import { decodeTrace } from '#core/spec/link/trace.ts'
 import type { LanFilter } from '../lans/lan-filter.ts'
 import type { PortCaptures } from './captures.ts'
+import { LinkMemory } from './link-memory.ts'
 import type { WorkerProbes } from './probes.ts'
 import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
 import { delayedFrames, type Buffers, portBatch } from '../base/buffers.ts'
@@ -103,6 +107,7 @@ export class MachinePorts {
   readonly #events: MachinePortsEvents
   readonly #delayed: DelayQueue
   readonly #linkEnvironment: LinkEnvironment
+  readonly #linkMemory: LinkMemory
   readonly #waiting = new WaitingLinks()
   readonly #entries: (PortEntry | null)[] = []
   readonly #byId = new Map<number, PortEntry>()
@@ -128,7 +133,10 @@ export class MachinePorts {
     this.#open = open
     this.#events = events
     this.#delayed = new DelayQueue(buffers.memory.bytes, buffers.delayedAt, delayedFrames)
-    this.#linkEnvironment = { memory: buffers.memory, delayed: this.#delayed, random }
+    const { memory, splitter, burstAt } = buffers
+    const bursts = new BurstStore(memory.view, this.#delayed.frames, splitter, burstAt)
+    this.#linkEnvironment = { memory, delayed: this.#delayed, bursts, splitter, random }
+    this.#linkMemory = new LinkMemory(memory, this.#delayed.frames)
   }
 
   reports(nowMs: number): PortReport[] {
@@ -249,7 +257,12 @@ export class MachinePorts {
   /** Time of the next poll or delayed frame; -Infinity while a port has more frames. */
   get deadlineMs(): number {
     if (this.#readable.length > 0) return -Infinity
-    return Math.min(this.#pollAtMs, this.#delayed.nextDueMs, this.#waiting.deadlineMs)
+    return Math.min(
+      this.#pollAtMs,
+      this.#delayed.nextDueMs,
+      this.#waiting.deadlineMs,
+      this.#linkMemory.deadlineMs
+    )
   }
 
   /** Receives a batch from each port with frames. */
@@ -268,27 +281,25 @@ export class MachinePorts {
 
   /** Forwards the delayed frames that are due. */
   release(nowMs: number): void {
-    const { frames } = this.#delayed
+    const delayed = this.#delayed
+    const { frames } = delayed
+    const { bursts } = this.#linkEnvironment
     this.#waiting.advance(nowMs)
-    for (;;) {
-      const slot = this.#delayed.pop(nowMs)
-      if (slot < 0) return
+    for (let slot = delayed.pop(nowMs); slot >= 0; slot = delayed.pop(nowMs)) {
       const target = frames.target(slot)
       const entry = this.#entries[(target >>> 1) & (maxPorts - 1)] ?? null
+      const count = Math.max(1, bursts.count(slot))
       if (entry === null || this.#generation[entry.index] !== target >>> (indexBits + 1)) {
-        this.#buffers.drops.add(dropReason['port-closed'])
+        this.#buffers.drops.add(dropReason['port-closed'], count)
       } else {
-        const { lateness } = entry
-        lateness.frames++
-        lateness.lateMs += nowMs - this.#delayed.dueMs(slot)
-        lateness.delayMs += ((target & 1) === 0 ? entry.fromMachine : entry.toMachine).delayMs
-        const at = frames.offset(slot)
-        if ((target & 1) === 0)
-          this.#events.frame(entry, at + offloadHeaderBytes, frames.length(slot) - offloadHeaderBytes)
-        else this.#write(entry, at, frames.length(slot))
+        const link = (target & 1) === 0 ? entry.fromMachine : entry.toMachine
+        if (link.takesTime) addLateness(entry.lateness, count, nowMs - delayed.dueMs(slot), link.delayMs)
+        if (bursts.count(slot) > 0) this.#forwardBurst(entry, link, slot)
+        else this.#forward(entry, link, frames.offset(slot), frames.length(slot))
       }
-      frames.release(slot)
+      bursts.release(slot)
     }
+    this.#linkMemory.trim(nowMs)
   }
 
   /** Sends the frame at `at`, after its offload header, to a port by its index. */
@@ -303,13 +314,12 @@ export class MachinePorts {
     const isOffloaded = hasOffload(memory.bytes, start)
     if ((isOffloaded || length >= bulkBytes) && entry.rawReader.noteTraffic(nowMs))
       this.#events.readerWanted(entry)
-    const takesOffload =
-      entry.port?.takesOffload === true &&
-      entry.rawReader.isPresent === false &&
-      entry.toMachine.isTransparent &&
-      entry.captures.machine.length === 0 &&
-      (entry.port.takesLongUdp === true || !isLongUdp(memory.bytes, start))
-    if (takesOffload || !isOffloaded) return this.#sendFrame(entry, start, length + offloadHeaderBytes, nowMs)
+    const takesFrame =
+      takesOffload(entry) && (entry.port?.takesLongUdp === true || !isLongUdp(memory.bytes, start))
+    if (!isOffloaded || (takesFrame && entry.toMachine.isTransparent))
+      return this.#sendFrame(entry, start, length + offloadHeaderBytes, nowMs)
+    if (takesFrame && entry.toMachine.carriesBursts && isLongTcp(memory.bytes, start))
+      return this.#sendBursts(entry.toMachine, start, length + offloadHeaderBytes, nowMs)
     splitter.start(start, length + offloadHeaderBytes)
     while (splitter.next()) this.#sendFrame(entry, splitter.at, splitter.length, nowMs)
   }
@@ -323,6 +333,26 @@ export class MachinePorts {
   #sendFrame(entry: PortEntry, start: number, length: number, nowMs: number): void {
     if (entry.toMachine.isTransparent || this.#passesLink(entry.toMachine, start, length, nowMs))
       this.#write(entry, start, length)
+  }
+
+  #sendBursts(link: LinkDirection, start: number, length: number, nowMs: number): void {
+    link.sendSegments(nowMs, start, length)
+    this.#waiting.update(link)
+  }
+
+  /** Forwards a burst that leaves a link. Divides it if a capture or a raw reader has started since it entered. */
+  #forwardBurst(entry: PortEntry, link: LinkDirection, slot: number): void {
+    const { bursts, splitter } = this.#linkEnvironment
+    bursts.assemble(slot)
+    const staysWhole = link === entry.fromMachine ? !isCaptured(entry) : takesOffload(entry)
+    if (staysWhole) return this.#forward(entry, link, bursts.at, bursts.length)
+    splitter.start(bursts.at, bursts.length)
+    while (splitter.next()) this.#forward(entry, link, splitter.at, splitter.length)
+  }
+
+  #forward(entry: PortEntry, link: LinkDirection, start: number, length: number): void {
+    if (link === entry.toMachine) this.#write(entry, start, length)
+    else this.#events.frame(entry, start + offloadHeaderBytes, length - offloadHeaderBytes)
   }
 
   /** Ends a turn: each used port notifies its machine once. */
@@ -343,8 +373,8 @@ export class MachinePorts {
     const count = entry.port.receive(arena, portBatch)
     if (count > 0) this.#touch(entry)
     if (entry.port.isPolled === true) this.#pollLater(entry, nowMs)
-    const { machine, lan } = entry.captures
-    const passesOffload = entry.fromMachine.isTransparent && machine.length + lan.length === 0
+    const passesOffload = entry.fromMachine.isTransparent && !isCaptured(entry)
+    const passesBursts = entry.fromMachine.carriesBursts && !isCaptured(entry)
     let bytes = 0
     for (let i = 0; i < count; i++) {
       const at = arena.offset[i] as number
@@ -359,6 +389,8 @@ export class MachinePorts {
         if (!hadPackets || !fromMachine.add(at, length)) this.#receiveFrame(entry, at, length, nowMs)
       } else if (!hasOffload(memory.bytes, at)) {
         this.#receiveFrame(entry, at, length, nowMs)
+      } else if (passesBursts && isLongTcp(memory.bytes, at) && !this.#events.probes.isActive) {
+        this.#sendBursts(entry.fromMachine, at, length, nowMs)
       } else {
         splitter.start(at, length)
         while (splitter.next()) this.#receiveFrame(entry, splitter.at, splitter.length, nowMs)
@@ -423,7 +455,7 @@ export class MachinePorts {
     const isSent = entry.port.send(arena, start, length)
     if (this.#events.probes.isActive) this.#see(entry, isSent ? 'received' : 'dropped', start, length)
     if (!isSent) return
-    const packets = isLongUdp(memory.bytes, start) ? countUdp(memory.view, start, length) : 1
+    const packets = hasSegments(memory.bytes, start) ? countSegments(memory.view, start, length) : 1
     const bytes = length - offloadHeaderBytes + (packets - 1) * headersLength(memory.view, start)
     this.#count(entry, counter.rxFrames, packets, bytes)
     if (entry.captures.machine.length > 0)
@@ -481,6 +513,21 @@ export class MachinePorts {
 
 function linkOf(entry: PortEntry, direction: LinkDirectionName): LinkDirection {
   return direction === 'send' ? entry.fromMachine : entry.toMachine
+}
+
+function isCaptured({ captures }: PortEntry): boolean {
+  return captures.machine.length + captures.lan.length > 0
+}
+
+/** Returns whether the machine may get frames with offload at present. */
+function takesOffload({ port, rawReader, captures }: PortEntry): boolean {
+  return port?.takesOffload === true && rawReader.isPresent === false && captures.machine.length === 0
+}
+
+function addLateness(lateness: Lateness, frames: number, lateMs: number, delayMs: number): void {
+  lateness.frames += frames
+  lateness.lateMs += frames * lateMs
+  lateness.delayMs += frames * delayMs
 }
 
 function settingsOf(link: PortImpairment, direction: LinkDirectionName): LinkImpairment {
