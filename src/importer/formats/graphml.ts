@@ -1,11 +1,11 @@
 /**
- * Reads GraphML, such as the Internet Topology Zoo: nodes become routers, edges become vLANs, and a node that
+ * Reads GraphML, such as the Internet Topology Zoo: nodes become routers, edges become cables, and a node that
  * represents a shared medium (`hyperedge`) becomes one vLAN of all its neighbours.
  */
 import { SaxesParser, type SaxesTagPlain } from 'saxes'
 import { ViolinError } from '#core/base/errors.ts'
-import { mergeLinkSettings, type LinkSettings, linkParameters } from '#core/spec/link.ts'
 import type { ForeignLab, ForeignNic, ForeignNode, Notes, Place } from '../foreign.ts'
+import { type GraphLink, linkOf, noteGaps } from './graph-links.ts'
 
 /** Maximum length of the text of a `data` element, characters. */
 const maxText = 1_000
@@ -51,7 +51,8 @@ export function readGraphml(text: string, file: string, notes: Notes): ForeignLa
     [...graph.nodes.values()].filter(({ data }) => data.get('hyperedge') === '1').map(({ id }) => id)
   )
   const pairs = new Map<string, number>()
-  for (const edge of graph.edges) connectEdge(edge, graph, sharedMedia, nics, pairs, notes)
+  const links = graph.edges.flatMap((edge) => connectEdge(edge, graph, sharedMedia, nics, pairs, notes) ?? [])
+  noteGaps(links, notes)
   const nodes = [...graph.nodes.values()]
     .filter(({ id }) => !sharedMedia.has(id))
     .map((node): ForeignNode => ({
@@ -73,7 +74,7 @@ function labelOf({ id, data }: GraphNode): string {
   return label === undefined || label === '' || label === 'None' ? `node-${id}` : label
 }
 
-/** Adds a vNIC to each end of an edge. */
+/** Adds a vNIC to each end of an edge, and returns its link; null: the edge is not imported. */
 function connectEdge(
   edge: GraphEdge,
   graph: Graph,
@@ -81,7 +82,7 @@ function connectEdge(
   nics: Map<string, ForeignNic[]>,
   pairs: Map<string, number>,
   notes: Notes
-): void {
+): GraphLink | null {
   const [source, target] = [graph.nodes.get(edge.source), graph.nodes.get(edge.target)]
   if (source === undefined || target === undefined) {
     notes.add(
@@ -89,11 +90,11 @@ function connectEdge(
       'links',
       `the edge is not imported: no node ${JSON.stringify((source === undefined ? edge.source : edge.target).slice(0, 100))}`
     )
-    return
+    return null
   }
   if (source === target) {
     notes.add(edge.place, 'links', `the edge from ${labelOf(source)} to itself is not imported`)
-    return
+    return null
   }
   const media = [source, target].filter(({ id }) => sharedMedia.has(id))
   if (media.length === 2) {
@@ -102,7 +103,7 @@ function connectEdge(
       'links',
       'the edge between two shared media is not imported: a vLAN has only one switch'
     )
-    return
+    return null
   }
   const [medium] = media
   const base = medium === undefined ? `${labelOf(source)}-${labelOf(target)}` : labelOf(medium)
@@ -111,47 +112,22 @@ function connectEdge(
   pairs.set(key, count)
   // Several nodes may have the same label, so their vLANs get a number.
   const network = medium !== undefined ? `${base}#${medium.id}` : count === 1 ? base : `${base}-${count}`
-  const link = linkOf(edge, source, target)
+  const link = linkOf(edge, source, target, notes)
   for (const [index, { id }] of [source, target].entries()) {
     if (id === medium?.id) continue
     const nodeNics = nics.get(id) ?? []
     nics.set(id, nodeNics)
     // Impairments apply in both directions, so one end of a point-to-point vLAN is enough.
     const hasLink = index === 0 || medium !== undefined
-    nodeNics.push({ name: `eth${nodeNics.length}`, network, place: edge.place, ...(hasLink ? { link } : {}) })
+    nodeNics.push({
+      name: `eth${nodeNics.length}`,
+      network,
+      place: edge.place,
+      ...(hasLink ? { link: link.settings } : {}),
+      ...(medium === undefined ? { wiring: 'cable' } : {})
+    })
   }
-}
-
-/** Distance that light travels in fibre in a millisecond, km. */
-const kmPerMs = 200
-const earthKm = 6_371
-
-/** Returns the rate of an edge, and its delay from the distance of its ends. */
-function linkOf(edge: GraphEdge, source: GraphNode, target: GraphNode): LinkSettings {
-  const rateBps = Math.round(Number(edge.data.get('LinkSpeedRaw') ?? 0))
-  const [from, to] = [source, target].map(
-    ({ data }) => [Number(data.get('Latitude')), Number(data.get('Longitude'))] as const
-  ) as [Coordinates, Coordinates]
-  const delayUs = Math.round((distanceKm(from, to) / kmPerMs) * 1_000)
-  const { least, max } = linkParameters.rate
-  return mergeLinkSettings(
-    {},
-    {
-      ...(rateBps >= least && rateBps <= max ? { rateBps } : {}),
-      ...(delayUs > 0 && delayUs <= linkParameters.delay.max ? { delayUs } : {})
-    }
-  )
-}
-
-type Coordinates = readonly [latitude: number, longitude: number]
-
-/** Returns the great-circle distance; 0 if a place is unknown. */
-function distanceKm([lat1, lon1]: Coordinates, [lat2, lon2]: Coordinates): number {
-  const rad = (degrees: number): number => (degrees * Math.PI) / 180
-  const half = (angle: number): number => Math.sin(angle / 2) ** 2
-  const chord = half(rad(lat2 - lat1)) + Math.cos(rad(lat1)) * Math.cos(rad(lat2)) * half(rad(lon2 - lon1))
-  const km = 2 * earthKm * Math.asin(Math.min(1, Math.sqrt(chord)))
-  return Number.isFinite(km) ? km : 0
+  return link
 }
 
 function parse(text: string, file: string, notes: Notes): Graph {

@@ -20,11 +20,13 @@ export interface Conversion {
   readonly files: ReadonlyMap<string, LocalFile>
 }
 
-type Convert = (budget: RecordBudget) => Conversion
+type Convert = (lab: ForeignLab, budget: RecordBudget) => Conversion
 
 /** Returns null for a lab that is too large. */
 export function chooseBudget(lab: ForeignLab, convert: Convert): RecordBudget | null {
-  return lab.tool === undefined ? budgetWithRoutes(lab, convert) : budgetAsWritten(convert)
+  return lab.tool === undefined
+    ? budgetWithRoutes(withoutCables(lab), convert)
+    : budgetAsWritten(lab, convert)
 }
 
 export function tooLarge({ title }: ForeignLab, size: string): ViolinError {
@@ -32,15 +34,24 @@ export function tooLarge({ title }: ForeignLab, size: string): ViolinError {
 }
 
 /** Keeps the order of the lab if the record needs no packing. */
-function budgetAsWritten(convert: Convert): RecordBudget {
+function budgetAsWritten(lab: ForeignLab, convert: Convert): RecordBudget {
   const plain: RecordBudget = { routing: 'none', isGrouped: false }
-  return { ...plain, isGrouped: sizeOf(convert(plain)).unpacked > maxRecordBytes }
+  return { ...plain, isGrouped: sizeOf(convert(lab, plain)).unpacked > maxRecordBytes }
+}
+
+/**
+ * Cables must not decide the routing of a graph: release 0.4.0 chose it without them, and a change restarts all routers. A
+ * record that they make longer than the limit is a large record.
+ */
+function withoutCables(lab: ForeignLab): ForeignLab {
+  const nodes = lab.nodes.map((node) => ({ ...node, nics: node.nics.map(({ wiring: _, ...nic }) => nic) }))
+  return { ...lab, nodes }
 }
 
 /** Chooses static routes if the record has space for them, otherwise a routing protocol. */
-function budgetWithRoutes({ nodes }: ForeignLab, convert: Convert): RecordBudget | null {
-  const networks = new Set(nodes.flatMap(({ nics }) => nics.map(({ network }) => network))).size
-  const fits = (budget: RecordBudget): boolean => sizeOf(convert(budget)).packed <= maxRecordBytes
+function budgetWithRoutes(lab: ForeignLab, convert: Convert): RecordBudget | null {
+  const networks = new Set(lab.nodes.flatMap(({ nics }) => nics.map(({ network }) => network))).size
+  const fits = (budget: RecordBudget): boolean => sizeOf(convert(lab, budget)).packed <= maxRecordBytes
   const withStaticRoutes: RecordBudget = { routing: null, isGrouped: false }
   if (networks <= specLimits.routes && fits(withStaticRoutes)) return withStaticRoutes
   const withOspf: RecordBudget = { routing: 'ospf', isGrouped: false }

@@ -105,7 +105,7 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
     throw tooLarge(lab, `${lab.nodes.length} nodes; the limit is ${maxEntities}`)
   const networks = new Set(lab.nodes.flatMap(({ nics }) => nics.map(({ network }) => network))).size
   if (networks > specLimits.lans) throw tooLarge(lab, `${networks} networks; the limit is ${specLimits.lans}`)
-  const budget = chooseBudget(lab, (one) => writeDraft(lab, new Notes(), options, one))
+  const budget = chooseBudget(lab, (sized, one) => writeDraft(sized, new Notes(), options, one))
   if (budget === null)
     throw tooLarge(
       lab,
@@ -231,7 +231,7 @@ function lansOf(
           ...(subnet === undefined ? {} : { subnet: formatSubnet(subnet) }),
           ...(prefix === undefined ? {} : { ipv6: formatSubnet6(prefix) }),
           ...mtuOf(network, nodes),
-          ...(tool === null ? {} : wiringOf(network, nodes)),
+          ...wiringOf(network, nodes),
           ...(gateway === undefined ? {} : { gateway })
         }
       ]

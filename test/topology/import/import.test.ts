@@ -1002,13 +1002,13 @@ describe('a graph', () => {
     readGraphml(graphml, 'zoo/little.graphml', reported)
   )
 
-  it('becomes routers, with a vLAN for each edge and each shared medium', () => {
+  it('becomes routers, with a cable for each edge and a vLAN for each shared medium', () => {
     assert.equal(file.name, 'little-net')
     assert.deepEqual(Object.keys(file.routers), ['new-york', 'chicago', 'zurich', 'new-york-2', 'node-4'])
     assert.deepEqual(file.lans, {
-      'new-york-chicago': { subnet: '10.128.0.0/30' },
-      'new-york-chicago-2': { subnet: '10.128.0.4/30' },
-      'chicago-zurich': { subnet: '10.128.0.8/30' },
+      'new-york-chicago': { subnet: '10.128.0.0/30', cable: true },
+      'new-york-chicago-2': { subnet: '10.128.0.4/30', cable: true },
+      'chicago-zurich': { subnet: '10.128.0.8/30', cable: true },
       'ix-5': { subnet: '10.128.1.0/24' }
     })
     assert.equal(file.defaults, undefined)
@@ -1030,8 +1030,31 @@ describe('a graph', () => {
       /graphml:11: "Chicago" is renamed to chicago/,
       /graphml:12: "Zürich" is renamed to zurich/,
       /graphml:13: "New York" is renamed to new-york-2/,
+      /graphml:18: no delay on 4 of 6 links/,
       /graphml:19: the edge from Zürich to itself/,
       /graphml:23: the edge is not imported: no node "77"/
+    ])
+  })
+
+  it('reads the delay of an edge, counts links without one, and lists other attributes', () => {
+    const place = (latitude: string): string =>
+      `<data key="Latitude">${latitude}</data><data key="Longitude">10</data>`
+    const text = `<graphml><key id="d" for="edge" attr.name="delay"/><graph>
+<node id="a">${place('60')}</node><node id="b">${place('42')}</node><node id="c">${place('')}</node>
+<edge source="a" target="b"><data key="d"> 5 ms </data></edge>
+<edge source="a" target="b"><data key="d">7</data></edge>
+<edge source="a" target="c"><data key="d">0</data><data key="weight">3</data></edge>
+<edge source="a" target="c"><data key="loss">1%</data><data key="weight">3</data></edge>
+</graph></graphml>`
+    const gaps = imported((reported) => readGraphml(text, 'g.graphml', reported))
+    assert.deepEqual(
+      gaps.topology.entities[0]?.nics.map(({ link }) => link?.delayUs),
+      [5_000, 10_008, undefined, undefined]
+    )
+    noted(gaps.notes, [
+      /:4: the delay "7" is not imported: write up to 10s with a unit/,
+      /:5: attributes of edges are not imported: "weight", "loss"$/,
+      /:6: no delay on 1 of 4 links/
     ])
   })
 
@@ -1043,7 +1066,10 @@ describe('a graph', () => {
     const large = imported((reported) => readGraphml(ring, 'ring.graphml', reported))
     assert.equal(large.file.defaults?.routing, 'ospf')
     assert.equal(large.topology.lans.length, count)
-    noted(large.notes, [/static routes to 100 networks are too many: routers use OSPF/])
+    noted(large.notes, [
+      /no delay on 100 of 100 links/,
+      /static routes to 100 networks are too many: routers use OSPF/
+    ])
   })
 
   it('fits a record, or is rejected', () => {
