@@ -4731,6 +4731,10 @@ components:
               cable:
                 type: boolean
                 const: true
+              cost:
+                type: integer
+                minimum: 1
+                maximum: 65535
               services:
                 type: object
                 propertyNames:
@@ -5613,6 +5617,10 @@ components:
                   cable:
                     type: boolean
                     const: true
+                  cost:
+                    type: integer
+                    minimum: 1
+                    maximum: 65535
                   services:
                     type: object
                     propertyNames:

@@ -61,3 +61,39 @@ routers:
   await inside(home, 'six/y', 'ping', '-6', '-c', '1', '-W', '2', 'x')
   await remove(home, 'six')
 })
+
+test('the cost of a link chooses the route of OSPF, and changes without a restart', async () => {
+  const triangle = (cost: string): string => `
+name: costs
+driver: netns
+defaults: { routing: ospf }
+lans: { far: { subnet: 10.0.9.0/24, ipv6: 'fd00:9::/64' } }
+routers: { r: {}, s: { lan: far }, t: {} }
+links:
+  direct: { ends: ['r:direct', 's:eth1'], subnet: 10.0.1.0/24, ipv6: 'fd00:1::/64', ${cost} }
+  first: { ends: ['r:detour', 't:eth0'], subnet: 10.0.2.0/24, ipv6: 'fd00:2::/64' }
+  second: { ends: ['t:eth1', 's:eth2'], subnet: 10.0.3.0/24, ipv6: 'fd00:3::/64' }
+`
+  const leavesBy = async (nic: string): Promise<void> => {
+    for (const address of ['10.0.9.1', 'fd00:9::1'])
+      await until(
+        `the route to ${address} uses ${nic}`,
+        () => exec(home, 'costs/r', 'ip', 'route', 'get', address),
+        ({ stdout }) => stdout.includes(` dev ${nic} `),
+        convergedMs
+      )
+  }
+  await apply(home, triangle('cost: 60000'))
+  await inside(home, 'costs/r', 'touch', '/tmp/mark')
+  await leavesBy('detour')
+  for (const [cost, nic] of [
+    ['cost: 1', 'direct'],
+    ['cost: 50000', 'detour'],
+    ['', 'direct']
+  ] as const) {
+    await apply(home, triangle(cost))
+    await leavesBy(nic)
+  }
+  await inside(home, 'costs/r', 'test', '-e', '/tmp/mark')
+  await remove(home, 'costs')
+})

@@ -26,6 +26,7 @@ export function ospf(spec: Spec, self: SpecEntity, links: readonly RoutedNic[]):
     const area = `${command} area 0.0.0.0`
     for (const link of links) {
       if ((ipv6 ? link.ipv6 : link.ipv4) === undefined) continue
+      if (link.cost !== undefined) add(link.name, [`${command} cost ${link.cost}`])
       const neighbours = link.neighbours.filter(
         (neighbour) => (ipv6 ? neighbour.ipv6 : neighbour.ipv4) !== undefined
       ).length

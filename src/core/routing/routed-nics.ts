@@ -1,5 +1,5 @@
 /** Determines the routing protocol of an entity, and its neighbours on each vLAN. Pure. */
-import { indexOfName } from '../base/find-by-name.ts'
+import { findByName, indexOfName } from '../base/find-by-name.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import { addressOf } from '../layout/addresses.ts'
 import type { Spec, SpecEntity, SpecNic } from '../spec/spec.ts'
@@ -15,6 +15,8 @@ export interface RoutedNic {
   readonly name: string
   readonly ipv4: string | undefined
   readonly ipv6: string | undefined
+  /** The `cost:` of the vLAN. */
+  readonly cost: number | undefined
   /** Routers on the vLAN with the same protocol. */
   readonly neighbours: readonly Neighbour[]
   /** The vLAN may have routers with an unknown protocol: with the user's own FRR configuration, or beyond a bridge. */
@@ -55,6 +57,7 @@ export function routedNicsOf(
     return {
       ...addresses(nic),
       name: nic.name,
+      cost: findByName(spec.lans, nic.lan)?.cost,
       mayHaveUnknownRouters: others.some(hasUnknownRouting),
       neighbours: others
         .filter(speaks)

@@ -34,7 +34,8 @@ export const recordFormats = {
   /** Access rules that say who may offer which routes. */
   routeRules: 23,
   /** The queue of a link has over 4,096 frames. */
-  longQueues: 24
+  longQueues: 24,
+  ospfCosts: 25
 } as const
 
 export type RecordFormat = keyof typeof recordFormats

@@ -103,6 +103,7 @@ export interface LanWords {
   readonly reliability?: 'fec'
   readonly switching?: 'central' | 'hub'
   readonly cable?: true
+  readonly cost?: number
 }
 
 export const lanWords: Words<LanWords> = {
@@ -136,6 +137,12 @@ export const lanWords: Words<LanWords> = {
     brief:
       'It has at most two vNICs, and passes every frame between them. Each loses its carrier while the other one is down',
     format: recordFormats.labWiring
+  },
+  cost: {
+    type: integer(1, 65_535),
+    brief:
+      'OSPF cost of its vNICs, in routers with `routing: ospf` (default: that of FRR, whatever the `rate`)',
+    format: recordFormats.ospfCosts
   }
 }
 

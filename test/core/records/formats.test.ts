@@ -138,6 +138,13 @@ test('published ports need version 5 of the format, also beside words of earlier
   })
 })
 
+test('the cost of a vLAN needs a format that release 0.4.0 does not read, and is in the record', () => {
+  const spec = specOn([self])
+  const costly = { ...spec, lans: spec.lans.map((lan) => ({ ...lan, cost: 65_535 })) }
+  assert.deepEqual(recordVersionOf(costly), { version: recordFormats.ospfCosts, words: ['`cost:` of lan1'] })
+  assert.deepEqual(violinRecord(owner, foundingOf(owner.owner.publicKey), costly).body.spec, costly)
+})
+
 test('a hub needs version 9 of the format and a slice of this release, but central switching does not', () => {
   const spec = specOn([self])
   const having = (switching: 'central' | 'hub'): Spec => ({
