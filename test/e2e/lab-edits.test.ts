@@ -79,6 +79,29 @@ test('nodes and links that are added, removed or reordered leave the other nodes
   assert.match(await shell('order/b', 'ip route'), /default via .*172\.20\.20\.4/s)
 })
 
+test('a node gains and loses its second link while it runs, and forwards between both', async () => {
+  const nodes = ['a: {}', 'b: {}', 'c: {}']
+  const [one, two] = [['a:eth1, b:eth1'], ['a:eth1, b:eth1', 'b:eth2, c:eth1']]
+  const state = (): Promise<string> => shell('second/b', 'ls /tmp/mark && ip route show default')
+  await applyContainerlab('second', nodes, one)
+  await shell('second/b', 'touch /tmp/mark')
+  const before = await state()
+  await applyContainerlab('second', nodes, two)
+  assert.equal(await state(), before)
+  await shell('second/b', 'ip addr add 10.1.0.1/24 dev eth1 && ip addr add 10.2.0.1/24 dev eth2')
+  await shell('second/c', 'ip addr add 10.2.0.2/24 dev eth1 && ip route add 10.1.0.0/24 via 10.2.0.1')
+  await shell('second/a', 'ip addr add 10.1.0.2/24 dev eth1 && ip route add 10.2.0.0/24 via 10.1.0.1')
+  await shell('second/a', 'ping -c 1 -W 10 10.2.0.2')
+
+  await home.violin('down', 'second', '--yes')
+  await applyContainerlab('second', nodes, two)
+  await shell('second/b', 'touch /tmp/mark')
+  const routes = await shell('second/a', 'ip route')
+  await applyContainerlab('second', nodes, one)
+  assert.equal(await state(), before)
+  assert.equal(await shell('second/a', 'ip route'), routes)
+})
+
 test('a `bridged` device keeps its address when another one is added before it', async () => {
   const conf = 'a[0]=wire\na[bridged]=true\n'
   await apply('docker', { 'lab.conf': conf })

@@ -14,6 +14,7 @@ import { printable } from '#core/base/printable.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import type { ForeignLab } from '#importer/foreign.ts'
+import { withRunningKinds } from '#importer/network/running-kinds.ts'
 import { withRunningNetwork } from '#importer/network/running-network.ts'
 import { spawn } from '#process/spawn.ts'
 import { appliedSourceOf, labBindsOf, labSourceOf } from '#core/files/lab-paths.ts'
@@ -89,8 +90,8 @@ function withFolders(
 }
 
 /**
- * Returns `next` with the cables, management addresses and shared folders of the running lab that it changes. The copies of
- * these folders have the lab's files already, so no machine restarts for them.
+ * Returns `next` with the cables, management addresses, kinds and shared folders of the running lab that it changes. The copies
+ * of these folders have the lab's files already, so no machine restarts for them.
  */
 export async function withRunningLab(
   service: Service,
@@ -146,7 +147,7 @@ export class RunningLab {
   withNetwork(next: Topology, source: ForeignLab): Topology {
     const running = this.#topology
     return running !== null && this.folder === next.labFolder
-      ? withRunningNetwork(next, source, running)
+      ? withRunningKinds(withRunningNetwork(next, source, running), source, running)
       : next
   }
 
