@@ -70,6 +70,14 @@ topology:
 const samples: Readonly<Record<string, Files>> = {
   ...small,
   startCommands,
+  chain: {
+    'net.clab.yml': `name: chain
+topology:
+  defaults: { kind: linux }
+  nodes: { a: {}, b: {}, c: {} }
+  links: [endpoints: [a:eth1, b:eth1], endpoints: [b:eth2, c:eth1]]
+`
+  },
   frr: { 'net.clab.yml': containerlab, ...containerlabFiles },
   quagga: { ...kathara, 'lab.conf': kathara['lab.conf']?.replace(/.*\[port\].*/, '') ?? '' },
   large: chainOf(4, 100_000),
@@ -132,7 +140,9 @@ test('the commands and daemons of both releases work together, and restart only 
       .stderr
   }
   const assertNoChange = async (program: string): Promise<void> => {
-    for (const name of Object.keys(small)) assert.match(await up(program, name, {}), /nothing to change/)
+    // Release 0.4.0 makes no hub of a collision domain with two interfaces.
+    const unchanged = /nothing to change|WHY\nchange +lan +wire .*\nwire switching: .*\n2 unchanged/
+    for (const name of Object.keys(small)) assert.match(await up(program, name, {}), unchanged)
   }
   for (const [name, files] of Object.entries(small)) await up(release.program, name, files)
   const machines = jails(home)

@@ -248,11 +248,11 @@ function mtuOf(network: string, nodes: readonly Node[]): { readonly mtu?: number
   return all.length === 0 || mtu === lanMtu ? {} : { mtu }
 }
 
-/** Returns the words of a cable or a hub. A hub with two interfaces has no third one that could listen. */
+/** Returns the words of a cable or a hub. A hub with two interfaces passes every frame like a cable, but keeps its carrier. */
 function wiringOf(network: string, nodes: readonly Node[]): Pick<LanWords, 'cable' | 'switching'> {
   const ends = nodes.flatMap(({ foreign }) => foreign.nics.filter((nic) => nic.network === network))
   if (ends.length === maxCableEnds && ends.every(({ wiring }) => wiring === 'cable')) return { cable: true }
-  return ends.length > 2 && ends.some(({ wiring }) => wiring === 'hub') ? { switching: 'hub' } : {}
+  return ends.length > 1 && ends.some(({ wiring }) => wiring === 'hub') ? { switching: 'hub' } : {}
 }
 
 /** Assigns names to vLANs, which must differ from those of entities. */

@@ -84,10 +84,10 @@ describe('a Kathará lab', () => {
     readKathara(folderOf(kathara), 'labs/shop', reported)
   )
 
-  it('has a hub for a collision domain with a third device', () => {
+  it('has a hub for a collision domain with several devices', () => {
     const lab = folderOf({ 'lab.conf': 'a[0]=wire\nb[0]=wire\nc[0]=wire\na[1]=pair\nb[1]=pair\n' })
     const { lans } = imported((all) => readKathara(lab, 'lab', all)).file
-    assert.deepEqual(lans, { wire: { switching: 'hub' }, pair: {} })
+    assert.deepEqual(lans, { wire: { switching: 'hub' }, pair: { switching: 'hub' } })
   })
 
   it('keeps the entry point and the arguments of a device, which release 0.2.0 did not', () => {
@@ -103,9 +103,9 @@ describe('a Kathará lab', () => {
   it('keeps its devices, its collision domains and their addresses', () => {
     assert.equal(file.name, 'shop')
     assert.deepEqual(file.lans, {
-      a: { subnet: '195.11.14.0/24', gateway: 'none' },
-      b: { subnet: '100.0.0.8/30', gateway: 'none' },
-      c: { subnet: '200.1.1.0/24', gateway: 'none' },
+      a: { subnet: '195.11.14.0/24', switching: 'hub', gateway: 'none' },
+      b: { subnet: '100.0.0.8/30', switching: 'hub', gateway: 'none' },
+      c: { subnet: '200.1.1.0/24', switching: 'hub', gateway: 'none' },
       mgmt: { subnet: '10.128.0.0/24' }
     })
     assert.deepEqual(Object.keys(file.hosts), ['pc1', 'pc2'])
@@ -869,8 +869,8 @@ router ospf
     }
     const { file } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     assert.deepEqual(file.lans, {
-      a: { subnet: '10.1.0.0/24', gateway: 'none' },
-      b: { subnet: '10.2.0.0/30', ipv6: 'fd00::/64', gateway: 'none' },
+      a: { subnet: '10.1.0.0/24', switching: 'hub', gateway: 'none' },
+      b: { subnet: '10.2.0.0/30', ipv6: 'fd00::/64', switching: 'hub', gateway: 'none' },
       c: {}
     })
     assert.deepEqual(file.routers['r1']?.assigns, ['eth0=10.1.0.2/24', 'eth1=10.2.0.1/30', 'eth1=fd00::1/64'])
