@@ -4013,7 +4013,7 @@ paths:
                     queueFrames:
                       type: integer
                       minimum: 0
-                      maximum: 4096
+                      maximum: 65536
                     queueBytes:
                       type: integer
                       minimum: 0
@@ -4117,7 +4117,7 @@ paths:
                         queueFrames:
                           type: integer
                           minimum: 0
-                          maximum: 4096
+                          maximum: 65536
                         queueBytes:
                           type: integer
                           minimum: 0
@@ -4222,7 +4222,7 @@ paths:
                         queueFrames:
                           type: integer
                           minimum: 0
-                          maximum: 4096
+                          maximum: 65536
                         queueBytes:
                           type: integer
                           minimum: 0
@@ -4995,7 +4995,7 @@ components:
                         queueFrames:
                           type: integer
                           minimum: 0
-                          maximum: 4096
+                          maximum: 65536
                         queueBytes:
                           type: integer
                           minimum: 0
@@ -5099,7 +5099,7 @@ components:
                             queueFrames:
                               type: integer
                               minimum: 0
-                              maximum: 4096
+                              maximum: 65536
                             queueBytes:
                               type: integer
                               minimum: 0
@@ -5204,7 +5204,7 @@ components:
                             queueFrames:
                               type: integer
                               minimum: 0
-                              maximum: 4096
+                              maximum: 65536
                             queueBytes:
                               type: integer
                               minimum: 0
@@ -5881,7 +5881,7 @@ components:
                             queueFrames:
                               type: integer
                               minimum: 0
-                              maximum: 4096
+                              maximum: 65536
                             queueBytes:
                               type: integer
                               minimum: 0
@@ -5985,7 +5985,7 @@ components:
                                 queueFrames:
                                   type: integer
                                   minimum: 0
-                                  maximum: 4096
+                                  maximum: 65536
                                 queueBytes:
                                   type: integer
                                   minimum: 0
@@ -6090,7 +6090,7 @@ components:
                                 queueFrames:
                                   type: integer
                                   minimum: 0
-                                  maximum: 4096
+                                  maximum: 65536
                                 queueBytes:
                                   type: integer
                                   minimum: 0
