@@ -17,7 +17,7 @@ import {
 import type { DelayQueue } from '../queues/delay-queue.ts'
 import { flowOf } from '../queues/flow.ts'
 import { frameSlotBytes } from '../queues/frame-store.ts'
-import { burstWaitMs, carriesBursts, maxBurstMs } from './burst.ts'
+import { burstWaitMs, carriesBursts, maxBurstMs, suitsBursts } from './burst.ts'
 import type { BurstStore } from './burst-store.ts'
 import { type Capacity, capacityOf, rowAt } from './capacity.ts'
 import { createDiscipline, queueSettings } from './disciplines.ts'
@@ -65,7 +65,7 @@ const maxSpareEntries = 512
 export class LinkDirection {
   /** Whether frames pass without any impairment. */
   isTransparent = true
-  /** Whether it takes long TCP frames with {@link sendSegments}. */
+  /** Whether the segments of a long TCP frame may arrive together. */
   carriesBursts = false
   /** Whether it has a delay or a rate, so that its frames can be late. */
   takesTime = false
@@ -162,10 +162,12 @@ export class LinkDirection {
     return false
   }
 
-  /**
-   * Takes a long TCP frame while the link {@link carriesBursts}. Draws the same decisions for its segments as
-   * {@link send} would, but stores their bytes together.
-   */
+  /** Returns whether the frame whose offload header is at `at` is one for {@link sendSegments}. */
+  takesSegments(at: number): boolean {
+    return this.carriesBursts && suitsBursts(this.#environment.memory, at)
+  }
+
+  /** Takes a long TCP frame. Draws the same decisions for its segments as {@link send}, but stores them together. */
   sendSegments(nowMs: number, at: number, length: number): void {
     const { memory, delayed, splitter } = this.#environment
     this.#seeded?.select(memory.bytes, at + offloadHeaderBytes, length - offloadHeaderBytes)

@@ -32,12 +32,30 @@ test('slow links, jitter, reordering and receivers without offloads keep single 
 
 test('a link of 200 Mbit/s delivers even short segments at their own times', () => {
   using pair = new TcpPair([{ rateBps: 2e8 }])
-  pair.send(0, { payloadBytes: 3 * 184, segmentBytes: 184 })
+  pair.send(0, { payloadBytes: 2 * 559, segmentBytes: 559 })
   pair.run()
   assert.deepEqual(
     pair.segments.map(({ atMs }) => atMs),
-    [0.01, 0.02, 0.03]
+    [0.025, 0.05]
   )
+})
+
+test('segments of under 512 bytes travel as single frames', () => {
+  using pair = new TcpPair([gigabit])
+  pair.send(0, { payloadBytes: 45 * 511, segmentBytes: 511 })
+  pair.run()
+  assert.deepEqual(pair.writes, singles)
+})
+
+test('both ports count a long frame as its segments', () => {
+  for (const link of [null, gigabit, { rateBps: 1e7 }]) {
+    using pair = new TcpPair([link])
+    pair.send(0)
+    pair.run()
+    const [sender, receiver] = pair.ports.reports(pair.nowMs)
+    assert.deepEqual([sender?.txFrames, sender?.txBytes], [45, 45 * 1_514])
+    assert.deepEqual([receiver?.rxFrames, receiver?.rxBytes], [45, 45 * 1_514])
+  }
 })
 
 test('a capture gets single frames, also of the bursts that are already on their way', () => {
@@ -79,6 +97,7 @@ const longFrame = fc.record({
 
 test('bursts deliver the same segments and counters as single frames, each at most 0.1 ms later', () => {
   const frames = fc.array(longFrame, { minLength: 10, maxLength: 40 })
+  let savedWrites = 0
   fc.assert(
     fc.property(conditions, frames, fc.boolean(), (link, sent, isAtSender) => {
       using bursts = new TcpPair(isAtSender ? [link] : [null, link])
@@ -93,6 +112,7 @@ test('bursts deliver the same segments and counters as single frames, each at mo
         return { reports, ends, segments: pair.segments.map(({ bytes, crc }) => [bytes, crc]) }
       })
       assert.deepEqual(got, wanted)
+      savedWrites += single.writes.length - bursts.writes.length
       for (const [index, { atMs }] of single.segments.entries()) {
         const laterMs = (bursts.segments[index]?.atMs ?? NaN) - atMs
         assert.ok(laterMs >= 0 && laterMs <= 0.1, `segment ${index} is ${laterMs} ms later`)
@@ -100,6 +120,7 @@ test('bursts deliver the same segments and counters as single frames, each at mo
     }),
     { numRuns: 50 }
   )
+  assert.ok(savedWrites > 1_000)
 })
 
 test('a change of the link loses no segment of a burst, and keeps their order', () => {

@@ -17,7 +17,6 @@ import {
   hasOffload,
   hasSegments,
   headersLength,
-  isLongTcp,
   isLongUdp,
   offloadHeaderBytes
 } from '#frame/offload.ts'
@@ -275,8 +274,7 @@ export class MachinePorts {
       const mayHaveMore = this.#receiveFrom(entry, nowMs)
       if (mayHaveMore) this.#setReadable(entry)
     }
-    this.#readable.copyWithin(0, count)
-    this.#readable.length -= count
+    removeFirst(this.#readable, count)
   }
 
   /** Forwards the delayed frames that are due. */
@@ -318,7 +316,7 @@ export class MachinePorts {
       takesOffload(entry) && (entry.port?.takesLongUdp === true || !isLongUdp(memory.bytes, start))
     if (!isOffloaded || (takesFrame && entry.toMachine.isTransparent))
       return this.#sendFrame(entry, start, length + offloadHeaderBytes, nowMs)
-    if (takesFrame && entry.toMachine.carriesBursts && isLongTcp(memory.bytes, start))
+    if (takesFrame && entry.toMachine.takesSegments(start))
       return this.#sendBursts(entry.toMachine, start, length + offloadHeaderBytes, nowMs)
     splitter.start(start, length + offloadHeaderBytes)
     while (splitter.next()) this.#sendFrame(entry, splitter.at, splitter.length, nowMs)
@@ -362,7 +360,7 @@ export class MachinePorts {
       entry.touched = false
       entry.port?.flush()
     }
-    this.#touched.length = 0
+    removeFirst(this.#touched, this.#touched.length)
   }
 
   #receiveFrom(entry: PortEntry, nowMs: number): boolean {
@@ -374,14 +372,15 @@ export class MachinePorts {
     if (count > 0) this.#touch(entry)
     if (entry.port.isPolled === true) this.#pollLater(entry, nowMs)
     const passesOffload = entry.fromMachine.isTransparent && !isCaptured(entry)
-    const passesBursts = entry.fromMachine.carriesBursts && !isCaptured(entry)
-    let bytes = 0
+    const passesBursts = !isCaptured(entry) && !this.#events.probes.isActive
     for (let i = 0; i < count; i++) {
       const at = arena.offset[i] as number
       const length = arena.length[i] as number
-      bytes += length - offloadHeaderBytes
       const isWhole = length >= offloadHeaderBytes + ethernetHeaderBytes
-      if (!isWhole || !checkOffload(memory.bytes, memory.view, at, length)) {
+      const isValid = isWhole && checkOffload(memory.bytes, memory.view, at, length)
+      if (isValid) this.#countSegments(entry, counter.txFrames, at, length)
+      if (!isValid) {
+        this.#count(entry, counter.txFrames, 1, length - offloadHeaderBytes)
         entry.drops.add(dropReason['bad-frame'])
       } else if (passesOffload) {
         if (fromMachine.add(at, length)) continue
@@ -389,7 +388,7 @@ export class MachinePorts {
         if (!hadPackets || !fromMachine.add(at, length)) this.#receiveFrame(entry, at, length, nowMs)
       } else if (!hasOffload(memory.bytes, at)) {
         this.#receiveFrame(entry, at, length, nowMs)
-      } else if (passesBursts && isLongTcp(memory.bytes, at) && !this.#events.probes.isActive) {
+      } else if (passesBursts && entry.fromMachine.takesSegments(at)) {
         this.#sendBursts(entry.fromMachine, at, length, nowMs)
       } else {
         splitter.start(at, length)
@@ -397,7 +396,6 @@ export class MachinePorts {
       }
     }
     this.#receiveCombined(entry, nowMs)
-    this.#count(entry, counter.txFrames, count, bytes)
     return count === portBatch
   }
 
@@ -451,13 +449,10 @@ export class MachinePorts {
 
   #writeNow(entry: PortEntry, start: number, length: number): void {
     if (entry.port === null) return entry.drops.add(dropReason['port-closed'])
-    const { arena, memory } = this.#buffers
-    const isSent = entry.port.send(arena, start, length)
+    const isSent = entry.port.send(this.#buffers.arena, start, length)
     if (this.#events.probes.isActive) this.#see(entry, isSent ? 'received' : 'dropped', start, length)
     if (!isSent) return
-    const packets = hasSegments(memory.bytes, start) ? countSegments(memory.view, start, length) : 1
-    const bytes = length - offloadHeaderBytes + (packets - 1) * headersLength(memory.view, start)
-    this.#count(entry, counter.rxFrames, packets, bytes)
+    this.#countSegments(entry, counter.rxFrames, start, length)
     if (entry.captures.machine.length > 0)
       this.#events.captured(entry, 'inbound', start + offloadHeaderBytes, length - offloadHeaderBytes)
   }
@@ -468,6 +463,13 @@ export class MachinePorts {
     const place =
       point === 'dropped' ? { point, port, reason: drops.takeLatest() ?? 'port-closed' } : { point, port }
     this.#events.probes.see(lan, place, start + offloadHeaderBytes, length - offloadHeaderBytes)
+  }
+
+  /** Counts the frame whose offload header is at `start` as the single frames that a wire would carry. */
+  #countSegments(entry: PortEntry, at: number, start: number, length: number): void {
+    const { bytes, view } = this.#buffers.memory
+    const frames = hasSegments(bytes, start) ? countSegments(view, start, length) : 1
+    this.#count(entry, at, frames, length - offloadHeaderBytes + (frames - 1) * headersLength(view, start))
   }
 
   #count(entry: PortEntry, at: number, frames: number, bytes: number): void {
@@ -513,6 +515,12 @@ export class MachinePorts {
 
 function linkOf(entry: PortEntry, direction: LinkDirectionName): LinkDirection {
   return direction === 'send' ? entry.fromMachine : entry.toMachine
+}
+
+/** Keeps the array's memory. Setting its `length` would free that, and allocate it again in the next turn. */
+function removeFirst(entries: PortEntry[], count: number): void {
+  for (let i = count; i < entries.length; i++) entries[i - count] = entries[i] as PortEntry
+  for (let i = 0; i < count; i++) entries.pop()
 }
 
 function isCaptured({ captures }: PortEntry): boolean {
