@@ -16,7 +16,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     debian: ['base'],
     election: ['base'],
     shortcuts: ['base', 'election'],
-    layout: ['base', 'ip', 'spec'],
+    wires: ['base', 'spec', 'election'],
+    layout: ['base', 'ip', 'spec', 'wires'],
     liveness: ['base', 'admission'],
     trace: ['base', 'ip', 'spec'],
     checks: ['base', 'ip', 'spec', 'trace'],
@@ -27,10 +28,10 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     access: ['base', 'ip', 'spec', 'layout', 'networks'],
     names: ['base', 'ip', 'spec', 'layout', 'networks', 'doors', 'access'],
     records: ['base', 'ip', 'spec', 'admission', 'layout', 'networks'],
-    run: ['base', 'spec', 'layout', 'routing', 'access', 'records'],
-    status: ['base', 'spec', 'layout', 'access', 'records', 'run'],
+    run: ['base', 'spec', 'wires', 'layout', 'routing', 'access', 'records'],
+    status: ['base', 'spec', 'wires', 'layout', 'access', 'records', 'run'],
     files: ['base', 'spec', 'routing', 'records', 'run', 'status'],
-    plan: ['base', 'spec', 'layout', 'access', 'names', 'records', 'run']
+    plan: ['base', 'spec', 'wires', 'layout', 'access', 'names', 'records', 'run']
   },
   daemon: {
     slices: [],

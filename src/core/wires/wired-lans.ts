@@ -1,6 +1,4 @@
 /** Decides which vLANs are wires: they pass every frame from one end to the other, without a vSwitch. Pure. */
-import type { HostId } from '../base/ids.ts'
-import { hostsNamedIn } from '../records/view.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import { maxCableEnds, type Spec, type SpecLan } from '../spec/spec.ts'
 import { delaysOf, type EndDelays, noDelays } from './delays.ts'
@@ -33,12 +31,4 @@ export function endsOf(spec: Spec, { name, cable }: SpecLan): WireEnd[] {
 
 export function canHaveWires(spec: Spec): boolean {
   return spec.lans.some((lan) => canBeWire(spec, lan))
-}
-
-/**
- * Returns whether a VIOLIN uses wires. With one host of release 0.4.0, all its vLANs have a vSwitch: all hosts must count
- * the same elections (run/slowdown.ts).
- */
-export function usesWires(spec: Spec, lacksWires: (host: HostId) => boolean): boolean {
-  return canHaveWires(spec) && ![...hostsNamedIn(spec)].some(lacksWires)
 }
