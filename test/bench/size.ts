@@ -8,7 +8,7 @@ import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { inside, nearMs, show, succeeded, until, workload } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { printReport, type Row, row } from './report.ts'
+import { type Goal, printReport, type Row, row } from './report.ts'
 import { bgpRouters, machinesOnLans, machineWithFile, type SizedTopology } from './size/topologies.ts'
 import { json, numberOption, numbersOption, readOptions } from './usage.ts'
 
@@ -27,6 +27,7 @@ const options = readOptions({
 })
 
 const goalSeconds: Readonly<Record<number, number>> = { 1000: 15, 5000: 100 }
+const speedUpGoals: Readonly<Record<number, Goal>> = { 1000: { atLeast: 3.5 } }
 const timeoutMs = 900_000
 const settings = { vms: 5000, ownerMemoryMiB: 65_536, memoryMiB: 65_536 }
 
@@ -95,7 +96,8 @@ async function measureMachines(count: number): Promise<Row[]> {
   ]
 }
 
-function measureMininet(count: number): Row[] {
+/** `earlier` has the start of as many machines, if that was measured. */
+function measureMininet(count: number, earlier: readonly Row[]): Row[] {
   const program = join(import.meta.dirname, 'size/with-mininet.py')
   const argv = [
     '--net',
@@ -108,7 +110,20 @@ function measureMininet(count: number): Row[] {
     `${options.lan}`
   ]
   const seconds = execFileSync('unshare', argv, { encoding: 'utf8' }).split(' ').map(Number)
-  return ['starts', 'removes'].map((verb, i) => row(`Mininet ${verb} ${count}`, 's', seconds.slice(i, i + 1)))
+  const speedUps = earlier
+    .filter(({ name }) => name === `${count} machines run`)
+    .map(({ median }) =>
+      row(
+        `start of ${count}, times as fast as Mininet`,
+        '×',
+        [Number(seconds[0]) / median],
+        speedUpGoals[count]
+      )
+    )
+  return [
+    ...['starts', 'removes'].map((verb, i) => row(`Mininet ${verb} ${count}`, 's', seconds.slice(i, i + 1))),
+    ...speedUps
+  ]
 }
 
 /** Returns the routers that lack a route to the loopback address of another router. */
@@ -162,7 +177,7 @@ async function measureFiles(mebibytes: number): Promise<Row[]> {
 
 const rows: Row[] = []
 for (const count of options.machines) if (count > 0) rows.push(...(await measureMachines(count)))
-for (const count of options.mininet) if (count > 0) rows.push(...measureMininet(count))
+for (const count of options.mininet) if (count > 0) rows.push(...measureMininet(count, rows))
 for (const count of options.routers) if (count > 0) rows.push(...(await measureRouters(count)))
 for (const size of options.files) if (size > 0) rows.push(...(await measureFiles(size)))
 printReport(rows, options.json)

@@ -4,7 +4,7 @@ import { maxRecordBytes } from '#core/records/record.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import type { RoutingMode } from '#core/spec/words.ts'
 import type { LocalFile } from '#topology/local-files.ts'
-import type { ForeignLab } from '../foreign.ts'
+import type { ForeignLab, ForeignNic } from '../foreign.ts'
 import { type RecordSize, recordSizeOf } from './size.ts'
 
 /** Limits that keep the record of a topology small enough. */
@@ -44,8 +44,11 @@ function budgetAsWritten(lab: ForeignLab, convert: Convert): RecordBudget {
  * record that they make longer than the limit is a large record.
  */
 function withoutCables(lab: ForeignLab): ForeignLab {
-  const nodes = lab.nodes.map((node) => ({ ...node, nics: node.nics.map(({ wiring: _, ...nic }) => nic) }))
-  return { ...lab, nodes }
+  const unwired = (nic: ForeignNic): ForeignNic => {
+    const { wiring: _, ...rest } = nic
+    return rest
+  }
+  return { ...lab, nodes: lab.nodes.map((node) => ({ ...node, nics: node.nics.map(unwired) })) }
 }
 
 /** Chooses static routes if the record has space for them, otherwise a routing protocol. */
