@@ -10,6 +10,8 @@ const pauseMs = 500
 const pauseMsPerNic = 2
 /** A large slice reads the waits of its threads only every few samples. This many may follow the end of a run. */
 const maxFinalSamples = 8
+/** A busy host delays the first probes of a new trunk. Later ones, a second apart, correct its estimate within this time. */
+const settlingMs = 2_500
 
 export class TimingLog {
   readonly samples: TimingSample[] = []
@@ -54,8 +56,9 @@ export class TimingLog {
     this.#hasBaseline = true
   }
 
+  /** The links that were too long, except for estimates that were soon corrected. */
   get longLinks(): LongLinkSpan[] {
-    return [...this.#longLinks.values()]
+    return [...this.#longLinks.values()].filter(({ atMs }) => atMs > settlingMs || atMs === this.#latestAtMs)
   }
 
   #addLongLink(link: LongLink, atMs: number): void {

@@ -446,7 +446,8 @@ export class Slice {
       }),
       lans: (worker?.lanDrops ?? []).map(({ lan, ...counters }) => ({
         lan: this.#lanNames.get(lan) ?? '',
-        ...counters
+        ...counters,
+        ...(this.#forwarder.lanReport(lan)?.role === 'active' && { isActive: true as const })
       })),
       trunks: this.#trunkStatuses(worker),
       threadsCpuMs: worker?.threadsCpuMs ?? [],

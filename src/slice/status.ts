@@ -207,7 +207,15 @@ export const sliceCounters = z.object({
     )
     .max(maxRows),
   lans: z
-    .array(z.object({ lan: word, drops: dropStatuses, access: accessCounters.exactOptional() }))
+    .array(
+      z.object({
+        lan: word,
+        drops: dropStatuses,
+        access: accessCounters.exactOptional(),
+        /** This host is its vSwitch. Absent in release 0.4.0. */
+        isActive: z.literal(true).exactOptional()
+      })
+    )
     .max(maxRows),
   trunks: trunkStatuses,
   /** Processor time of each forwarding thread since its start; absent: the counters come from an older host. */

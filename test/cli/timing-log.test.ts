@@ -28,3 +28,17 @@ test('a sample lasts until the host has read the waits of its machines', async (
     [[0, 3_000]]
   )
 })
+
+test('a link counts as too long unless the hosts correct their first estimate of its path', async () => {
+  const spansOf = async (...readings: boolean[]) => {
+    const link = { lan: 'l', hosts: ['p1', 'p2'], statedMs: 200, realMs: 240 }
+    const log = new TimingLog([], () =>
+      Promise.resolve({ longLinks: readings.shift() === true ? [link] : [] } as unknown as Stats)
+    )
+    for (let atMs = 0; readings.length > 0; atMs += 1_000) await log.sample(atMs)
+    return log.longLinks.map(({ fromMs, atMs }) => [fromMs, atMs])
+  }
+  assert.deepEqual(await spansOf(true, true, false, false), [])
+  assert.deepEqual(await spansOf(true, true), [[0, 1_000]])
+  assert.deepEqual(await spansOf(false, false, false, true, false), [[2_000, 3_000]])
+})

@@ -6,7 +6,7 @@ import type { Mac } from '#core/base/ids.ts'
 import { planChanges } from '#core/plan/plan.ts'
 import { localPart } from '#core/run/reconcile.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
-import type { Spec, TopologyEntity, TopologyLan } from '#core/spec/spec.ts'
+import type { Spec, SpecEntity, TopologyEntity, TopologyLan } from '#core/spec/spec.ts'
 import { verdictOf } from '#core/status/verdict.ts'
 import { replacedByPath } from '#core/wires/delays.ts'
 import { describeLongLinks, findLongLinks } from '#core/wires/long-links.ts'
@@ -69,6 +69,37 @@ test('the path adds to other vLANs, to hubs, and to cables with a host of releas
   assert.equal(realMs(pair(link, {}, { switching: 'hub' }), 49), 149)
   assert.equal(realMs(pair(link, {}, { switching: 'central', vswitch: ['h2'] }), 49), 198)
   assert.equal(realMs(pair(link, {}), 49, { usesWires: false }), 149)
+})
+
+test('frames that pass a vSwitch count the way through the active one', () => {
+  const spec = pair({ delayUs: 50_000 }, {}, { switching: 'central', vswitch: ['h0', 'h2'] })
+  const surroundings = {
+    hostOf: ({ hosts }: SpecEntity) => hosts[0]!,
+    pathOf: () => ({ baseMs: 8, recentMs: 8 }),
+    usesWires: true
+  }
+  const realMsWith = (active: string) =>
+    findLongLinks(spec, { ...surroundings, vswitchOf: () => id(active) }, String)[0]?.realMs
+  assert.deepEqual([realMsWith('h0'), realMsWith('h2')], [undefined, 116])
+})
+
+test('a cable beside a private network is a wire', () => {
+  assert.equal(realMs({ ...pair({ delayUs: 50_000 }, {}), admit: 'members' }, 49), 'faithful')
+})
+
+test('beside a host of release 0.4.0, a placement expects no cable to hide a path', () => {
+  const wanted = topology(
+    [lan('l', '10.0.0.0/24', { cable: true })],
+    [end('a', { delayUs: 20_000 }), end('b', {})]
+  )
+  const loadsWith = (lacksWires: boolean) =>
+    loadsOf(
+      settle(
+        wanted,
+        hostsApart(10).map((one) => ({ ...one, lacksWires: lacksWires && one.name === 'h2' }))
+      )
+    )
+  assert.deepEqual([loadsWith(false), loadsWith(true)], [[1, 1], [2]])
 })
 
 test('a run is not faithful while a link is too long, and its warning names every link', () => {

@@ -212,7 +212,8 @@ function lanChange(before: SpecLan | undefined, after: SpecLan, placement: Place
   if (fields.includes('subnet') || fields.includes('ipv6')) reasons.push('its subnet changed')
   else if (settings.length > 0)
     reasons.push(`changed: ${settings.map((field) => keyOf(lanWords, field)).join(', ')}`)
-  if (fields.includes('hosts')) reasons.push(`candidates of its vSwitch: ${why}`)
+  if (fields.includes('hosts'))
+    reasons.push(after.cable === true ? 'its hosts changed' : `candidates of its vSwitch: ${why}`)
   return { ...base, kind: 'change', values: lanValueChanges(before, after), why: reasons.join('; ') }
 }
 

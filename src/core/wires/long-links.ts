@@ -30,6 +30,8 @@ export interface Surroundings {
   readonly hostOf: (entity: SpecEntity) => HostId | null
   /** Null: the path is unknown. */
   readonly pathOf: (a: HostId, b: HostId) => PathRoundTrips | null
+  /** Null or absent: the first candidate of a vLAN is its vSwitch. */
+  readonly vswitchOf?: (lan: string) => HostId | null
   readonly usesWires: boolean
 }
 
@@ -83,17 +85,19 @@ export function describeLongLinks(links: readonly LongLink[]): string | null {
 function crossingsOf(
   spec: Spec,
   lan: SpecLan,
-  { hostOf, pathOf, usesWires }: Surroundings
+  { hostOf, pathOf, vswitchOf, usesWires }: Surroundings
 ): LongLink<HostId>[] {
   const ends = shortestEnds(spec, lan, hostOf)
   const isWire = usesWires && canBeWire(spec, lan)
+  const vswitch =
+    isWire || lan.switching === undefined ? null : (vswitchOf?.(lan.name) ?? lan.hosts[0] ?? null)
   const delayed = ends.filter((end) => roundTripOf([end]) > 0)
   return delayed.flatMap((a) =>
     ends.flatMap((b): LongLink<HostId>[] => {
       const path = a.host === b.host ? null : pathOf(a.host, b.host)
       if (path === null) return []
       const statedMs = roundTripOf([a, b])
-      const pathMs = (isWire ? null : detourMs(lan, a.host, b.host, pathOf)) ?? path.recentMs
+      const pathMs = detourMs(a.host, vswitch, b.host, pathOf) ?? path.recentMs
       const realMs = isWire && lan.cable === true ? cableRoundTripMs(a, b, path) : statedMs + pathMs
       return [{ lan: lan.name, hosts: [a.host, b.host], statedMs, realMs }]
     })
@@ -111,14 +115,14 @@ function shortestEnds(spec: Spec, lan: SpecLan, hostOf: Surroundings['hostOf']):
   return [...new Map(longestFirst.map((end) => [`${end.host} ${roundTripOf([end]) > 0}`, end])).values()]
 }
 
-/** Returns the round trip through the first candidate for the vSwitch; null: frames take the direct path, or that way is unknown. */
+/** Returns the round trip through the vSwitch that all frames pass; null: they take the direct path, or that way is unknown. */
 function detourMs(
-  { switching, hosts: [vswitch] }: SpecLan,
   a: HostId,
+  vswitch: HostId | null,
   b: HostId,
   pathOf: Surroundings['pathOf']
 ): number | null {
-  if (switching === undefined || vswitch === undefined || vswitch === a || vswitch === b) return null
+  if (vswitch === null || vswitch === a || vswitch === b) return null
   const [first, second] = [pathOf(a, vswitch), pathOf(vswitch, b)]
   return first === null || second === null ? null : first.recentMs + second.recentMs
 }

@@ -9,9 +9,9 @@ export interface WireEnd extends EndDelays {
   readonly nic: string
 }
 
-/** Returns whether a vLAN is a cable or a hub with at most two vNICs. Members of a private network come and go, so it has none. */
+/** Returns whether a vLAN is a cable or a hub with at most two vNICs. The hub of a private network keeps its vSwitch, because members come and go. */
 export function canBeWire(spec: Spec, { name, cable, switching }: SpecLan): boolean {
-  if ((cable !== true && switching !== 'hub') || spec.admit !== undefined) return false
+  if (cable !== true && (switching !== 'hub' || spec.admit !== undefined)) return false
   const nics = entitiesOn(spec.entities, name).flatMap((entity) => entity.nics)
   return nics.filter(({ lan }) => lan === name).length <= maxCableEnds
 }

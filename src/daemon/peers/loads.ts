@@ -258,7 +258,13 @@ export class Loads {
     body: HostBody
   ): Pick<
     PlacementHost,
-    'drivers' | 'missingDrivers' | 'hasSubordinateIds' | 'sharesUsr' | 'isUnjailed' | 'jailRemedy'
+    | 'drivers'
+    | 'missingDrivers'
+    | 'hasSubordinateIds'
+    | 'sharesUsr'
+    | 'isUnjailed'
+    | 'lacksWires'
+    | 'jailRemedy'
   > {
     if (body.host !== this.#host.identity.id)
       return {
@@ -266,6 +272,7 @@ export class Loads {
         missingDrivers: missingDriversOf(body),
         hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds'),
         sharesUsr: this.#records.hasCapability(body.host, 'sharedUsr'),
+        lacksWires: this.#records.lacksWires(body.host),
         isUnjailed: this.#records.hasCapability(body.host, 'withoutJail')
       }
     const missingDrivers = this.#host.missingDrivers()

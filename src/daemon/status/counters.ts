@@ -69,6 +69,11 @@ export function measuredLongLinks(
       (counters?.nics ?? []).map(({ entity }) => [entity, host] as const)
     )
   )
+  const vswitches = new Map(
+    [...reports].flatMap(([host, [counters]]) =>
+      (counters?.lans ?? []).flatMap(({ lan, isActive }) => (isActive === true ? [[lan, host] as const] : []))
+    )
+  )
   const measuredBy = (host: HostId, peer: HostId): PathRoundTrips[] => {
     const {
       up = false,
@@ -82,7 +87,16 @@ export function measuredLongLinks(
   const pathOf = (a: HostId, b: HostId): PathRoundTrips | null =>
     [...measuredBy(a, b), ...measuredBy(b, a)].toSorted((one, other) => one.recentMs - other.recentMs)[0] ??
     null
-  return findLongLinks(spec, { hostOf: ({ name }) => hosts.get(name) ?? null, pathOf, usesWires }, nameOf)
+  return findLongLinks(
+    spec,
+    {
+      hostOf: ({ name }) => hosts.get(name) ?? null,
+      pathOf,
+      vswitchOf: (lan) => vswitches.get(lan) ?? null,
+      usesWires
+    },
+    nameOf
+  )
 }
 
 function sumDrops(drops: readonly DroppedFrames[]): DroppedFrames[] {

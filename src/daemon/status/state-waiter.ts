@@ -361,7 +361,9 @@ function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
     ([cause, entities]) => `${namesAre(entities.map(({ name }) => name))} ${cause}`
   )
   const unswitched = (violin.spec?.lans ?? []).flatMap((lan) =>
-    lan.hosts.length > 0 && switchOf(lan.name, statuses).active === null ? [`${lan.name} has no vSwitch`] : []
+    lan.hosts.length > 0 && switchOf(lan.name, statuses).active === null
+      ? [`${lan.name} ${lan.cable === true ? 'is not connected' : 'has no vSwitch'}`]
+      : []
   )
   return [...notRunning, ...unswitched]
 }
