@@ -81,19 +81,41 @@ static int write_setting(int folder, const char *name, const char *line)
     return failed && !is_refused ? -1 : 0;
 }
 
-/* `path` has the name and the line of each setting as strings, and ends with an empty name. */
+/* Returns the length of a name's folder, with its last slash. */
+static size_t folder_length(const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    return slash ? (size_t)(slash + 1 - name) : 0;
+}
+
+/*
+ * `path` has the name and the line of each setting as strings, and ends with an empty name. Settings of one folder share
+ * its descriptor: the kernel compares the first name of a path with those of all other namespaces.
+ */
 static int write_each_setting(const struct task *task)
 {
-    int folder = open("/proc/sys/net", O_PATH | O_CLOEXEC);
-    if (folder < 0)
+    int root = open("/proc/sys/net", O_PATH | O_CLOEXEC);
+    if (root < 0)
         return -1;
-    int result = 0;
+    char opened[256] = "";
+    int folder = -1, result = 0;
     for (const char *name = task->path; *name && result == 0;) {
         const char *line = name + strlen(name) + 1;
-        result = write_setting(folder, name, line);
+        size_t length = folder_length(name);
+        if (length < sizeof opened && (length != strlen(opened) || memcmp(opened, name, length))) {
+            if (folder >= 0)
+                close(folder);
+            memcpy(opened, name, length);
+            opened[length] = 0;
+            folder = openat(root, opened, O_PATH | O_CLOEXEC);
+        }
+        int has_folder = length < sizeof opened && folder >= 0;
+        result = has_folder ? write_setting(folder, name + length, line) : write_setting(root, name, line);
         name = line + strlen(line) + 1;
     }
-    close(folder);
+    if (folder >= 0)
+        close(folder);
+    close(root);
     return result;
 }
 
