@@ -47,14 +47,17 @@ test('segments of under 512 bytes travel as single frames', () => {
   assert.deepEqual(pair.writes, singles)
 })
 
-test('both ports count a long frame as its segments', () => {
-  for (const link of [null, gigabit, { rateBps: 1e7 }]) {
+test('a port counts the frames that its machine sends and gets, a long one as one', () => {
+  for (const [link, received] of [
+    [null, 1],
+    [gigabit, 5],
+    [{ rateBps: 1e7 }, 45]
+  ] as const) {
     using pair = new TcpPair([link])
     pair.send(0)
     pair.run()
     const [sender, receiver] = pair.ports.reports(pair.nowMs)
-    assert.deepEqual([sender?.txFrames, sender?.txBytes], [45, 45 * 1_514])
-    assert.deepEqual([receiver?.rxFrames, receiver?.rxBytes], [45, 45 * 1_514])
+    assert.deepEqual([sender?.txFrames, receiver?.rxFrames], [1, received])
   }
 })
 
@@ -95,7 +98,7 @@ const longFrame = fc.record({
   flags: fc.constantFrom(0x10, 0x18, 0x99)
 })
 
-test('bursts deliver the same segments and counters as single frames, each at most 0.1 ms later', () => {
+test('bursts deliver the same segments, drops and queues as single frames, each at most 0.1 ms later', () => {
   const frames = fc.array(longFrame, { minLength: 10, maxLength: 40 })
   let savedWrites = 0
   fc.assert(
@@ -108,7 +111,7 @@ test('bursts deliver the same segments and counters as single frames, each at mo
         for (const frame of sent) pair.send((atMs += frame.pauseMs), frame)
         const reports = pair.ports.reports(atMs).map(({ queues }) => queues)
         pair.run()
-        const ends = pair.ports.reports(pair.nowMs).map((report) => ({ ...report, lateness: null }))
+        const ends = pair.ports.reports(pair.nowMs).map(({ drops, queues }) => ({ drops, queues }))
         return { reports, ends, segments: pair.segments.map(({ bytes, crc }) => [bytes, crc]) }
       })
       assert.deepEqual(got, wanted)

@@ -15,7 +15,6 @@ import {
   checkOffload,
   countSegments,
   hasOffload,
-  hasSegments,
   headersLength,
   isLongUdp,
   offloadHeaderBytes
@@ -373,14 +372,13 @@ export class MachinePorts {
     if (entry.port.isPolled === true) this.#pollLater(entry, nowMs)
     const passesOffload = entry.fromMachine.isTransparent && !isCaptured(entry)
     const passesBursts = !isCaptured(entry) && !this.#events.probes.isActive
+    let bytes = 0
     for (let i = 0; i < count; i++) {
       const at = arena.offset[i] as number
       const length = arena.length[i] as number
+      bytes += length - offloadHeaderBytes
       const isWhole = length >= offloadHeaderBytes + ethernetHeaderBytes
-      const isValid = isWhole && checkOffload(memory.bytes, memory.view, at, length)
-      if (isValid) this.#countSegments(entry, counter.txFrames, at, length)
-      if (!isValid) {
-        this.#count(entry, counter.txFrames, 1, length - offloadHeaderBytes)
+      if (!isWhole || !checkOffload(memory.bytes, memory.view, at, length)) {
         entry.drops.add(dropReason['bad-frame'])
       } else if (passesOffload) {
         if (fromMachine.add(at, length)) continue
@@ -396,6 +394,7 @@ export class MachinePorts {
       }
     }
     this.#receiveCombined(entry, nowMs)
+    this.#count(entry, counter.txFrames, count, bytes)
     return count === portBatch
   }
 
@@ -449,10 +448,13 @@ export class MachinePorts {
 
   #writeNow(entry: PortEntry, start: number, length: number): void {
     if (entry.port === null) return entry.drops.add(dropReason['port-closed'])
-    const isSent = entry.port.send(this.#buffers.arena, start, length)
+    const { arena, memory } = this.#buffers
+    const isSent = entry.port.send(arena, start, length)
     if (this.#events.probes.isActive) this.#see(entry, isSent ? 'received' : 'dropped', start, length)
     if (!isSent) return
-    this.#countSegments(entry, counter.rxFrames, start, length)
+    const packets = isLongUdp(memory.bytes, start) ? countSegments(memory.view, start, length) : 1
+    const bytes = length - offloadHeaderBytes + (packets - 1) * headersLength(memory.view, start)
+    this.#count(entry, counter.rxFrames, packets, bytes)
     if (entry.captures.machine.length > 0)
       this.#events.captured(entry, 'inbound', start + offloadHeaderBytes, length - offloadHeaderBytes)
   }
@@ -463,13 +465,6 @@ export class MachinePorts {
     const place =
       point === 'dropped' ? { point, port, reason: drops.takeLatest() ?? 'port-closed' } : { point, port }
     this.#events.probes.see(lan, place, start + offloadHeaderBytes, length - offloadHeaderBytes)
-  }
-
-  /** Counts the frame whose offload header is at `start` as the single frames that a wire would carry. */
-  #countSegments(entry: PortEntry, at: number, start: number, length: number): void {
-    const { bytes, view } = this.#buffers.memory
-    const frames = hasSegments(bytes, start) ? countSegments(view, start, length) : 1
-    this.#count(entry, at, frames, length - offloadHeaderBytes + (frames - 1) * headersLength(view, start))
   }
 
   #count(entry: PortEntry, at: number, frames: number, bytes: number): void {
