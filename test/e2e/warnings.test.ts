@@ -83,6 +83,22 @@ routers: { r: { lan: a, frr: frr.conf } }
   await remove(home, 'invalid')
 })
 
+test('routers keep their valid lines although an invalid one crashes mgmtd now and then', async () => {
+  const addresses = 'interface lo\n ip address 224.0.0.1/8\n ip address 10.9.0.1/32\nexit\n'
+  writeFileSync(join(work, 'frr.conf'), `${addresses}ip route 10.7.0.0/16 blackhole\n`)
+  const names = Array.from({ length: 12 }, (_, index) => `r${index}`)
+  const routers = Object.fromEntries(names.map((name) => [name, { lan: 'a', frr: 'frr.conf' }]))
+  const lans = { a: { subnet: '10.1.0.0/24', gateway: 'none' } }
+  const input = JSON.stringify({ name: 'crash', driver: 'netns', lans, routers })
+  succeeded(await home.runViolin(['apply', '-'], { input, cwd: work }))
+  for (const name of names)
+    assert.match(
+      await inside(home, `crash/${name}`, 'vtysh', '-c', 'show running-config'),
+      /ip address 10\.9\.0\.1\/32/
+    )
+  await remove(home, 'crash')
+})
+
 test('a router reports that vtysh failed without refusing a line', async () => {
   writeFileSync(join(work, 'vtysh'), '#!/bin/sh\necho "cannot connect"; exit 3\n', { mode: 0o755 })
   const input = `name: mute

@@ -55,24 +55,37 @@ const refusedInSession = [
   '}'
 ].join('\n')
 
+const listBackends = "vtysh -d mgmtd -c 'show mgmt backend-adapter all' 2>/dev/null"
+const sessionLog = '/run/frr/session.log'
+
 /**
  * mgmtd of FRR 10 applies a file as one transaction. One invalid value discards all addresses, static routes, filters and
- * RIP, although vtysh succeeds. In a session, each line is a transaction of its own.
+ * RIP, although vtysh succeeds. In a session, each line is a transaction of its own. mgmtd 10.3 can also crash in a
+ * failed transaction, so each attempt first starts it again if necessary.
  */
-const repeatByLine = [
-  `if [ -x /usr/lib/frr/mgmtd ] && grep -q 'Configuration failed' ${loadLog}; then`,
-  // A session would take `?` and control characters for keys of its line editor.
-  `  { echo configure; tr -c ' ->@-~\\n' ' ' <${frrPath} | sed -E 's/^(exit| *end) *$/${endBlock}/'; echo; } |`,
-  `    TERM=dumb VTYSH_HISTFILE=/dev/null vtysh -d mgmtd 2>&1 | awk '${refusedInSession}' ${frrPath} -`,
-  'fi'
-].join('\n')
+function repeatByLine(startMgmtd: string): string {
+  return [
+    `if [ -x /usr/lib/frr/mgmtd ] && grep -q -e 'Configuration failed' -e 'connection to mgmtd' ${loadLog}; then`,
+    '  for attempt in 1 2 3; do',
+    `    ${listBackends} >/dev/null || ${startMgmtd} || :`,
+    `    for poll in $(seq 50); do ${listBackends} | grep -q zebra && break; sleep 0.1; done`,
+    // A session would take `?` and control characters for keys of its line editor.
+    `    { echo configure; tr -c ' ->@-~\\n' ' ' <${frrPath} | sed -E 's/^(exit| *end) *$/${endBlock}/'; echo; } |`,
+    `      TERM=dumb VTYSH_HISTFILE=/dev/null vtysh -d mgmtd >${sessionLog} 2>&1 || :`,
+    `    ${listBackends} >/dev/null && break`,
+    `    [ $attempt != 3 ] || echo "FRR's mgmtd crashed on ${frrPath}, so addresses and static routes can be missing"`,
+    '  done',
+    `  awk '${refusedInSession}' ${frrPath} ${sessionLog}`,
+    'fi'
+  ].join('\n')
+}
 
 /** Returns the commands, which print a warning for each refused line. `isOwn`: the user wrote the file. */
-export function loadFrrConf(isOwn: boolean): string[] {
+export function loadFrrConf(isOwn: boolean, startMgmtd: string): string[] {
   return [
     'load=-b',
     ...(isOwn ? [keepBlocks] : []),
     `{ vtysh $load ${inOneProcess} 2>&1 || echo "failed with status $?"; } | tee ${loadLog} | awk '${refusedLines}'`,
-    ...(isOwn ? [repeatByLine] : [])
+    ...(isOwn ? [repeatByLine(startMgmtd)] : [])
   ]
 }

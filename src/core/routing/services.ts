@@ -157,14 +157,15 @@ function loggedFrrStart({ files, users }: SpecEntity, conf: EntityFile): string[
 function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean, options = ''): string[] {
   // Without `users:`, root is the only user of a `netns` entity.
   const account = hasUsers ? '' : ' -u root -g root'
+  const start = (daemon: string): string => `/usr/lib/frr/${daemon} -d${account}${options} >${startLog} 2>&1`
   return [
     ...(daemons.includes('pimd') ? [multicastCheck] : []),
     'mkdir -p /run/frr',
     ...(hasUsers ? [`chown -R frr:frr ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
     // In a virtual machine the image's folders have another owner, and FRR drops the capability to write there.
     ...(isOwn && !hasUsers ? [`chown 0:0 ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
-    `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d${account}${options} >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
-    ...loadFrrConf(isOwn)
+    `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do ${start('$daemon')} || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
+    ...loadFrrConf(isOwn, start('mgmtd'))
   ]
 }
 
