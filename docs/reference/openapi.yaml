@@ -9135,6 +9135,12 @@ components:
                 type: number
               realMs:
                 type: number
+        shortCables:
+          description: "The cables that were too fast a moment ago, because the path between their hosts became shorter;
+            absent: none."
+          type: array
+          items:
+            type: string
     StoredState:
       description: The part of a host's store that belongs into a recovery file.
       type: object

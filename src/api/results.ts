@@ -609,6 +609,8 @@ export interface Stats {
   readonly behind?: readonly string[]
   /** The links whose stated delay the path between two hosts lengthens now; absent: none. */
   readonly longLinks?: readonly LongLink[]
+  /** The cables that were too fast a moment ago, because the path between their hosts became shorter; absent: none. */
+  readonly shortCables?: readonly string[]
 }
 
 /** Configuration of the services of an entity: generated files, or its own. */

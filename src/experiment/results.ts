@@ -118,16 +118,16 @@ export class Results {
   }
 
   /** Decides whether the run was faithful, and stores that. Values and plots then have their marks. */
-  async judge({ samples, unknownHosts, longLinks }: TimingLog): Promise<Verdict> {
+  async judge({ samples, unknownHosts, longLinks, shortCables }: TimingLog): Promise<Verdict> {
     const spans = this.values.map(({ step }): [string, Span] => {
       const [began, ended] = this.#entries.filter((one) => one.step === step)
       return [step, { fromMs: began?.atMs ?? 0, atMs: ended?.atMs ?? Infinity }]
     })
-    this.#verdict = verdictOf(samples, new Map(spans), unknownHosts, longLinks)
+    this.#verdict = verdictOf(samples, new Map(spans), unknownHosts, longLinks, shortCables)
     this.#behind = timesBehind(samples, new Map(spans))
     await this.writeFile(
       resultNames.timing,
-      `${JSON.stringify({ ...this.#verdict, longLinks, samples }, null, 2)}\n`
+      `${JSON.stringify({ ...this.#verdict, longLinks, shortCables, samples }, null, 2)}\n`
     )
     return this.#verdict
   }

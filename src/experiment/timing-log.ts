@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Stats } from '#api/results.ts'
 import { type Timing, timingBetween } from '#core/status/timing.ts'
-import type { LongLinkSpan, TimingSample } from '#core/status/verdict.ts'
+import type { LongLinkSpan, ShortCableSpan, TimingSample } from '#core/status/verdict.ts'
 import type { LongLink } from '#core/wires/long-links.ts'
 
 /** Large VIOLINs are sampled less often, so that sampling does not load their hosts. */
@@ -12,9 +12,12 @@ const pauseMsPerNic = 2
 const maxFinalSamples = 8
 /** A busy host delays the first probes of a new trunk. Later ones, a second apart, correct its estimate within this time. */
 const settlingMs = 2_500
+/** The hosts notice a shorter path at most this late. */
+const probeIntervalMs = 1_050
 
 export class TimingLog {
   readonly samples: TimingSample[] = []
+  readonly shortCables: ShortCableSpan[] = []
   /** The hosts with machines. */
   readonly #hosts: Set<string>
   /** The hosts that have missed the baseline, and those whose latest waits are still unread. */
@@ -36,6 +39,7 @@ export class TimingLog {
   /** Reads the counters. The first ones of each host are its baseline. */
   async sample(atMs: number): Promise<void> {
     const stats = await this.#read().catch(() => null)
+    this.#addShortCables(stats, atMs)
     this.#latest = stats
     for (const link of stats?.longLinks ?? []) this.#addLongLink(link, atMs)
     this.#latestAtMs = atMs
@@ -59,6 +63,14 @@ export class TimingLog {
   /** The links that were too long, except for estimates that were soon corrected. */
   get longLinks(): LongLinkSpan[] {
     return [...this.#longLinks.values()].filter(({ atMs }) => atMs > settlingMs || atMs === this.#latestAtMs)
+  }
+
+  /** Adds the cables that the previous reading did not name. Those of the first reading were short before the run. */
+  #addShortCables(stats: Stats | null, atMs: number): void {
+    if (!this.#hasBaseline) return
+    const known = new Set(this.#latest?.shortCables)
+    for (const lan of stats?.shortCables ?? [])
+      if (!known.has(lan)) this.shortCables.push({ lan, fromMs: this.#latestAtMs - probeIntervalMs, atMs })
   }
 
   #addLongLink(link: LongLink, atMs: number): void {

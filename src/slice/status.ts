@@ -120,8 +120,8 @@ const trunkStatus = z.object({
   peer: hostId,
   up: z.boolean(),
   rttMs: z.number().nullable(),
-  /** The shortest round trip of about 30 s, which counts towards the delay of cables, and that of the last few probes. */
-  delay: z.object({ baseMs: count, recentMs: count }).exactOptional(),
+  /** The `PathRoundTrips` of core/wires. */
+  delay: z.object({ baseMs: count, recentMs: count, formerBaseMs: count.exactOptional() }).exactOptional(),
   /** Smoothed deviation of the round trip; null without a path. */
   jitterMs: count.nullable().exactOptional(),
   /** Share of the peer's datagrams that the path loses; null: too few have arrived. */

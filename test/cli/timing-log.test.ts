@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Stats } from '#api/results.ts'
 import { noTiming } from '#core/status/timing.ts'
+import { verdictOf } from '#core/status/verdict.ts'
 import { TimingLog } from '#experiment/timing-log.ts'
 
 /** Takes a sample each second. An answer is the time that the host's waits cover; null: it is silent. */
@@ -41,4 +42,23 @@ test('a link counts as too long unless the hosts correct their first estimate of
   assert.deepEqual(await spansOf(true, true, false, false), [])
   assert.deepEqual(await spansOf(true, true), [[0, 1_000]])
   assert.deepEqual(await spansOf(false, false, false, true, false), [[2_000, 3_000]])
+})
+
+test('a cable that was too fast spoils the run and the steps of that second, unless that was before the run', async () => {
+  const verdictAfter = async (...readings: boolean[]) => {
+    const log = new TimingLog([], () =>
+      Promise.resolve({ shortCables: readings.shift() === true ? ['l'] : [] } as unknown as Stats)
+    )
+    for (let atMs = 0; readings.length > 0; atMs += 1_000) await log.sample(atMs)
+    const steps = new Map([
+      ['first', { fromMs: 0, atMs: 900 }],
+      ['second', { fromMs: 900, atMs: 2_000 }],
+      ['third', { fromMs: 3_000, atMs: 5_000 }]
+    ])
+    return verdictOf([], steps, [], [], log.shortCables)
+  }
+  assert.equal((await verdictAfter(true, true, false)).faithful, true)
+  const { faithful, steps, warnings } = await verdictAfter(false, false, false, true, true, false)
+  assert.deepEqual([faithful, steps], [false, { first: true, second: false, third: true }])
+  assert.match(warnings.join(), /shortened the delay of l for up to a second; repeat the run$/)
 })

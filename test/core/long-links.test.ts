@@ -10,6 +10,7 @@ import type { Spec, SpecEntity, TopologyEntity, TopologyLan } from '#core/spec/s
 import { verdictOf } from '#core/status/verdict.ts'
 import { replacedByPath } from '#core/wires/delays.ts'
 import { describeLongLinks, findLongLinks } from '#core/wires/long-links.ts'
+import { findShortCables } from '#core/wires/short-cables.ts'
 import { PathDelay } from '#frame/paths/path-delay.ts'
 import { backboneCables } from '../backbone.ts'
 import { entity, host, id, lan, nobody, settle, topology } from './topologies.ts'
@@ -183,4 +184,25 @@ test('cables do not slow the elections of other vLANs', () => {
   const slowdown = (usesWires: boolean) =>
     localPart(self, { version: 1, hash: '' }, spec, new Map(), () => '' as Mac, usesWires)?.slowdown
   assert.deepEqual([slowdown(true), slowdown(false)], [undefined, 4])
+})
+
+test('a cable counts as short for two probes after its path has lost more than the tolerance', () => {
+  const spec = pair({ delayUs: 20_000 }, {})
+  const shortAfter = (...samplesMs: number[]) => {
+    const delay = new PathDelay()
+    for (const ms of samplesMs) delay.add(ms)
+    const path = {
+      baseMs: delay.baseMs!,
+      recentMs: delay.recentMs!,
+      ...(delay.formerBaseMs === null ? {} : { formerBaseMs: delay.formerBaseMs })
+    }
+    return findShortCables(spec, { hostOf: ({ hosts }) => hosts[0]!, pathOf: () => path, usesWires: true })
+  }
+  const settled = (ms: number): number[] => Array(10).fill(ms)
+  assert.deepEqual(shortAfter(...settled(30), 10), ['l'])
+  assert.deepEqual(shortAfter(...settled(30), 10, 10), ['l'])
+  assert.deepEqual(shortAfter(...settled(30), 10, 10, 10), [])
+  assert.deepEqual(shortAfter(...settled(30), 27), [], 'within 10 % of 40 ms')
+  assert.deepEqual(shortAfter(...settled(80), 45), [], 'the path still has the whole delay')
+  assert.deepEqual(shortAfter(30, 30, 10), [], 'the first probes of a trunk')
 })

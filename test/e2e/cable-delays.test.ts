@@ -1,12 +1,14 @@
 /** Cables keep their delays on three hosts that are 10 ms apart, or `plan` and `run` name them. */
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Plan } from '#api/results.ts'
 import { Lab } from '#lab/lab.ts'
+import { changeLink } from '#lab/links.ts'
+import { readState } from '#lab/plan.ts'
 import { backboneCables, type Cable, randomBelow } from '../backbone.ts'
-import { apply, inside, remove, show, succeeded } from './world.ts'
+import { apply, inside, remove, show, succeeded, until } from './world.ts'
 
 const names = ['h0', 'h1', 'h2']
 const lab = await Lab.create(names.map((name) => ({ name, delayMs: 5 })))
@@ -128,4 +130,33 @@ test('a run with a link that its path lengthens is not faithful, and its results
   const [path] = read('environment.json').paths
   assert.deepEqual(path.hosts.toSorted(), ['h0', 'h1'])
   assert.ok(path.rttMs >= 20)
+})
+
+// This test stands last, because it changes a path.
+test('a run is not faithful if a path becomes shorter and shortens a cable', async () => {
+  const folder = join(home.folder, '..')
+  const lans = { long: { subnet: '10.0.0.0/30', cable: true, link: { send: { delay: '15ms' } } } }
+  const hosts = { a: { on: 'h0', lan: 'long' }, b: { on: 'h1', lan: 'long' } }
+  const topology = { name: 'near', driver: 'netns', lans, hosts }
+  writeFileSync(join(folder, 'near.violin.yaml'), JSON.stringify(topology))
+  const steps = [{ name: 'pings', exec: 'a', run: 'ping -c 9 10.0.0.2' }]
+  writeFileSync(
+    join(folder, 'near.yaml'),
+    JSON.stringify({ name: 'near', topology: 'near.violin.yaml', steps })
+  )
+  const run = home.runViolin(['run', '--strict', 'near.yaml'], { cwd: folder })
+  const read = (file: string): string => {
+    const path = join(folder, 'near.results', file)
+    return existsSync(path) ? readFileSync(path, 'utf8') : ''
+  }
+  await until(
+    'the fourth ping',
+    () => read('results.jsonl'),
+    (text) => text.includes('seq=3')
+  )
+  changeLink(readState(lab.plan.name)!, 'h1', { delayUs: 0 })
+  assert.equal((await run).status, 1)
+  const { shortCables, warnings } = JSON.parse(read('timing.json'))
+  assert.partialDeepStrictEqual(shortCables, [{ lan: 'long' }])
+  assert.match(warnings.join(), /shortened the delay of long/)
 })

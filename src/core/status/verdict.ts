@@ -1,5 +1,6 @@
 /** Decides whether a run of an experiment was faithful. */
 import { describeLongLinks, type LongLink } from '../wires/long-links.ts'
+import { describeShortCables } from '../wires/short-cables.ts'
 import { addTiming, type Timing, timingProblem } from './timing.ts'
 
 /** Whether all hosts kept up, and no path lengthened a link; null: unknown. */
@@ -16,6 +17,9 @@ export type TimingSample = Span & Timing & { readonly host: string }
 /** The time in which a link was too long, with the figures of its worst reading. */
 export type LongLinkSpan = Span & LongLink
 
+/** A time in which a cable may have been too fast. */
+export type ShortCableSpan = Span & { readonly lan: string }
+
 export interface Verdict {
   readonly faithful: Faithful
   readonly warnings: readonly string[]
@@ -30,20 +34,19 @@ export function verdictOf(
   samples: readonly TimingSample[],
   steps: ReadonlyMap<string, Span>,
   unknownHosts: readonly string[],
-  longLinks: readonly LongLinkSpan[] = []
+  longLinks: readonly LongLinkSpan[] = [],
+  shortCables: readonly ShortCableSpan[] = []
 ): Verdict {
-  const ofRun = [...problemsIn(samples), ...pathProblemsIn(longLinks)]
+  const ofPaths = pathProblemsIn(longLinks, shortCables)
+  const ofRun = [...problemsIn(samples), ...ofPaths]
   const ofSteps = Array.from(steps, ([step, span]) => {
     const own = samplesIn(span, samples)
     const inherited = span.atMs - span.fromMs < minMeasuringMs ? ofRun : []
     const ofHosts = [...problemsIn(lastingOverloads(own)), ...problemsIn(own)]
-    return { step, problems: [...inherited, ...ofHosts, ...pathProblemsIn(samplesIn(span, longLinks))] }
+    const ofOwnPaths = pathProblemsIn(samplesIn(span, longLinks), samplesIn(span, shortCables))
+    return { step, problems: [...inherited, ...ofHosts, ...ofOwnPaths] }
   })
-  const byCause = new Map([
-    ...ofRun,
-    ...ofSteps.flatMap(({ problems }) => problems),
-    ...pathProblemsIn(longLinks)
-  ])
+  const byCause = new Map([...ofRun, ...ofSteps.flatMap(({ problems }) => problems), ...ofPaths])
   const otherwise = unknownHosts.length > 0 ? null : true
   return {
     faithful: byCause.size === 0 && otherwise,
@@ -93,8 +96,16 @@ function problemsIn(samples: readonly TimingSample[]): (readonly [host: string, 
   })
 }
 
-/** Returns one problem for all links, under a key that is no host's name. */
-function pathProblemsIn(links: readonly LongLink[]): (readonly [cause: string, problem: string])[] {
-  const problem = describeLongLinks(links)
-  return problem === null ? [] : [['', problem]]
+/** Returns one problem for all long links and one for all short cables, under keys that are no host's names. */
+function pathProblemsIn(
+  longLinks: readonly LongLink[],
+  shortCables: readonly ShortCableSpan[]
+): (readonly [cause: string, problem: string])[] {
+  const problems = {
+    'long links': describeLongLinks(longLinks),
+    'short cables': describeShortCables([...new Set(shortCables.map(({ lan }) => lan))])
+  }
+  return Object.entries(problems).flatMap(([cause, problem]) =>
+    problem === null ? [] : [[cause, problem] as const]
+  )
 }

@@ -15,6 +15,8 @@ const maxDescribed = 3
 export interface PathRoundTrips {
   readonly baseMs: number
   readonly recentMs: number
+  /** The longer round trip that counted until a moment ago; absent: the path has not become shorter. */
+  readonly formerBaseMs?: number
 }
 
 export interface LongLink<Host = string> {
@@ -47,7 +49,12 @@ export function cableRoundTripMs(a: EndDelays, b: EndDelays, { baseMs, recentMs 
 
 /** A link without a delay states none, so no path is too long for it. */
 export function isTooLong(statedMs: number, realMs: number): boolean {
-  return statedMs > 0 && realMs - statedMs > Math.max(toleratedMs, toleratedShare * statedMs)
+  return statedMs > 0 && realMs - statedMs > toleranceMs(statedMs)
+}
+
+/** Returns by how much a real round trip may differ from the stated one. */
+export function toleranceMs(statedMs: number): number {
+  return Math.max(toleratedMs, toleratedShare * statedMs)
 }
 
 /** Returns the worst pair of hosts of each vLAN that is too long. */

@@ -2,7 +2,8 @@
 import type { HostId } from '#core/base/ids.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { timingProblem } from '#core/status/timing.ts'
-import { findLongLinks, type LongLink, type PathRoundTrips } from '#core/wires/long-links.ts'
+import { findLongLinks, type PathRoundTrips, type Surroundings } from '#core/wires/long-links.ts'
+import { findShortCables } from '#core/wires/short-cables.ts'
 import type { DroppedFrames, Stats } from '#api/results.ts'
 import type { SliceCounters } from '#slice/status.ts'
 
@@ -57,13 +58,13 @@ export function mergeCounters(
   return { at, nics, lans, trunks, hosts, ...(behind.length === 0 ? {} : { behind }) }
 }
 
-/** Returns the links that are too long on the hosts and paths that these reports show. */
-export function measuredLongLinks(
+/** Returns the links that miss their stated delay on the hosts and paths that these reports show. */
+export function linksWithWrongDelay(
   reports: ReadonlyMap<HostId, readonly SliceCounters[]>,
   spec: Spec,
   usesWires: boolean,
   nameOf: (host: HostId) => string
-): LongLink[] {
+): Pick<Stats, 'longLinks' | 'shortCables'> {
   const hosts = new Map(
     [...reports].flatMap(([host, [counters]]) =>
       (counters?.nics ?? []).map(({ entity }) => [entity, host] as const)
@@ -83,20 +84,23 @@ export function measuredLongLinks(
     // A host of release 0.4.0 reports only the mean.
     return up && rttMs !== null ? [delay ?? { baseMs: rttMs, recentMs: rttMs }] : []
   }
-  // A busy host measures too much, so the shorter report counts.
-  const pathOf = (a: HostId, b: HostId): PathRoundTrips | null =>
-    [...measuredBy(a, b), ...measuredBy(b, a)].toSorted((one, other) => one.recentMs - other.recentMs)[0] ??
-    null
-  return findLongLinks(
-    spec,
-    {
-      hostOf: ({ name }) => hosts.get(name) ?? null,
-      pathOf,
-      vswitchOf: (lan) => vswitches.get(lan) ?? null,
-      usesWires
-    },
-    nameOf
-  )
+  const pathOf = (a: HostId, b: HostId): PathRoundTrips | null => {
+    const measured = [...measuredBy(a, b), ...measuredBy(b, a)]
+    // A busy host measures too much, so the shorter report counts.
+    const [shortest] = measured.toSorted((one, other) => one.recentMs - other.recentMs)
+    const formerBasesMs = measured.flatMap(({ formerBaseMs }) => formerBaseMs ?? [])
+    if (shortest === undefined) return null
+    return formerBasesMs.length === 0 ? shortest : { ...shortest, formerBaseMs: Math.max(...formerBasesMs) }
+  }
+  const surroundings: Surroundings = {
+    hostOf: ({ name }) => hosts.get(name) ?? null,
+    pathOf,
+    vswitchOf: (lan) => vswitches.get(lan) ?? null,
+    usesWires
+  }
+  const longLinks = findLongLinks(spec, surroundings, nameOf)
+  const shortCables = findShortCables(spec, surroundings)
+  return { ...(longLinks.length > 0 && { longLinks }), ...(shortCables.length > 0 && { shortCables }) }
 }
 
 function sumDrops(drops: readonly DroppedFrames[]): DroppedFrames[] {

@@ -41,7 +41,7 @@ import {
   withPublishedStates
 } from './show.ts'
 import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/status.ts'
-import { measuredLongLinks, mergeCounters } from './counters.ts'
+import { linksWithWrongDelay, mergeCounters } from './counters.ts'
 import type { FrameContacts } from './frame-contacts.ts'
 import type { Patience, SliceReports } from './slice-reports.ts'
 import { meshWarnings } from './mesh-warnings.ts'
@@ -405,9 +405,8 @@ export class Violins {
     const { spec } = violin
     const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
     const stats = mergeCounters(reports, nameOf, new Date().toISOString())
-    const longLinks =
-      spec === null ? [] : measuredLongLinks(reports, spec, this.#parts.records.usesWires(spec), nameOf)
-    return longLinks.length === 0 ? stats : { ...stats, longLinks }
+    if (spec === null) return stats
+    return { ...stats, ...linksWithWrongDelay(reports, spec, this.#parts.records.usesWires(spec), nameOf) }
   }
 
   /** Returns the state of a VIOLIN from the answers of its hosts, without the counters. */

@@ -316,12 +316,13 @@ export class Trunk implements FrameSink, TrunkContext {
   report(): TrunkReport {
     const path = this.paths.current
     const drops = this.measurements.traffic.drops(this.env.nowMs)
-    const recentMs = path?.delay.recentMs ?? null
+    const { recentMs = null, formerBaseMs = null } = path?.delay ?? {}
+    const shortening = formerBaseMs === null ? {} : { formerBaseMs }
     return {
       peer: this.peer,
       up: this.up,
       rttMs: path?.rttMs ?? null,
-      ...(recentMs === null ? {} : { delay: { baseMs: this.baseRoundTripMs, recentMs } }),
+      ...(recentMs === null ? {} : { delay: { baseMs: this.baseRoundTripMs, recentMs, ...shortening } }),
       jitterMs: path?.jitterMs ?? null,
       loss: this.measurements.lossShare,
       ...(path === null ? {} : { probes: { ...path.history.summary, ...(drops !== null && { drops }) } }),
