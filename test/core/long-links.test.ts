@@ -118,7 +118,9 @@ test('a run is not faithful while a link is too long, and its warning names ever
 
 test('neither a queue nor a late answer counts as the delay of a path, but a longer route does', () => {
   const delay = new PathDelay()
-  for (const ms of [25, 20, 90, 60, 60, 60, 60, 60]) delay.add(ms)
+  for (const ms of [25, 20, 90]) delay.add(ms)
+  assert.deepEqual([delay.baseMs, delay.recentMs], [20, 20])
+  delay.add(60)
   assert.deepEqual([delay.baseMs, delay.recentMs], [20, 60])
   for (let count = 0; count < 30; count++) delay.add(40)
   assert.equal(delay.baseMs, 40)

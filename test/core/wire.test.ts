@@ -156,3 +156,19 @@ test('a wire is ready when its ends have met, and waits only briefly for a silen
   for (const message of network.inFlight.splice(0)) if (message.from !== three) network.deliver(message)
   assert.equal(network.wires.get(two)!.isReady, true)
 })
+
+test('only the host of the other end can close a port', () => {
+  const network = new Network()
+  network.set(one, left, 1)
+  network.set(three, right, 1)
+  network.settle()
+  const reportReplaced = (from: HostKey, ports: readonly Port[]): void => {
+    const superseded = [{ mac: left, claim: 2, by: two }]
+    const message = { version: 0, acknowledged: null, wantsAnswer: false, tag: 9 as Tag, ports, superseded }
+    network.deliver({ from, to: one, bytes: encodeWireMessage(message) })
+  }
+  reportReplaced(two, [])
+  assert.equal(network.ports.get(one)!.length, 1)
+  reportReplaced(three, network.ports.get(three)!)
+  assert.deepEqual(network.ports.get(one), [])
+})

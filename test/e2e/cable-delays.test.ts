@@ -132,6 +132,22 @@ test('a run with a link that its path lengthens is not faithful, and its results
   assert.ok(path.rttMs >= 20)
 })
 
+test('a plan judges a central vLAN by the host that is its vSwitch now', async () => {
+  const lans = { wan: { subnet: '10.0.0.0/24', switching: 'central', vswitch: ['h0', 'h2'] } }
+  const hosts = {
+    a: { on: 'h0', nics: [{ lan: 'wan', link: { delay: '160ms' } }] },
+    b: { on: 'h1', lan: 'wan' }
+  }
+  const input = JSON.stringify({ name: 'central', driver: 'netns', lans, hosts })
+  const plan = async (): Promise<string> =>
+    succeeded(await home.runViolin(['plan', '--json', '-'], { input })).stdout
+  await apply(home, input)
+  assert.doesNotMatch(await plan(), /lengthens/)
+  await home.violin('migrate', 'central/wan', '--to', 'h2')
+  assert.match(await plan(), /lengthens the round trip of wan/)
+  await remove(home, 'central')
+})
+
 // This test stands last, because it changes a path.
 test('a run is not faithful if a path becomes shorter and shortens a cable', async () => {
   const folder = join(home.folder, '..')

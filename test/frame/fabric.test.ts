@@ -190,3 +190,20 @@ test('a broadcast reaches each of 5,000 ports and 2,000 downlinks', () => {
   assert.equal(new Set(fromPort(fabric, 0, broadcast, 0)).size, 6_999)
   assert.deepEqual(fromPort(fabric, 0, [high, 4_999], 0), ['p4999'])
 })
+
+test('a wire delivers a frame to its other end, whatever its addresses', () => {
+  const fabric = withPorts()
+  fabric.isWire = true
+  assert.deepEqual(fromPort(fabric, 1, [high, 1], 2), ['p2'])
+  assert.deepEqual(fromPort(fabric, 2, [high, 2], 2), ['p1'])
+})
+
+test('a wire between two hosts accepts frames only from the host of its other end', () => {
+  const fabric = new Fabric(new DropCounters(), 256)
+  fabric.addPort(1, high, 1)
+  fabric.isWire = true
+  fabric.farEnd = { trunk: 7, tag: 4 }
+  assert.deepEqual(fromPort(fabric, 1, [high, 1], 2), ['t7/4'])
+  assert.deepEqual(targets(fabric, fabric.fromFarEnd(7)), ['p1'])
+  assert.deepEqual(targets(fabric, fabric.fromFarEnd(8)), [])
+})

@@ -248,7 +248,7 @@ export class Planner {
       ...olderHostWarnings(spec, hosts),
       ...accessWarnings(spec),
       ...dnsWarnings(spec),
-      ...longLinkWarnings(this.#parts, spec, hosts, hostOf),
+      ...(await longLinkWarnings(this.#parts, existing, spec, hosts, hostOf)),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder)),

@@ -3,7 +3,7 @@
 /** About half a minute of probes. A longer route shows after this time, and a shorter one at once. */
 const keptSamples = 30
 /** Answers in a row that must be late before the path counts as slow at present. */
-const recentSamples = 5
+const recentSamples = 2
 /** With fewer samples, a busy host may have delayed all of them. */
 const trustedSamples = 10
 /** For this many probes, reports show that the path has become shorter. */
