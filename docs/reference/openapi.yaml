@@ -7669,6 +7669,15 @@ components:
           anyOf:
             - type: string
             - type: "null"
+        addresses:
+          description: "IP addresses or DNS names: that of the direct connection first, then the announced ones."
+          type: array
+          items:
+            type: string
+        lastSeenAt:
+          description: "ISO 8601: when this daemon last received anything from the host. Absent: not since the daemon's
+            start."
+          type: string
         load:
           anyOf:
             - type: number

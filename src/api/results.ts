@@ -39,6 +39,10 @@ export interface HostRow {
    * Name of the member that relays the connection to this host; null: the connection is direct, or there is none.
    */
   readonly via: string | null
+  /** IP addresses or DNS names: that of the direct connection first, then the announced ones. */
+  readonly addresses?: readonly string[]
+  /** ISO 8601: when this daemon last received anything from the host. Absent: not since the daemon's start. */
+  readonly lastSeenAt?: string
   readonly load: number | null
   readonly memoryMiB: number | null
   readonly entities: number | null

@@ -59,7 +59,7 @@ export function summarize(show: Show): Summary {
   )
   return {
     health: 'good',
-    text: running === 1 ? '1 entity runs' : `${stopped.length === 0 ? 'All ' : ''}${running} entities run`,
+    text: running === 1 ? '1 machine runs' : `${stopped.length === 0 ? 'All ' : ''}${running} machines run`,
     details: [
       ...(cut.length > 0 ? [`${list(cut)} ${verb(cut, 'is', 'are')} cut`] : []),
       ...(stopped.length > 0 ? [`${names(stopped)} ${verb(stopped, 'is', 'are')} stopped`] : []),

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
+import type { HostRow } from '#api/results.ts'
 import { chmodSync, globSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -131,6 +132,10 @@ test('an entity fails over to the next host with the last copy of its files, and
   t.diagnostic(`x ran on ${next} ${Math.round((performance.now() - killedAt) / 100) / 10} s after the kill`)
   await answers()
   assert.equal(await inside(home, 'net/x', 'cat', '/root/work', '/root/file'), 'work\nkept')
+  const lost = ((await home.json('hosts')) as HostRow[]).find(({ name }) => name === dead.name)
+  const silentMs = Date.now() - Date.parse(lost?.lastSeenAt ?? '')
+  assert.ok(silentMs >= 10_000 && silentMs < performance.now() - killedAt + 10_000, `seen ${silentMs} ms ago`)
+  assert.deepEqual(lost?.addresses?.slice(0, 1), [dead.address])
   await dead.startDaemon()
   await until(
     'the host is back',

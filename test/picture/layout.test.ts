@@ -52,7 +52,7 @@ test('names stay unless dots need less width', () => {
 
 test('the summary names the cause first', () => {
   const [silent, , booting] = campusFailover()
-  assert.deepEqual(summarize(campus), { health: 'good', text: 'All 12 entities run', details: '' })
+  assert.deepEqual(summarize(campus), { health: 'good', text: 'All 12 machines run', details: '' })
   assert.deepEqual(summarize(silent ?? campus), {
     health: 'broken',
     text: 'chicago does not answer',
@@ -60,7 +60,7 @@ test('the summary names the cause first', () => {
   })
   assert.deepEqual(summarize({ ...campus, stale: ['chicago'], framesOnly: ['chicago'] }), {
     health: 'good',
-    text: 'All 12 entities run',
+    text: 'All 12 machines run',
     details: 'frames of chicago pass, but the daemons have no connection'
   })
   assert.equal(summarize(booting ?? campus).text, 'r-dc, bob and db start')

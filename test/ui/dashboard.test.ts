@@ -85,7 +85,7 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     await page.waitForSelector('.event >> text=washington switches core, servers')
     daemon.change(booting as typeof campus)
     daemon.change(running as typeof campus)
-    await page.waitForSelector('.summary >> text=All 12 entities run')
+    await page.waitForSelector('.summary >> text=All 12 machines run')
     await page.click('.event >> text=chicago does not answer >> nth=-1')
     await page.waitForSelector('[data-entity="bob"].broken')
     await page.click('text=Back to live')

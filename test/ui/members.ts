@@ -9,12 +9,13 @@ export interface ScriptedMesh {
   invites: InviteRow[]
 }
 
+const minutesAgo = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString()
 const names = ['princeton', 'purdue', 'chicago', 'laptop', 'seattle', 'washington']
 const differences: Readonly<Record<string, Partial<HostRow>>> = {
   princeton: { self: true, role: 'admin' },
   purdue: { role: 'admin' },
   laptop: { via: 'purdue', version: '0.2.0' },
-  washington: { state: 'dead', rttMs: null, entities: null }
+  washington: { state: 'dead', rttMs: null, entities: null, lastSeenAt: minutesAgo(12) }
 }
 /** The host that each host admitted, and that is revoked with it. */
 const admitted: Readonly<Record<string, string>> = { chicago: 'seattle', washington: 'purdue' }
@@ -61,6 +62,8 @@ function hostOf(place: number): HostRow {
     self: false,
     rttMs: 2 + ((place * 17) % 60),
     via: null,
+    addresses: [`198.51.100.${10 + (place % 200)}`],
+    lastSeenAt: minutesAgo(0),
     load: 0.4,
     memoryMiB: 4_096,
     entities: place % 5,

@@ -69,7 +69,7 @@ await tabs.locator('[data-protocol]').last().click()
 await tabs.click('.packet .field >> text=Source')
 await tabs.locator('footer').screenshot({ path: join(folder, 'dashboard-packets.png') })
 
-scriptMesh(daemon, 16)
+scriptMesh(daemon, 6)
 await tabs.click('.pages >> text=Mesh')
 await tabs.click('text=Create invite')
 await tabs.click('.networks summary')

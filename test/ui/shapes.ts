@@ -76,6 +76,23 @@ export const fatTree: Show = networkOf(
   )
 )
 
+const numbered = (prefix: string, length: number): string[] =>
+  Array.from({ length }, (_, index) => `${prefix}${index + 1}`)
+
+/** 100 machines: four spines, twelve leaves, and seven servers below each leaf. */
+export const fabric: Show = networkOf(
+  'fabric',
+  Object.fromEntries(
+    numbered('leaf', 12).flatMap((leaf, at) => [
+      [`rack${at + 1}`, [`10.${at + 1}.0.0/24`, leaf, ...numbered(`server${at + 1}-`, 7)]],
+      ...numbered('spine', 4).map((spine, place) => [
+        `${spine}-${leaf}`,
+        [`10.${at + 1}.${place + 1}.0/30`, spine, leaf]
+      ])
+    ])
+  )
+)
+
 /** Returns the topologies of examples/ as they run. */
 export function exampleNetworks(): Show[] {
   return examples.map(({ text, access }, index) => {

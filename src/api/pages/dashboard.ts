@@ -79,7 +79,9 @@ export interface TextProblem {
 /** The parts of a VIOLIN that its map shows. A `Show` has them, and so has a topology that is not applied yet. */
 export interface Outline {
   readonly name: string
-  readonly lans: readonly Pick<ShowLan, 'name' | 'subnet' | 'ipv6'>[]
+  /** Absent: it is not applied yet. */
+  readonly hosts?: readonly string[]
+  readonly lans: readonly Pick<ShowLan, 'name' | 'subnet' | 'ipv6' | 'isWire'>[]
   readonly entities: readonly (Pick<ShowEntity, 'name' | 'kind'> & {
     readonly nics: readonly Pick<ShowEntity['nics'][number], 'name' | 'lan' | 'ips' | 'link'>[]
   })[]

@@ -3,6 +3,7 @@
  * for its own host key. Any member that finds the slot free and the invite valid countersigns. For a used slot the
  * member returns a free one, and the host asks again. With the membership, the host gets a name that no other host has.
  */
+import { formatAgo } from '../base/duration.ts'
 import { type ErrorCode, type ErrorData, ViolinError, errorCodes, errorFrom } from '../base/errors.ts'
 import type { Crypto, HostId, PublicKey, Signer, WallTime } from '../base/ids.ts'
 import {
@@ -195,7 +196,7 @@ function rejectionReason(
   }
   if (witness.isRevoked(token)) return refuse('token-revoked', 'the invite was cancelled', askAgain)
   if (invite.redeemBy <= now)
-    return refuse('token-expired', `the invite expired ${ago(now - invite.redeemBy)}`, askAgain)
+    return refuse('token-expired', `the invite expired ${formatAgo(now - invite.redeemBy)}`, askAgain)
   if (token.endsAt <= now) return refuse('token-expired', "the inviter's membership expired", askAgain)
   if (invite.for !== null && invite.for !== request.host) {
     return refuse('refused', `the invite is only for ${hostIdOf(invite.for)}`, askAgain)
@@ -205,14 +206,6 @@ function rejectionReason(
 
 function refuse(code: ErrorCode, message: string, remedy: string): JoinAnswer {
   return { kind: 'refused', error: { code, message, remedy } }
-}
-
-function ago(ms: number): string {
-  const minutes = Math.floor(ms / 60_000)
-  if (minutes < 1) return 'less than a minute ago'
-  if (minutes < 120) return `${minutes} minutes ago`
-  const hours = Math.floor(minutes / 60)
-  return hours < 48 ? `${hours} hours ago` : `${Math.floor(hours / 24)} days ago`
 }
 
 /** Returns a free slot; null: none. It depends on the proof, so that hosts that join together get different ones. */

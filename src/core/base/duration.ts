@@ -14,3 +14,12 @@ export function formatDuration(ms: number): string {
   const unit = (Object.keys(unitsMs) as Unit[]).find((unit) => ms % unitsMs[unit] === 0) ?? 'ms'
   return `${ms / unitsMs[unit]}${unit}`
 }
+
+/** Returns a rough age, such as `5 minutes ago`. */
+export function formatAgo(ms: number): string {
+  const minutes = Math.floor(ms / 60_000)
+  if (minutes < 1) return 'less than a minute ago'
+  if (minutes < 120) return `${minutes} minutes ago`
+  const hours = Math.floor(minutes / 60)
+  return hours < 48 ? `${hours} hours ago` : `${Math.floor(hours / 24)} days ago`
+}

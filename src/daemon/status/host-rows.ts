@@ -64,6 +64,8 @@ export async function hosts({
       self: isSelf,
       rttMs: isSelf ? 0 : mesh.rttMs(id),
       via: relay === null ? null : peers.nameOf(relay),
+      addresses: addressesOf(mesh.directAddressOf(id), body.addresses),
+      ...lastSeen(mesh.lastReceivedAt(id)),
       load: load?.load ?? null,
       memoryMiB: body.capacity.memoryMiB,
       entities: load?.entities ?? null,
@@ -84,6 +86,17 @@ export async function hosts({
   return [...rows, ...admitted.filter(({ id }) => !ids.includes(id)).map(admittedRow)].toSorted(
     (a, b) => Number(b.self) - Number(a.self) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
   )
+}
+
+/** Returns the IP address or DNS name in each multiaddr, once. */
+function addressesOf(connected: string | null, announced: readonly string[]): string[] {
+  const multiaddrs = connected === null ? announced : [connected, ...announced]
+  return [...new Set(multiaddrs.flatMap((multiaddr) => multiaddr.split('/')[2] ?? []))]
+}
+
+function lastSeen(receivedAt: number | null): Pick<HostRow, 'lastSeenAt'> {
+  if (receivedAt === null) return {}
+  return { lastSeenAt: new Date(Date.now() - (performance.now() - receivedAt)).toISOString() }
 }
 
 function admittedRow({ id, name, chain }: AdmittedHost): HostRow {

@@ -43,7 +43,7 @@ export function Find({ field, show, select }: FindProps): VNode {
       <input
         ref={field}
         type="search"
-        placeholder="Find entity, vLAN, address"
+        placeholder="Find a name or an address"
         aria-label="Find"
         value={text}
         onInput={({ currentTarget }) => {

@@ -2,11 +2,13 @@
 import type { VNode } from 'preact'
 import { isCut } from '#picture/conditions.ts'
 import type { DrawnLink } from '#picture/map/drawing.ts'
+import type { MapHost } from '#picture/map/hosts.ts'
 import { dropText, statesOf } from '#picture/map/label-sizes.ts'
 import type { Label } from '#picture/map/room.ts'
 import { formatRate, type Rates } from '#picture/rates.ts'
 import { pure } from '../base/pure.ts'
 import type { Select, Selection } from '../state/selection.ts'
+import { HostName } from './hosts.tsx'
 import { Leaders, type PartsProps, placeAt } from './nodes.tsx'
 
 /** Bits per second below which a link counts as idle, so that hellos of routers do not flicker on the map. */
@@ -18,7 +20,7 @@ interface LinksProps extends PartsProps {
   readonly rates: Rates | null
 }
 
-export function Links({ links, rates, show, marks, selection, select }: LinksProps): VNode {
+export function Links({ links, rates, show, hosts, marks, selection, select }: LinksProps): VNode {
   const lans = new Map(show?.lans.map((lan) => [lan.name, lan]))
   const running = new Set(
     show?.entities.flatMap(({ name, nics }) => nics.map((nic) => `${name}:${nic.name} ${nic.lan}`))
@@ -44,6 +46,7 @@ export function Links({ links, rates, show, marks, selection, select }: LinksPro
             link={link}
             classes={classes.filter(Boolean).join(' ')}
             rate={bits < idleBits ? '' : formatRate(bits)}
+            vswitchHost={link.hasVswitch ? hosts.ofVswitch.get(link.lan) : undefined}
             isDrop={marks.drop === link.lan && link.ports.length === 2}
             select={select}
           />
@@ -63,13 +66,14 @@ interface LinkProps {
   readonly link: DrawnLink
   readonly classes: string
   readonly rate: string
+  readonly vswitchHost: MapHost | undefined
   readonly isDrop: boolean
   readonly select: Select
 }
 
 const crowded = ({ isCrowded }: Label): string => (isCrowded ? ' crowded' : '')
 
-const LinkView = pure(({ link, classes, rate, isDrop, select }: LinkProps): VNode => {
+const LinkView = pure(({ link, classes, rate, vswitchHost, isDrop, select }: LinkProps): VNode => {
   const { id, lan, path, ports, subnet, middle, ends } = link
   const choose = (): void =>
     select(ports.length === 0 ? { kind: 'lan', name: lan } : { kind: 'link', name: id })
@@ -88,6 +92,7 @@ const LinkView = pure(({ link, classes, rate, isDrop, select }: LinkProps): VNod
       ))}
       <span class={`tag middle${crowded(middle)}`} style={placeAt(middle)}>
         {subnet !== '' && <small title={`vLAN ${lan}`}>{subnet}</small>}
+        {vswitchHost !== undefined && <HostName host={vswitchHost} />}
         {states.length > 0 && <em>{states.join('\n')}</em>}
         {isDrop && <em class="drop">{dropText}</em>}
         {rate !== '' && <small class="rate">{rate}</small>}

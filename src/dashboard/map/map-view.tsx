@@ -1,15 +1,17 @@
-/** The map: machines, switches and their links, independent of the hosts that run them. */
+/** The map: machines, switches and their links, and the hosts that run them. */
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
 import type { Outline } from '#api/pages/dashboard.ts'
 import type { Show } from '#api/results.ts'
 import { drawMap, isDense } from '#picture/map/drawing.ts'
 import { type Highlight, marksOf } from '#picture/map/highlight.ts'
+import { hostsOnMap } from '#picture/map/hosts.ts'
 import type { Box } from '#picture/map/room.ts'
 import type { Rates } from '#picture/rates.ts'
 import type { Select, Selection } from '../state/selection.ts'
 import { type Zoom, zoomStep } from '../state/view.ts'
 import { type Draw, Notice, useEdits } from './edits.tsx'
+import { HostLegend } from './hosts.tsx'
 import { Links } from './links.tsx'
 import { useMenu } from './menu.tsx'
 import { Nodes } from './nodes.tsx'
@@ -65,7 +67,8 @@ export function MapView(props: MapProps): VNode {
     event.stopPropagation()
     if (viewport.current !== null) tools.use(event.target as Element, viewport.current.pointOf(event))
   }
-  const parts = { show, marks, selection, select }
+  const hosts = useMemo(() => hostsOnMap(show), [show])
+  const parts = { show, hosts, marks, selection, select }
   return (
     <main class={`map${isPast ? ' replayed' : ''}`}>
       <div
@@ -87,6 +90,7 @@ export function MapView(props: MapProps): VNode {
       </div>
       {draw === null ? <div class="bar tools">{children}</div> : <Toolbar {...tools} />}
       <ZoomButtons zoom={zoom} arrangement={arrangement} />
+      <HostLegend {...parts} />
       <Notice {...edits} />
       {menu.view}
     </main>

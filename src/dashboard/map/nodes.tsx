@@ -5,17 +5,20 @@ import { describeLink, isCut } from '#picture/conditions.ts'
 import type { DrawnNode } from '#picture/map/drawing.ts'
 import { type Point, tile, tileBlock } from '#picture/map/graph.ts'
 import type { Marks } from '#picture/map/highlight.ts'
+import type { HostsOnMap } from '#picture/map/hosts.ts'
 import { dropText } from '#picture/map/label-sizes.ts'
 import type { Label } from '#picture/map/room.ts'
 import { healthOf } from '#picture/summary.ts'
 import { Icon, stateIcon } from '../base/icons.tsx'
 import { pure } from '../base/pure.ts'
 import type { Select, Selection } from '../state/selection.ts'
+import { HostName, hueOf } from './hosts.tsx'
 import { NodeSymbol } from './symbols.tsx'
 
 export interface PartsProps {
   /** What runs; null: nothing yet. Other parts are drawn as planned. */
   readonly show: Show | null
+  readonly hosts: HostsOnMap
   readonly marks: Marks
   readonly selection: Selection | null
   readonly select: Select
@@ -57,14 +60,16 @@ function statesOf(show: Show | null): ReadonlyMap<string, State> {
 type NodesProps = PartsProps & { readonly nodes: readonly DrawnNode[] }
 
 export const Nodes: ComponentClass<NodesProps> = pure((props: NodesProps): VNode => {
-  const { nodes, show, marks, selection, select } = props
+  const { nodes, show, hosts, marks, selection, select } = props
   const states = statesOf(show)
   const classOf = (name: string): string => {
     const state = states.get(name)
+    const host = hosts.ofMachine.get(name) ?? hosts.ofVswitch.get(name)
     return [
       state === undefined ? 'planned' : healthOf(state),
       state?.state === 'stopped' && 'stopped',
       selection?.name === name && selection.kind !== 'host' && 'selected',
+      selection?.kind === 'host' && selection.name !== host?.name && 'elsewhere',
       marks.steps.has(name) && 'on-path',
       marks.drop === name && 'drop'
     ]
@@ -77,7 +82,7 @@ export const Nodes: ComponentClass<NodesProps> = pure((props: NodesProps): VNode
       {nodes.map((node) => (
         <div key={node.id} class="spot" style={placeAt(node)}>
           <NodeButton {...props} node={node} state={states.get(node.name)} classes={classOf(node.name)} />
-          {node.tiles.length > 0 && <Tiles node={node} classOf={classOf} select={select} />}
+          {node.tiles.length > 0 && <Tiles node={node} hosts={hosts} classOf={classOf} select={select} />}
         </div>
       ))}
     </>
@@ -90,11 +95,13 @@ interface NodeProps extends PartsProps {
   readonly classes: string
 }
 
-function NodeButton({ node, state, classes, show, marks, select }: NodeProps): VNode {
+function NodeButton({ node, state, classes, show, hosts, marks, select }: NodeProps): VNode {
   const { id, name, kind, detail, label } = node
   const isMachine = kind === 'host' || kind === 'router'
   const lan = show?.jetways.find((jetway) => jetway.name === name)?.lan ?? name
   const step = marks.steps.get(name)
+  const host = (kind === 'switch' ? hosts.ofVswitch : hosts.ofMachine).get(name)
+  const title = kind === 'switch' ? `vLAN ${name}` : `${name} is ${state?.state ?? 'not applied yet'}`
   return (
     <button
       class={`node ${classes}`}
@@ -103,7 +110,7 @@ function NodeButton({ node, state, classes, show, marks, select }: NodeProps): V
       data-entity={isMachine ? name : undefined}
       data-lan={kind === 'switch' ? name : undefined}
       aria-pressed={classes.includes('selected')}
-      title={kind === 'switch' ? `vLAN ${name}` : `${name} is ${state?.state ?? 'not applied yet'}`}
+      title={host === undefined ? title : `${title} on ${host.name}`}
       onClick={() => select(isMachine ? { kind: 'entity', name } : { kind: 'lan', name: lan })}
     >
       <NodeSymbol kind={kind} />
@@ -112,10 +119,12 @@ function NodeButton({ node, state, classes, show, marks, select }: NodeProps): V
           <Icon name={stateIcon(state)} />
         </span>
       )}
+      {host !== undefined && <span class="host-dot" style={hueOf(host)} />}
       {step !== undefined && <span class="badge step">{step}</span>}
       <span class="naming" style={facingNode(label)}>
         <b>{name}</b>
         <small>{detail}</small>
+        {host !== undefined && <HostName host={host} />}
         {marks.drop === name && <em>{dropText}</em>}
       </span>
     </button>
@@ -134,25 +143,29 @@ function facingNode({ x, y, size, anchor }: Label): Record<string, string> {
 
 interface TilesProps {
   readonly node: DrawnNode
+  readonly hosts: HostsOnMap
   readonly classOf: (name: string) => string
   readonly select: Select
 }
 
-function Tiles({ node, classOf, select }: TilesProps): VNode {
+function Tiles({ node, hosts, classOf, select }: TilesProps): VNode {
   const { width } = tileBlock(node)
   return (
     <div class="tiles" style={{ ...placeAt({ x: -width / 2, y: tile.top }), width: `${width}px` }}>
       {node.tiles.map(({ entity, link }) => {
         const state = describeLink(link)
+        const host = hosts.ofMachine.get(entity)
         return (
           <button
             key={entity}
             class={`tile ${classOf(entity)}${isCut(link) ? ' cut' : state === '' ? '' : ' slowed'}`}
             data-entity={entity}
-            title={`${entity} ${state}`.trim()}
+            data-on={host?.name}
+            style={hueOf(host)}
+            title={[entity, host && `on ${host.name}`, state].filter(Boolean).join(' ')}
             onClick={() => select({ kind: 'entity', name: entity })}
           >
-            {entity}
+            <bdi>{entity}</bdi>
           </button>
         )
       })}

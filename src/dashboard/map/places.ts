@@ -30,6 +30,7 @@ export function useArrangement(name: string, outline: Outline): Arrangement {
     () =>
       [
         resets,
+        graph.hosts.length > 0,
         ...graph.nodes.map(({ id }) => id),
         ...graph.links.map(({ from, to }) => `${from} ${to}`)
       ].join(),

@@ -1,5 +1,6 @@
 /** The panel of a host. */
 import type { VNode } from 'preact'
+import { counted } from '#core/base/list-first.ts'
 import { Icon, stateIcon } from '../base/icons.tsx'
 import { Command, Go, type PanelProps } from './parts.tsx'
 
@@ -30,7 +31,7 @@ export function HostPanel({ show, hosts, name, select }: PanelProps & { readonly
         </dl>
       )}
       {switched.length > 0 && <p class="dim">{`Switches ${switched.map((lan) => lan.name).join(', ')}`}</p>}
-      <h3>{`${hostEntities.length} entities of ${show.name}`}</h3>
+      <h3>{`${counted(hostEntities.length, 'machine')} of ${show.name}`}</h3>
       <ul>
         {hostEntities.map((entity) => (
           <li key={entity.name}>
@@ -38,7 +39,7 @@ export function HostPanel({ show, hosts, name, select }: PanelProps & { readonly
           </li>
         ))}
       </ul>
-      <p class="dim">To move all entities away, run on this host:</p>
+      <p class="dim">To move all machines away, run on this host:</p>
       <Command text="violin drain" />
     </>
   )

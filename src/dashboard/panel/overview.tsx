@@ -15,7 +15,7 @@ export function Overview({ show, select }: PanelProps): VNode {
   return (
     <>
       <h2>{name}</h2>
-      <p>{`${counted(entities.length, 'entity', 'entities')}, ${counted(lans.length, 'vLAN')}, ${counted(hosts.length, 'host')}. Owner: ${owner}.`}</p>
+      <p>{`${counted(entities.length, 'machine')}, ${counted(lans.length, 'vLAN')}, ${counted(hosts.length, 'host')}. Owner: ${owner}.`}</p>
       <ul class="ill">
         {impaired.map((entity) => (
           <li key={entity.name} class={healthOf(entity)}>

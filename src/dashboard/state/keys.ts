@@ -4,9 +4,9 @@ import { ChosenPage } from './page.ts'
 
 /** Each key with what it does, as the help shows it. */
 export const keyHelp: readonly (readonly [key: string, text: string])[] = [
-  ['/', 'Find an entity, a vLAN, a host or an address'],
-  ['← ↑ → ↓', 'Go to the next entity; Enter selects it'],
-  ['C', 'Console of the selected entity; Ctrl-] goes to its tab'],
+  ['/', 'Find a machine, a vLAN, a host or an address'],
+  ['← ↑ → ↓', 'Go to the next machine; Enter selects it'],
+  ['C', 'Console of the selected machine; Ctrl-] goes to its tab'],
   ['← → Del', 'On a tab: choose another tab, or close it'],
   ['↑ ↓', 'In a capture: open a packet, or choose one of its fields'],
   ['[ ]', 'Previous and next event'],

@@ -9,15 +9,16 @@ import {
   tile,
   tileBlock
 } from './graph.ts'
-import { middleSize, nameSize, portSize, statesOf } from './label-sizes.ts'
+import { hostSize, middleSize, nameSize, portSize, statesOf } from './label-sizes.ts'
 import { around, type Box, type Label, type LabelRequest, Room } from './room.ts'
 
 /** Half the size of the symbol of a node, with the ring of a selection. */
 const radius = 26
 /** Distance between the middles of parallel links. */
 const parallelGap = 64
-/** Most nodes of a map that shows all labels at every zoom. */
-const maxLabelled = 30
+/** Most nodes, and most labels of nodes and links together, of a map that shows all labels at every zoom. */
+const maxLabelledNodes = 30
+const maxLabels = 130
 const maxSided = 70
 
 /** Directions in which the name of a node can stand, in order of preference. */
@@ -60,8 +61,9 @@ interface Curve {
 }
 
 /** Returns whether all labels together would hide the shape of the network. Such a map hides its crowded ones. */
-export function isDense({ nodes }: Graph): boolean {
-  return nodes.length > maxLabelled
+export function isDense({ nodes, links }: Graph): boolean {
+  const linkLabels = links.reduce((sum, { ports, subnet }) => sum + ports.length + Number(subnet !== ''), 0)
+  return nodes.length > maxLabelledNodes || nodes.length + linkLabels > maxLabels
 }
 
 /** `drop`: the machine or vLAN that has dropped a probe. */
@@ -81,7 +83,8 @@ function labelsOf({ nodes, links }: Drawing): Label[] {
 
 function drawIn(room: Room, graph: Graph, places: Places, drop: string | null): Drawing {
   const count = graph.nodes.length
-  const growth = count > maxLabelled / 2 && !isDense(graph) ? 1.3 : 1
+  const growth = count > maxLabelledNodes / 2 ? 1.3 : 1
+  const host = hostSize(graph.hosts)
   const curves = curvesOf(graph.links, places)
   const placed = graph.nodes.map((node) => ({ ...node, ...(places.get(node.id) as Point) }))
   for (const box of placed.flatMap(boxesOf)) room.take(box)
@@ -91,10 +94,10 @@ function drawIn(room: Room, graph: Graph, places: Places, drop: string | null): 
       room.markLine(at(way / length), link.id)
   const nodes = placed.map((node) => ({
     ...node,
-    label: room.place(besideNode(node, nameSize(node, growth, node.name === drop)))
+    label: room.place(besideNode(node, nameSize(node, host, growth, node.name === drop)))
   }))
   const middleOf = (curve: Curve): Label => {
-    const size = middleSize(curve.link, growth, curve.link.lan === drop)
+    const size = middleSize(curve.link, host, growth, curve.link.lan === drop)
     return room.place(alongLink(curve, size, [0.5, 0.44, 0.56, 0.38, 0.62, 0.3, 0.7]))
   }
   // Interfaces must be near their nodes, so they get room first. But a dense map always shows cuts and conditions.

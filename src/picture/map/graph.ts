@@ -1,4 +1,4 @@
-/** Turns a VIOLIN into the nodes and links of its map, without the hosts that run it. Pure. */
+/** Turns a VIOLIN into the nodes and links of its map. Its shape does not depend on where machines run. Pure. */
 import type { Outline } from '#api/pages/dashboard.ts'
 import { shortAddress } from '../layout.ts'
 
@@ -43,11 +43,15 @@ export interface MapLink {
   readonly ports: readonly Port[]
   /** The subnet of a vLAN that is this link alone. */
   readonly subnet: string
+  /** It is a whole vLAN, whose vSwitch has no node. */
+  readonly hasVswitch: boolean
 }
 
 export interface Graph {
   readonly nodes: readonly MapNode[]
   readonly links: readonly MapLink[]
+  /** The names for which labels keep room; empty: the map names no host. */
+  readonly hosts: readonly string[]
 }
 
 /** Returns the id of the node of a vLAN. Entities cannot have a name with a colon. */
@@ -56,14 +60,14 @@ export function switchId(lan: string): string {
 }
 
 /** Returns the graph. A vLAN between two machines is one link, unless its switch has a place in `placed`. */
-export function graphOf({ lans, entities, jetways }: Outline, placed: Places): Graph {
+export function graphOf({ lans, entities, jetways, hosts = [] }: Outline, placed: Places): Graph {
   const nics = Map.groupBy(
     entities.flatMap((entity) => entity.nics.map((nic) => ({ entity, nic }))),
     ({ nic }) => nic.lan
   )
   const switches: MapNode[] = []
   const links: MapLink[] = []
-  for (const { name: lan, subnet, ipv6 } of lans) {
+  for (const { name: lan, subnet, ipv6, isWire = false } of lans) {
     const members = nics.get(lan) ?? []
     const ports = members.map(({ entity, nic }): Port => {
       const address = entity.nics.length === 1 ? '' : shortAddress(nic.ips[0], subnet)
@@ -74,7 +78,7 @@ export function graphOf({ lans, entities, jetways }: Outline, placed: Places): G
     const [a, b] = ports
     const isPair = ports.length === 2 && doors.length === 0 && !placed.has(id)
     if (isPair && a !== undefined && b !== undefined && a.entity !== b.entity) {
-      links.push({ id: a.id, lan, from: a.entity, to: b.entity, ports, subnet: detail })
+      links.push({ id: a.id, lan, from: a.entity, to: b.entity, ports, subnet: detail, hasVswitch: !isWire })
       continue
     }
     const { tiles = [], spread = [] } = Object.groupBy(ports, (_, index) => {
@@ -84,9 +88,9 @@ export function graphOf({ lans, entities, jetways }: Outline, placed: Places): G
         : 'spread'
     })
     switches.push({ id, name: lan, kind: 'switch', detail, tiles })
-    for (const port of spread)
-      links.push({ id: port.id, lan, from: port.entity, to: id, ports: [port], subnet: '' })
-    for (const { name } of doors) links.push({ id: name, lan, from: name, to: id, ports: [], subnet: '' })
+    const toSwitch = { lan, to: id, subnet: '', hasVswitch: false }
+    for (const port of spread) links.push({ ...toSwitch, id: port.id, from: port.entity, ports: [port] })
+    for (const { name } of doors) links.push({ ...toSwitch, id: name, from: name, ports: [] })
   }
   const tiled = new Set(switches.flatMap(({ tiles }) => tiles.map(({ entity }) => entity)))
   const machines = entities
@@ -105,7 +109,8 @@ export function graphOf({ lans, entities, jetways }: Outline, placed: Places): G
   const { compare } = new Intl.Collator('en', { numeric: true })
   const nodes = [...machines, ...switches, ...doors].toSorted((a, b) => compare(a.id, b.id))
   const ids = new Set(nodes.map(({ id }) => id))
-  return { nodes, links: links.filter(({ from, to }) => ids.has(from) && ids.has(to)) }
+  const drawn = links.filter(({ from, to }) => ids.has(from) && ids.has(to))
+  return { nodes, links: drawn, hosts: hosts.length > 1 ? hosts : [] }
 }
 
 /** Returns an edited topology with the addresses that its vNICs have now, where its text gives none. */
@@ -121,7 +126,7 @@ export function withAddresses(edited: Outline, running: Outline): Outline {
       nic.ips.length > 0 ? nic : { ...nic, ips: known.get(`${entity.name}:${nic.name} ${nic.lan}`) ?? [] }
     )
   }))
-  return { ...edited, entities }
+  return { ...edited, entities, hosts: running.hosts ?? [] }
 }
 
 /** Returns the indices of the neighbours of each node, each once. */
@@ -151,11 +156,11 @@ export function hopsFrom(starts: readonly number[], neighbours: readonly (readon
 }
 
 /** Size of a tile with its gap, and the distance of the first row from the centre of its switch. */
-export const tile = { width: 40, height: 19, top: 22 } as const
+export const tile = { width: 76, height: 21, top: 24 } as const
 
 /** Returns the columns and the size of the tiles of a node. */
 export function tileBlock({ tiles }: MapNode): { columns: number; width: number; height: number } {
-  const columns = Math.ceil(Math.sqrt(tiles.length * 0.8))
+  const columns = Math.ceil(Math.sqrt(tiles.length / 8))
   const rows = Math.ceil(tiles.length / Math.max(1, columns))
   return { columns, width: columns * tile.width, height: rows * tile.height }
 }

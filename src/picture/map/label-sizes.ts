@@ -1,12 +1,15 @@
 /** The sizes that map.css gives to labels, in DejaVu Sans, the widest usual font of a system. Pure. */
 import { describeLink, isCut } from '../conditions.ts'
 import type { MapLink, MapNode, Point, Port } from './graph.ts'
+import { shortHostName } from './hosts.ts'
 
 const smallFont = 10.5
 const nameFont = 13
 const bold = 1.14
 /** A rate changes too often to be measured, so each link has room for the widest one. */
 const widestRate = '1000 Mbit/s'
+/** The coloured dot before the name of a host. */
+const dotWidth = 10
 export const dropText = 'dropped here'
 
 /** Returns the lines that describe the cut of a link, or else the conditions of each of its vNICs. */
@@ -18,10 +21,17 @@ export function statesOf({ ports }: MapLink): string[] {
     .flatMap((text, index) => `${index === 0 ? '' : '+ '}${text}`.split(', '))
 }
 
-export function nameSize({ name, detail }: MapNode, growth: number, isDrop: boolean): Point {
+/** Returns the room for the widest name of a host, so that a failover moves no label. */
+export function hostSize(hosts: readonly string[]): Point {
+  if (hosts.length === 0) return { x: 0, y: 0 }
+  const sizes = hosts.map((name) => small(shortHostName(name)))
+  return { x: Math.max(...sizes.map(({ x }) => x)) + dotWidth, y: small('host').y }
+}
+
+export function nameSize({ name, detail }: MapNode, host: Point, growth: number, isDrop: boolean): Point {
   const font = nameFont * growth
   const title = { x: widthOf(name) * font * bold + 4, y: font * 1.2 }
-  return stack([title, small(detail), warning(isDrop ? [dropText] : [], growth)])
+  return stack([title, small(detail), host, warning(isDrop ? [dropText] : [], growth)])
 }
 
 export function portSize({ nic, address }: Port): Point {
@@ -29,9 +39,9 @@ export function portSize({ nic, address }: Port): Point {
   return stack([{ x: x + widthOf(address && ` ${address}`) * smallFont * bold, y }])
 }
 
-export function middleSize(link: MapLink, growth: number, isDrop: boolean): Point {
+export function middleSize(link: MapLink, host: Point, growth: number, isDrop: boolean): Point {
   const warnings = [statesOf(link), isDrop ? [dropText] : []].map((lines) => warning(lines, growth))
-  return stack([small(link.subnet), ...warnings, small(widestRate)])
+  return stack([small(link.subnet), ...(link.hasVswitch ? [host] : []), ...warnings, small(widestRate)])
 }
 
 function small(text: string): Point {

@@ -1,8 +1,10 @@
 /** Arranges a Clos network, such as a fat tree, in rows: the vHosts at the bottom, the spines on top. Pure. */
+import { isDense } from './drawing.ts'
 import { type Graph, hopsFrom, neighboursOf, type Point, tileBlock } from './graph.ts'
 
 const columnWidth = 84
-const minRouterWidth = 170
+/** A dense map shows no labels between its routers until the user zooms in. */
+const minRouterWidth = { labelled: 170, dense: 130 }
 const rowHeight = 190
 
 /** Returns the place of each node; null: the graph is no Clos network. */
@@ -32,8 +34,9 @@ export function tierPlaces(graph: Graph): Point[] | null {
   const mean = (others: readonly number[]): number =>
     others.reduce((sum, other) => sum + (xs[other] as number), 0) / Math.max(1, others.length)
   const widest = Math.max(columnWidth, ...nodes.map((node) => tileBlock(node).width + 20))
+  const routerWidth = isDense(graph) ? minRouterWidth.dense : minRouterWidth.labelled
   const width = Math.max(
-    ...tiers.map(({ length }, tier) => length * Math.max(widest, tier < access ? 0 : minRouterWidth))
+    ...tiers.map(({ length }, tier) => length * Math.max(widest, tier < access ? 0 : routerWidth))
   )
   const spread = (tier: readonly number[], rank: (node: number) => number): void => {
     const ordered = tier.toSorted((a, b) => rank(a) - rank(b))

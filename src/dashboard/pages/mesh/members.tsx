@@ -5,7 +5,8 @@ import type { HostRow } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
 import { describePath } from '#picture/path.ts'
 import { Icon, type IconName } from '../../base/icons.tsx'
-import { formatRtt, Head, useFirstRows } from './parts.tsx'
+import { formatRtt, Head, lastSeenOf, useFirstRows } from './parts.tsx'
+import { MeshPicture } from './picture.tsx'
 import { RevokeDialog } from './revoke.tsx'
 
 interface MembersProps {
@@ -35,7 +36,8 @@ export function Members({ hosts, isAdmin, refresh }: MembersProps): VNode {
   // Hosts that need attention come first, because a long table shows only its beginning.
   const rank = ({ self, state }: HostRow): number =>
     self ? 0 : ['dead', 'suspect', 'frames-only'].includes(state) ? 1 : 2
-  const { rows, more } = useFirstRows(found.toSorted((a, b) => rank(a) - rank(b)))
+  const sorted = found.toSorted((a, b) => rank(a) - rank(b))
+  const { rows, more } = useFirstRows(sorted)
   const revoked = (text: string): void => {
     setResult(text)
     void refresh()
@@ -48,14 +50,15 @@ export function Members({ hosts, isAdmin, refresh }: MembersProps): VNode {
         <input
           type="search"
           aria-label="Filter members"
-          placeholder="Name, state, path or release"
+          placeholder="Name, address or state"
           value={filter}
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
       </div>
       <p role="status">{result}</p>
+      <MeshPicture hosts={[...new Set([...hosts.filter(({ self }) => self), ...sorted])]} />
       <table>
-        <Head names={['Name', 'State', 'Path', 'Round trip', 'Release', 'Entities', '']} />
+        <Head names={['Name', 'State', 'Path', 'Round trip', 'Release', 'Last seen', 'Machines', '']} />
         <tbody>
           {rows.map((host) => (
             <Member key={host.id} host={host} revoke={isAdmin ? setRevoking : null} />
@@ -83,6 +86,9 @@ function Member({ host, revoke }: MemberProps): VNode {
     <tr data-member={host.name}>
       <td title={host.id}>
         <b>{name}</b> {host.role === 'admin' && <span class="badge">admin</span>}
+        <small class="dim" title={printable(host.addresses?.join(', ') ?? '')}>
+          {printable(host.addresses?.[0] ?? '')}
+        </small>
       </td>
       <td class={style}>
         <Icon name={icon} /> {stateOf(host)}
@@ -90,6 +96,7 @@ function Member({ host, revoke }: MemberProps): VNode {
       <td>{printable(pathOf(host))}</td>
       <td>{host.self ? '' : formatRtt(host.rttMs)}</td>
       <td>{printable(host.version ?? '')}</td>
+      <td title={host.lastSeenAt}>{lastSeenOf(host)}</td>
       <td>{host.entities}</td>
       <td>
         {revoke !== null && host.role === 'member' && (
@@ -115,7 +122,14 @@ function pathOf({ self, state, rttMs, via }: HostRow): string {
 }
 
 function matches(host: HostRow, word: string): boolean {
-  const text = [host.name, host.role, stateOf(host), pathOf(host), host.version].join(' ')
+  const text = [
+    host.name,
+    host.role,
+    stateOf(host),
+    pathOf(host),
+    host.version,
+    ...(host.addresses ?? [])
+  ].join(' ')
   // A short word would match many ids by chance.
   return text.toLowerCase().includes(word) || host.id.toLowerCase() === word
 }

@@ -1,6 +1,8 @@
 /** Small parts that the sections of the mesh page share. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import type { HostRow } from '#api/results.ts'
+import { formatAgo } from '#core/base/duration.ts'
 import { printable } from '#core/base/printable.ts'
 
 /** Rows that a table shows at first, and adds with each *Show more*. */
@@ -40,4 +42,10 @@ export function Head({ names }: { readonly names: readonly string[] }): VNode {
 
 export function formatRtt(rttMs: number | null): string {
   return rttMs === null ? '' : `${rttMs.toFixed(rttMs < 10 ? 1 : 0)} ms`
+}
+
+/** Returns when this host last received anything from a member, after `prefix`; empty: not since its daemon started. */
+export function lastSeenOf({ lastSeenAt, rttMs }: HostRow, prefix = ''): string {
+  if (lastSeenAt === undefined) return ''
+  return prefix + (rttMs === null ? formatAgo(Date.now() - Date.parse(lastSeenAt)) : 'just now')
 }

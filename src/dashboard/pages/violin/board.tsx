@@ -178,7 +178,11 @@ const CardView = pure(({ card, density, lans, isNear, isSelected, select }: Card
       aria-pressed={isSelected}
     >
       <Icon name={stateIcon(entity)} />
-      {density < 2 && <span class="name">{entity.name}</span>}
+      {density < 2 && (
+        <span class="name">
+          <bdi>{entity.name}</bdi>
+        </span>
+      )}
       {density === 0 && impaired !== undefined && <span class="impaired">{impaired}</span>}
       {density === 0 && !isJoint && impaired === undefined && (
         <span class="address">{shortAddress(nic?.ips[0], subnet)}</span>
