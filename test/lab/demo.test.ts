@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { LabHost, outcomeOf } from '#lab/host.ts'
@@ -64,6 +65,15 @@ test('--json prints one document in which every step succeeded', async () => {
   assert.equal(status, 0, lines.join('\n'))
   assert.equal(result.ok, true)
   assert.ok(result.steps.length >= 10 && result.steps.every(({ ok, ms }) => ok && ms >= 0))
+  const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8')
+  const names = result.steps.map(({ name }) => name)
+  const shown = Array.from(readme.matchAll(/^✔ (.*) \([\d.]+ s\)$/gm), ([, name = '']) => name)
+  assert.ok(shown.length > 0)
+  assert.deepEqual(
+    names.filter((name) => shown.includes(name)),
+    shown,
+    'the steps in the README'
+  )
   assert.deepEqual(result.skipped, [])
   assert.deepEqual(result.hops, ['192.168.1.1', '192.168.2.3'])
   assert.ok((result.failoverMs as number) > 0)

@@ -117,12 +117,12 @@ export const groups: Readonly<Record<string, Group>> = {
       ...src(
         'cli/ client/ experiment/ library/ class/ web/ core/class/ daemon/classes/ store/classes/ api/classes/ dashboard/ picture/ plot/ terminal/ lab/'
       ),
-      ...['README.md', 'docs/tutorials/', 'examples/', 'python/']
+      ...['README.md', 'docs/tutorials/', 'docs/guides/', 'examples/', 'python/']
     ],
     tests: [
       ...tests(
         'e2e',
-        'class class-files class-moves class-update class-work term examples input library lifecycle ospf-tutorial readme run timed-examples up'
+        'class class-files class-moves class-update class-work term examples input library lifecycle manual-topologies ospf-tutorial readme run timed-examples up'
       ),
       ...tests('cli', 'changes full-disk habits output'),
       'ui/',
