@@ -1,5 +1,6 @@
 /** Makes the pictures of the guides. Run by `npm run test:tool -- pictures`. */
 import { join } from 'node:path'
+import type { ShowLan } from '#api/results.ts'
 import { blockOf, samples } from '../packet/frames.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import { drawClass } from './class-pictures.ts'
@@ -33,7 +34,9 @@ await page.waitForTimeout(settleMs)
 await page.screenshot({ path: join(folder, 'dashboard-failover.png') })
 
 const links = { 'r1:eth1': { down: 'true' }, 'r3:eth1': { delay: '20ms', rate: '10mbit' } }
-const ringDaemon = scriptedDaemon([withLinks(ring, links)])
+const asCable = (lan: ShowLan): ShowLan => (lan.ports.length === 2 ? { ...lan, isWire: true } : lan)
+const cabledRing = { ...ring, lans: ring.lans.map(asCable) }
+const ringDaemon = scriptedDaemon([withLinks(cabledRing, links)])
 const ringDashboard = await openDashboard(ringDaemon, stack)
 const map = (await openPage(browser, ringDashboard.address, { ...size, height: 820 }, stack)).page
 await map.waitForSelector('.rate')
@@ -47,7 +50,7 @@ await map.screenshot({ path: join(folder, 'dashboard-link.png') })
 
 await map.keyboard.press('t')
 await map.keyboard.press('Escape')
-ringDaemon.change(ring)
+ringDaemon.change(cabledRing)
 await map.click('text=Draw')
 await map.click('.tools >> text=Router')
 await map.mouse.click(640, 200)
