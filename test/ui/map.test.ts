@@ -9,8 +9,8 @@ import type { Service } from '#api/contract.ts'
 import { createMemoryService } from '../api/memory-service.ts'
 import { toR2, traceOf } from '../core/trace/traces.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
-import { campus, campusFailover, scriptedDaemon } from './network.ts'
-import { fabric, ring, withLinks } from './shapes.ts'
+import { scriptedDaemon } from './network.ts'
+import { ring, withLinks } from './shapes.ts'
 
 const node = (id: string): string => `[data-node="${id}"]`
 
@@ -106,38 +106,6 @@ describe('the map', { timeout: 120_000 }, () => {
     await page.waitForSelector('text=Arrange', { state: 'detached' })
     assert.equal(await placeOf(page, 'r2'), arranged)
     assert.deepEqual(errors, [])
-  })
-
-  it('names the host of each machine and vSwitch, so that a failover is visible', async () => {
-    const daemon = scriptedDaemon([campus])
-    const { page } = await open(daemon)
-    const on = (id: string, host: string): string => `${node(id)} [data-host-name="${host}"]`
-    await page.waitForSelector(on('lan:core', 'chicago'))
-    await page.waitForSelector(on('db', 'chicago'))
-    const place = await placeOf(page, 'db')
-    const after = campusFailover().at(-1)!
-    daemon.change(after)
-    await page.waitForSelector(on('lan:core', 'washington'))
-    await page.waitForSelector(on('db', after.entities.find(({ name }) => name === 'db')!.host!))
-    assert.equal(await page.locator('.node [data-host-name="chicago"]').count(), 0)
-    assert.equal(await placeOf(page, 'db'), place)
-    daemon.change({ ...after, hosts: ['princeton'] })
-    await page.waitForSelector('[data-host-name]', { state: 'detached' })
-  })
-
-  it('fills the canvas with 100 machines, keeps the ends of their names, and labels links after a zoom', async () => {
-    const { page } = await open(scriptedDaemon([fabric]))
-    const boxOf = async (selector: string) => (await page.locator(selector).boundingBox())!
-    await page.waitForSelector('.tile')
-    const [frame, top, last] = await Promise.all(
-      ['.frame', node('spine1'), '[data-entity="server12-7"]'].map(boxOf)
-    )
-    assert.ok(last!.y - top!.y > 0.65 * frame!.height, `${last!.y - top!.y} of ${frame!.height}`)
-    const name = await boxOf('[data-entity="server12-7"] bdi')
-    assert.ok(name.x + name.width <= last!.x + last!.width, 'the end of the name is inside its tile')
-    assert.equal(await page.locator('.port:visible').count(), 0)
-    for (let step = 0; step < 4; step++) await page.keyboard.press('+')
-    await page.waitForSelector('.port:visible')
   })
 
   it('marks the path of a probe, and its drop', async () => {

@@ -1,0 +1,52 @@
+/** The map of VIOLINs with several hosts, in Chromium. */
+import assert from 'node:assert/strict'
+import { after, afterEach, test } from 'node:test'
+import type { Page } from 'playwright-core'
+import type { Service } from '#api/contract.ts'
+import { openBrowser, openDashboard, openPage } from './browser.ts'
+import { campus, campusFailover, scriptedDaemon } from './network.ts'
+import { fabric } from './shapes.ts'
+
+const stack = new AsyncDisposableStack()
+after(() => stack.disposeAsync())
+const browser = await openBrowser(stack)
+afterEach(() => Promise.all(browser.contexts().map((context) => context.close())))
+
+const node = (id: string): string => `[data-node="${id}"]`
+
+async function open(service: Service): Promise<Page> {
+  const { address } = await openDashboard(service, stack)
+  return (await openPage(browser, address, { width: 1366, height: 800 }, stack)).page
+}
+
+test('names the host of each machine and vSwitch, so that a failover is visible', async () => {
+  const daemon = scriptedDaemon([campus])
+  const page = await open(daemon)
+  const on = (id: string, host: string): string => `${node(id)} [data-host-name="${host}"]`
+  await page.waitForSelector(on('lan:core', 'chicago'))
+  await page.waitForSelector(on('db', 'chicago'))
+  const place = await page.locator(node('db')).boundingBox()
+  const failedOver = campusFailover().at(-1)!
+  daemon.change(failedOver)
+  await page.waitForSelector(on('lan:core', 'washington'))
+  await page.waitForSelector(on('db', failedOver.entities.find(({ name }) => name === 'db')!.host!))
+  assert.equal(await page.locator('.node [data-host-name="chicago"]').count(), 0)
+  assert.deepEqual(await page.locator(node('db')).boundingBox(), place)
+  daemon.change({ ...failedOver, hosts: ['princeton'] })
+  await page.waitForSelector('[data-host-name]', { state: 'detached' })
+})
+
+test('fills the canvas with 100 machines, keeps the ends of their names, and labels links after a zoom', async () => {
+  const page = await open(scriptedDaemon([fabric]))
+  const boxOf = async (selector: string) => (await page.locator(selector).boundingBox())!
+  await page.waitForSelector('.tile')
+  const [frame, top, last] = await Promise.all(
+    ['.frame', node('spine1'), '[data-entity="server12-7"]'].map(boxOf)
+  )
+  assert.ok(last!.y - top!.y > 0.65 * frame!.height, `${last!.y - top!.y} of ${frame!.height}`)
+  const name = await boxOf('[data-entity="server12-7"] bdi')
+  assert.ok(name.x + name.width <= last!.x + last!.width, 'the end of the name is inside its tile')
+  assert.equal(await page.locator('.port:visible').count(), 0)
+  for (let step = 0; step < 4; step++) await page.keyboard.press('+')
+  await page.waitForSelector('.port:visible')
+})
