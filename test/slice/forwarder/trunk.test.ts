@@ -79,7 +79,7 @@ test('forwards frames of the largest MTU that a machine can set, also with a del
   inNamespace(first.machine, ...ping)
 })
 
-test('TCP segments travel together, but one by one over a link with a delay', options, async () => {
+test('TCP segments travel together, but one by one over a link of 100 Mbit/s', options, async () => {
   await using world = new World('vb-', fixedRole)
   const [first, second] = [world.add(), world.add()]
   world.connect(first, second)
@@ -103,7 +103,9 @@ test('TCP segments travel together, but one by one over a link with a delay', op
   }
   assert.ok((await frameBytes(1)) > 4000)
   first.forwarder.post({ kind: 'port-link', port: first.number, link: { delayMs: 1 } })
-  assert.ok((await frameBytes(2)) <= 1514)
+  assert.ok((await frameBytes(2)) > 4000)
+  first.forwarder.post({ kind: 'port-link', port: first.number, link: { delayMs: 1, rateBps: 100e6 } })
+  assert.ok((await frameBytes(3)) <= 1514)
 })
 
 test('detects a path MTU below 1,500 bytes without ICMP', options, async () => {
