@@ -1,7 +1,8 @@
 /** Names the hosts on the map: beside each machine and vSwitch, and in a legend. */
 import type { VNode } from 'preact'
-import { type MapHost, shortHostName } from '#picture/map/hosts.ts'
-import type { PartsProps } from './nodes.tsx'
+import type { Show } from '#api/results.ts'
+import { type HostsOnMap, type MapHost, shortHostName } from '#picture/map/hosts.ts'
+import type { Select, Selection } from '../state/selection.ts'
 
 export const hueOf = (host: MapHost | undefined): Record<string, number> =>
   host === undefined ? {} : { '--hue': host.hue }
@@ -14,7 +15,14 @@ export function HostName({ host }: { readonly host: MapHost }): VNode {
   )
 }
 
-export function HostLegend({ hosts, show, selection, select }: PartsProps): VNode | null {
+interface LegendProps {
+  readonly hosts: HostsOnMap
+  readonly show: Show | null
+  readonly selection: Selection | null
+  readonly select: Select
+}
+
+export function HostLegend({ hosts, show, selection, select }: LegendProps): VNode | null {
   if (hosts.all.length === 0) return null
   return (
     <div class="bar legend" role="group" aria-label="Hosts">
