@@ -117,7 +117,7 @@ export const groups: Readonly<Record<string, Group>> = {
       ...src(
         'cli/ client/ experiment/ library/ class/ web/ core/class/ daemon/classes/ store/classes/ api/classes/ dashboard/ picture/ plot/ terminal/ lab/'
       ),
-      ...['README.md', 'docs/tutorials/', 'docs/guides/', 'examples/', 'python/']
+      ...['README.md', 'docs/tutorials/', 'examples/', 'python/']
     ],
     tests: [
       ...tests(
