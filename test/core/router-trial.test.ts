@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { carriesTransfer, judgeTrial, roundProbes, type Series } from '#core/networks/router-trial.ts'
+import { judgeTrial, roundProbes, type Series } from '#core/networks/router-trial.ts'
 
 const series = (roundTripOf: (index: number) => number, baseMs = 10): Series => ({
   via: 'router',
   baseMs,
+  peakBitsPerSecond: 0,
   leftAtMs: {},
   rounds: [0, 1, 2].map((round) =>
     Array.from({ length: roundProbes }, (_, index) => roundTripOf(round * roundProbes + index))
@@ -13,7 +14,7 @@ const series = (roundTripOf: (index: number) => number, baseMs = 10): Series => 
 const healthy = series(() => 12)
 const slow = series(() => 400)
 const lossy = series((index) => (index % 10 === 0 ? Infinity : 12))
-const faultOf = (used: Series, spare: Series, nowMs = 0) => judgeTrial(used, [spare], nowMs)?.fault
+const faultOf = (used: Series, spare: Series, nowMs = 0) => judgeTrial(used, [spare], 1e6, nowMs)?.fault
 
 test('a route leaves a slow or lossy router, but only for a healthy one', () => {
   assert.equal(faultOf(slow, healthy), 'slow')
@@ -28,8 +29,8 @@ test('a route stays on a router that is distant, stalls once, or carries a trans
   assert.equal(faultOf(distant, healthy), undefined)
   assert.equal(faultOf(stalled, healthy), undefined)
   assert.deepEqual(
-    [1e6, 10e6].map((bytes) => carriesTransfer(bytes, 4_000)),
-    [false, true]
+    [4e6, 5e6].map((bitsPerSecond) => judgeTrial(slow, [healthy], bitsPerSecond, 0)?.fault),
+    ['slow', undefined]
   )
 })
 
@@ -38,4 +39,10 @@ test('a load that overwhelms each router does not move its route back and forth'
   assert.equal(faultOf(slow, former, 599_000), undefined)
   assert.equal(faultOf(slow, former, 600_000), 'slow')
   assert.equal(faultOf(lossy, former), 'lossy')
+})
+
+test('a route returns at once if its router has carried over twice the present rate', () => {
+  const former = { ...healthy, leftAtMs: { slow: 0 } }
+  assert.equal(faultOf({ ...slow, peakBitsPerSecond: 2.1e6 }, former), 'slow')
+  assert.equal(faultOf({ ...slow, peakBitsPerSecond: 1.9e6 }, former), undefined)
 })

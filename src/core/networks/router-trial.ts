@@ -11,7 +11,10 @@ export const trialEveryMs = 20
 const queuedMs = 50
 /** A router that carries this rate performs its duty. The transfer itself fills the queue, and a change would end it. */
 const workingBitsPerSecond = 5e6
-/** Time in which a route does not return to a router to escape the fault for which it left that router. */
+/**
+ * Time in which a route does not return to a router to escape the fault for which it left that router. The member's own
+ * load may cause that fault on every router, and each move ends connections.
+ */
 const holdDownMs = 600_000
 
 export type RouterFault = 'slow' | 'lossy'
@@ -19,6 +22,8 @@ export type RouterFault = 'slow' | 'lossy'
 export interface RouterHistory {
   /** Its shortest round trip; Infinity: unknown. */
   readonly baseMs: number
+  /** The highest rate that it has carried since a route last left it; 0: not measured. */
+  readonly peakBitsPerSecond: number
   /** When a route last left it, for each fault. */
   readonly leftAtMs: Partial<Record<RouterFault, number>>
 }
@@ -40,22 +45,29 @@ export function hasRecovered(used: Series, spares: readonly Series[]): boolean {
   return round !== undefined && lostOf(round) === 0 && !spares.some((spare) => queuesMore(used, spare, -1))
 }
 
-/** Returns whether a router carries so much traffic that no trial moves its routes. */
-export function carriesTransfer(bytes: number, ms: number): boolean {
-  return (bytes * 8_000) / ms >= workingBitsPerSecond
+/** Returns whether a route has recently left a router for one of the faults. */
+export function isHeldDown(
+  { leftAtMs }: RouterHistory,
+  nowMs: number,
+  faults: readonly RouterFault[] = ['slow', 'lossy']
+): boolean {
+  return faults.some((fault) => nowMs < (leftAtMs[fault] ?? -Infinity) + holdDownMs)
 }
 
-/** Returns the router that replaces the one in use; null: the route stays. */
+/** Returns the router that replaces the one in use, which carries `bitsPerSecond`; null: the route stays. */
 export function judgeTrial(
   used: Series,
   spares: readonly Series[],
+  bitsPerSecond: number,
   nowMs: number
 ): { via: string; fault: RouterFault } | null {
-  if (used.rounds.length < judgedRounds) return null
+  if (used.rounds.length < judgedRounds || bitsPerSecond >= workingBitsPerSecond) return null
+  // A router that has carried over twice this rate is not overloaded by this member.
+  const mayBeOverloaded = 2 * bitsPerSecond >= used.peakBitsPerSecond
   for (const spare of spares) {
     const fault = faultBeside(used, spare)
-    if (fault !== null && nowMs >= (spare.leftAtMs[fault] ?? -Infinity) + holdDownMs)
-      return { via: spare.via, fault }
+    if (fault === null || (mayBeOverloaded && isHeldDown(spare, nowMs, [fault]))) continue
+    return { via: spare.via, fault }
   }
   return null
 }

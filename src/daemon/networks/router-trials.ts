@@ -1,8 +1,8 @@
 /** Times probes to the routers in use, and compares a router with its spares after a late probe (core/networks/router-trial.ts). */
 import { setTimeout as wait } from 'node:timers/promises'
 import {
-  carriesTransfer,
   hasRecovered,
+  isHeldDown,
   lateAfterMs,
   judgeTrial,
   type RouterHistory,
@@ -14,6 +14,8 @@ import type { Contest } from '#core/networks/routers.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 
 const watchEveryMs = 100
+/** Duration of one measurement of the rate that the routers in use carry. */
+const loadSampleMs = 2_000
 /** Limit of a trial, and the pause after it. A lossy uplink of this host would otherwise cause an endless one. */
 const maxRounds = 20
 const pauseMs = 20_000
@@ -34,6 +36,7 @@ export class RouterTrials {
   #timer: NodeJS.Timeout | null = null
   /** Infinity: a trial runs. */
   #nextTrialMs = 0
+  #isSamplingLoad = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -46,9 +49,35 @@ export class RouterTrials {
   }
 
   #watch(): void {
+    // Reading the counters starts a program, and only a hold-down needs the result.
+    const hasHoldDown = this.#histories.values().some((history) => isHeldDown(history, performance.now()))
+    if (hasHoldDown && !this.#isSamplingLoad) void this.#sampleLoad()
     if (performance.now() < this.#nextTrialMs) return
     for (const [via, contests] of Map.groupBy(this.#parts.contests(), (contest) => contest.via))
       void this.#check(via, contests)
+  }
+
+  /** Records the peak rate of the routers in use. */
+  async #sampleLoad(): Promise<void> {
+    this.#isSamplingLoad = true
+    const readRate = this.#startMeter()
+    await wait(loadSampleMs)
+    const bitsPerSecond = await readRate()
+    this.#isSamplingLoad = false
+    if (bitsPerSecond === null) return
+    for (const { via } of this.#parts.contests()) {
+      const peakBitsPerSecond = Math.max(this.#historyOf(via).peakBitsPerSecond, bitsPerSecond)
+      this.#updateHistory(via, { peakBitsPerSecond })
+    }
+  }
+
+  /** Returns a function that reads the bits per second since now; null: a new filter has reset the counters. */
+  #startMeter(): () => Promise<number | null> {
+    const [beganMs, bytesBefore] = [performance.now(), this.#parts.bytes()]
+    return async () => {
+      const bytes = (await this.#parts.bytes()) - (await bytesBefore)
+      return bytes < 0 ? null : (bytes * 8_000) / (performance.now() - beganMs)
+    }
   }
 
   async #check(via: string, contests: readonly Contest[]): Promise<void> {
@@ -71,24 +100,23 @@ export class RouterTrials {
       const finished = (rounds.get(router) ?? []).slice(0, -1).map((round) => Promise.all(round))
       return { via: router, rounds: await Promise.all(finished), ...this.#historyOf(router) }
     }
-    const [beganMs, bytesBefore] = [performance.now(), this.#parts.bytes()]
+    const readRate = this.#startMeter()
     for (let count = 0; count < maxRounds && this.#timer !== null; count++) {
       await Promise.all(Array.from(rounds, async ([router, own]) => own.push(await this.#sendRound(router))))
       const [used, ...others] = await Promise.all([seriesOf(via), ...spares.map(seriesOf)])
       const contests = this.#parts.contests().filter((contest) => contest.via === via)
       if (contests.length === 0 || hasRecovered(used, others)) return true
+      const bitsPerSecond = await readRate()
+      if (bitsPerSecond === null) return true
       const moves = contests.flatMap((contest) => {
         const rivals = others.filter((other) => contest.spares.includes(other.via))
-        const verdict = judgeTrial(used, rivals, performance.now())
+        const verdict = judgeTrial(used, rivals, bitsPerSecond, performance.now())
         return verdict === null ? [] : [{ to: contest.to, ...verdict }]
       })
       if (moves.length === 0) continue
-      const bytes = (await this.#parts.bytes()) - (await bytesBefore)
-      // A new filter has reset the counters.
-      if (bytes < 0) return true
-      if (carriesTransfer(bytes, performance.now() - beganMs)) continue
       for (const { fault, ...route } of moves) {
-        this.#historyOf(via).leftAtMs[fault] = performance.now()
+        const leftAtMs = { ...this.#historyOf(via).leftAtMs, [fault]: performance.now() }
+        this.#updateHistory(via, { leftAtMs, peakBitsPerSecond: 0 })
         this.#parts.move(route)
       }
       return true
@@ -108,12 +136,15 @@ export class RouterTrials {
 
   async #time(via: string): Promise<number> {
     const roundTripMs = await this.#parts.time(via)
-    const history = this.#historyOf(via)
-    this.#histories.set(via, { ...history, baseMs: Math.min(history.baseMs, roundTripMs) })
+    this.#updateHistory(via, { baseMs: Math.min(this.#historyOf(via).baseMs, roundTripMs) })
     return roundTripMs
   }
 
   #historyOf(via: string): RouterHistory {
-    return this.#histories.get(via) ?? { baseMs: Infinity, leftAtMs: {} }
+    return this.#histories.get(via) ?? { baseMs: Infinity, peakBitsPerSecond: 0, leftAtMs: {} }
+  }
+
+  #updateHistory(via: string, change: Partial<RouterHistory>): void {
+    this.#histories.set(via, { ...this.#historyOf(via), ...change })
   }
 }
