@@ -53,8 +53,8 @@ const shortFormsSection = `## Short forms
 | for | you can write | if |
 | --- | --- | --- |
 | \`NAME\` | its topology file, its lab, or their folder | it has a \`.\` or \`/\`: \`lab\` is a name, \`./lab\` a folder. Variables have their defaults |
-| \`NAME/ENTITY\` | \`ENTITY\`, or \`clab-NAME-ENTITY\` | only one VIOLIN has it, or only one of yours. A VIOLIN or host of that name comes first |
-| \`ENTITY:NIC\` | \`ENTITY\` | it has one vNIC |
+| \`NAME/MACHINE\` | \`MACHINE\`, or \`clab-NAME-MACHINE\` | only one VIOLIN has it, or only one of yours. A VIOLIN or host of that name comes first |
+| \`MACHINE:NIC\` | \`MACHINE\` | it has one vNIC |
 | \`FILE\` | \`-f FILE\`, \`-t FILE\` | the command is \`apply\`, \`plan\`, \`up\`, \`down\`, \`delete\` or \`graph\` |
 
 \`stop\`, \`start\` and \`restart\` of a whole VIOLIN ignore \`after:\`. Jetways stay as they are.
@@ -148,9 +148,9 @@ hosts:
 \`include:\` adds the entries of other topology files. An entry of this file replaces one with the same name. Paths in an included
 file are relative to that file.
 
-\`after:\` lists entities that must run, with their scripts finished, before \`up\` starts this one. Until then it is \`pending\`,
+\`after:\` lists machines that must run, with their scripts finished, before \`up\` starts this one. Until then it is \`pending\`,
 also while one of them has failed; \`violin start\` ends its wait. The daemon on which you ran \`up\` starts it, even if the command
-has ended or that daemon has restarted. The order does not apply when hosts restart entities or take them over.
+has ended or that daemon has restarted. The order does not apply when hosts restart machines or take them over.
 `
 
 function settingsPage(schema: Schema): string {

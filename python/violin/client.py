@@ -22,7 +22,7 @@ _UNREACHABLE = 125
 
 @dataclass(frozen=True)
 class Completed:
-    """The result of a program in an entity."""
+    """The result of a program in a machine."""
 
     status: int
     stdout: str
@@ -100,7 +100,7 @@ class Violin:
     ) -> Completed:
         """Runs a shell line, or a program with its arguments. Raises ViolinError if it fails and ``check`` is set.
 
-        Without ``check``, an entity that was not reached gives the status 125. ``timeout`` always raises.
+        Without ``check``, a machine that was not reached gives the status 125. ``timeout`` always raises.
         """
         request = {"command": _command(command), "data": encode(input or ""), "options": timeout_option(timeout)}
         status, stdout, stderr = run_to_end(self.client._bridge, violin=self.name, target=entity, **request)
@@ -121,15 +121,15 @@ class Violin:
         return Process(bridge, *bridge.start("spawn", violin=self.name, target=entity, command=_command(command)))
 
     def copy_to(self, entity: str, local: LocalPath, path: str) -> None:
-        """Copies a local file or folder into an entity."""
+        """Copies a local file or folder into a machine."""
         self._call("copyTo", entity, local, path)
 
     def copy_from(self, entity: str, path: str, local: LocalPath) -> None:
-        """Copies a file or folder out of an entity."""
+        """Copies a file or folder out of a machine."""
         self._call("copyFrom", entity, path, local)
 
     def capture(self, target: str, file: LocalPath) -> Capture:
-        """Starts to capture ``ENTITY:NIC`` or a vLAN into a pcapng file."""
+        """Starts to capture ``MACHINE:NIC`` or a vLAN into a pcapng file."""
         bridge = self.client._bridge
         return Capture(bridge, bridge.start("capture", violin=self.name, target=target, path=file)[0])
 
@@ -142,12 +142,12 @@ class Violin:
         return self._call("stats")
 
     def entities(self) -> Any:
-        """Returns a row for each entity: a pandas frame if pandas is installed, else a list."""
+        """Returns a row for each machine: a pandas frame if pandas is installed, else a list."""
         words = ("name", "kind", "driver", "image", "host", "state", "reason")
         return _frame([{word: row[word] for word in words} for row in self.show()["entities"]])
 
     def wait(self, timeout: float = 120) -> None:
-        """Waits until all entities run."""
+        """Waits until all machines run."""
         self._call("wait", timeout_option(timeout))
 
     def link(self, entity: str, nic: str = "eth0", **settings: Any) -> None:
@@ -167,11 +167,11 @@ class Violin:
         self._call("linkUp", f"{entity}:{nic}")
 
     def stop(self, entity: str) -> None:
-        """Stops an entity. Without ``keep`` it loses its files."""
+        """Stops a machine. Without ``keep`` it loses its files."""
         self._call("stop", entity)
 
     def start(self, entity: str) -> None:
-        """Starts a stopped entity."""
+        """Starts a stopped machine."""
         self._call("start", entity)
 
     def checkpoint(self, name: str, *, replace: bool = False) -> None:

@@ -33,7 +33,7 @@ class Handle:
 
 
 class Process(Handle):
-    """A program that runs in an entity. Iteration returns the lines of its standard output."""
+    """A program that runs in a machine. Iteration returns the lines of its standard output."""
 
     def __init__(self, bridge: Bridge, id: int, pid: int) -> None:
         super().__init__(bridge, id)

@@ -12,7 +12,7 @@ export function withDisk(node: ForeignNode, missingImages: MissingImages, notes:
   if (disk === undefined) return node
   if (missingImages.has(disk.image)) {
     const remedy = `import ${disk.source.slice(0, 200)}: violin image import FILE --as ${disk.image}`
-    notes.add(node.place, 'images', `a plain Linux entity replaces the disk image ${disk.image}; ${remedy}`)
+    notes.add(node.place, 'images', `a plain Linux machine replaces the disk image ${disk.image}; ${remedy}`)
     return plain
   }
   for (const text of disk.differences) notes.add(node.place, 'nodes', `${node.name} ${text}`)

@@ -122,7 +122,7 @@ async function runSteps(
     await lab.waitUntilConverged([user])
   })
   await steps.stepUnless(whyLoopback, 'the links between hosts have delays', () => measureDelay(user))
-  await steps.step(`start figure2.yaml on ${user.name}, which runs no entity`, async () => {
+  await steps.step(`start figure2.yaml on ${user.name}, which runs no machine`, async () => {
     const { status, stderr } = await user.runViolin(['apply', '-', ...patience], { input: figure2() })
     if (status !== 0) throw new Error(stderr.trim())
   })

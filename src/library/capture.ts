@@ -28,7 +28,7 @@ export type CaptureOutput = string | ((bytes: Uint8Array) => Promise<void> | voi
 
 type Write = (bytes: Uint8Array) => Promise<void>
 
-/** Starts a capture of `ENTITY:NIC` or `LAN`, and returns when it runs on all hosts. Throws ViolinError. */
+/** Starts a capture of `MACHINE:NIC` or `LAN`, and returns when it runs on all hosts. Throws ViolinError. */
 export async function startCapture(
   service: Service,
   violin: string,

@@ -88,7 +88,7 @@ class RunningProcess implements EntityProcess {
     throw new ViolinError(
       'refused',
       `${this.#what} did not report its process id`,
-      'check `sh` of the entity'
+      'check `sh` of the machine'
     )
   }
 

@@ -32,7 +32,7 @@ const defaultTimeoutMs = 120_000
 const checkpointTimeoutMs = 600_000
 
 /**
- * A VIOLIN. Disposal deletes it, with the files of its entities. A vNIC is written `ENTITY:NIC`, or `ENTITY` if that has
+ * A VIOLIN. Disposal deletes it, with the files of its entities. A vNIC is written `MACHINE:NIC`, or `MACHINE` if that has
  * only one. Methods throw ViolinError.
  */
 export class Violin implements AsyncDisposable {

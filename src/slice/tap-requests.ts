@@ -98,7 +98,7 @@ export class TapRequests {
     this.handleRefusal(
       entity,
       nic,
-      new ViolinError('internal', 'the daemon sent no TAP', 'start the entity again')
+      new ViolinError('internal', 'the daemon sent no TAP', 'start the machine again')
     )
   }
 

@@ -220,7 +220,7 @@ function expandNames(
   if (count > 1 && nics.some(({ ip, ipv6 }) => [ip, ipv6].some((one) => (one ?? noAddress) !== noAddress))) {
     throw source.errorAt(
       [...path, 'count'],
-      'entities made by `count` cannot share one address',
+      'machines made by `count` cannot share one address',
       'omit `ip:` and `ipv6:`; each gets the next free address'
     )
   }
@@ -317,7 +317,7 @@ function checkFailover(source: Source, path: Path, entity: FileEntity, settings:
   if (settings.on !== undefined)
     throw source.errorAt(
       [...path, entity.restart === undefined ? 'on' : 'restart'],
-      `an entity pinned to ${settings.on as string} cannot fail over`,
+      `a machine pinned to ${settings.on as string} cannot fail over`,
       'omit `on:`, or use `restart: on-failure`'
     )
   if (settings.keep === true)

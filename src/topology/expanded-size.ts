@@ -24,7 +24,7 @@ export function checkExpandedSize(source: Source, content: unknown): void {
   if (length > maxUnpackedBytes)
     throw source.errorAt(
       ['name'],
-      `the variables and commands of all entities have ${length} bytes; the limit is ${maxUnpackedBytes}`,
+      `the variables and commands of all machines have ${length} bytes; the limit is ${maxUnpackedBytes}`,
       'put large values into an image, or copy them with `violin cp`'
     )
 }

@@ -165,7 +165,7 @@ export class LocalFiles {
     if ((this.#loadedBytes += loadedBytes * names.length) > maxLoadedBytes)
       throw this.#source.errorAt(
         path,
-        `the scripts and configurations of all entities exceed the limit of ${mib(maxLoadedBytes)} MiB`,
+        `the scripts and configurations of all machines exceed the limit of ${mib(maxLoadedBytes)} MiB`,
         'split it into several VIOLINs'
       )
     const written = {
@@ -225,7 +225,7 @@ export class LocalFiles {
         throw this.#source.errorAt(at, what, remedy, 'key')
       }
       if (index >= maxSharedFolders)
-        fail(`an entity has at most ${maxSharedFolders} shared folders`, 'join some')
+        fail(`a machine has at most ${maxSharedFolders} shared folders`, 'join some')
       const inside = withoutSlash(target)
       if (!isEntityPath(inside) || systemFolders.test(inside))
         fail(`${JSON.stringify(target)} cannot be a shared folder`, 'choose an absolute path such as /shared')
@@ -290,7 +290,7 @@ export class LocalFiles {
 
   #countFiles(count: number, at: Path): void {
     if ((this.#count += count) <= maxFileCount) return
-    throw this.#source.errorAt(at, `the entities have more than ${maxFileCount} files together`, lessRemedy)
+    throw this.#source.errorAt(at, `the machines have more than ${maxFileCount} files together`, lessRemedy)
   }
 
   #decode(data: Uint8Array, local: string, at: Path): string {

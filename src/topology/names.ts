@@ -29,7 +29,7 @@ export function reserveName(source: Source, usedNames: Map<string, Path>, name: 
     throw source.errorAt(
       path,
       `duplicate name ${name}`,
-      'names of entities, jetways and vLANs must differ: rename one',
+      'names of machines, jetways and vLANs must differ: rename one',
       'key'
     )
   }

@@ -42,7 +42,7 @@ export function readEntityWords(
     throw source.errorAt(
       [...path, wrong],
       `\`${wrong}:\` works only for ${kind === 'router' ? 'vHosts' : 'routers'}`,
-      kind === 'router' ? 'move it to an entity under `hosts:`' : 'move the entity to `routers:`',
+      kind === 'router' ? 'move it to a machine under `hosts:`' : 'move the machine to `routers:`',
       'key'
     )
   const excluded = ['routing', 'multicast'].find((key) => key in entity && entity.frr !== undefined)
@@ -126,7 +126,7 @@ function readProgram(source: Source, path: Path, program: string): string {
   if (/^(\/[A-Za-z0-9][A-Za-z0-9._+-]*)+$/.test(program)) return program
   throw source.errorAt(
     [...path, 'program'],
-    `${JSON.stringify(program)} is not an absolute path inside the entity`,
+    `${JSON.stringify(program)} is not an absolute path inside the machine`,
     'write it as /usr/local/bin/click, and add the program with `files:` or an image'
   )
 }

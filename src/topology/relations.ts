@@ -26,7 +26,7 @@ export function readRelations(source: Source, entities: readonly PlacedEntity[])
   if (count > maxRelations)
     throw source.errorAt(
       ['name'],
-      `\`after:\`, \`near:\` and \`apart:\` name ${count} entities in total; the limit is ${maxRelations}`,
+      `\`after:\`, \`near:\` and \`apart:\` name ${count} machines in total; the limit is ${maxRelations}`,
       'name fewer; each copy of `count:` counts'
     )
   const related = entities.map((placed): PlacedEntity => {
@@ -65,7 +65,7 @@ function checkOrder(source: Source, entities: readonly PlacedEntity[]): void {
   if (blocked === undefined) return
   throw source.errorAt(
     [...blocked.path, 'after'],
-    `${blocked.entity.name} never starts: entities wait for each other`,
+    `${blocked.entity.name} never starts: machines wait for each other`,
     'remove one `after:` of the cycle'
   )
 }

@@ -96,7 +96,7 @@ const link = z
   .meta({ description: 'Impairments of the link between this vNIC and its vLAN' })
 
 const nic = z.strictObject({
-  name: text.exactOptional().meta({ description: 'Name inside the entity (default: eth0, eth1… in order)' }),
+  name: text.exactOptional().meta({ description: 'Name inside the machine (default: eth0, eth1… in order)' }),
   lan: text.meta({ description: 'The vLAN of this vNIC' }),
   ip: text
     .exactOptional()
@@ -135,11 +135,11 @@ const settings = {
         'Memory of the machine with its files, such as 128M. Without it, the programs of a `netns` machine have no limit of their own'
     }),
   files: z.record(z.string(), localFile).exactOptional().meta({
-    description: 'Path inside the entity → file or folder beside the topology file, or the content of a file'
+    description: 'Path inside the machine → file or folder beside the topology file, or the content of a file'
   }),
   shared: z.record(z.string(), z.string().max(256).nullable()).exactOptional().meta({
     description:
-      'Path inside the entity → folder beside the topology file, or "" for an empty one. Machines on the same host see the changes of each other'
+      'Path inside the machine → folder beside the topology file, or "" for an empty one. Machines on the same host see the changes of each other'
   }),
   run: z
     .string()
@@ -180,7 +180,7 @@ const entity = z.strictObject({
   ...wordSchemas(entityWords, (word) => !hasDefault(word)),
   click: z
     .strictObject({
-      program: text.meta({ description: 'Path inside the entity, from its image or `files:`' }),
+      program: text.meta({ description: 'Path inside the machine, from its image or `files:`' }),
       config: localFile.meta({ description: 'Configuration file, relative to the topology file' })
     })
     .exactOptional()
@@ -209,17 +209,17 @@ const lan = z.strictObject({
     description: 'Router for the default route; none: vHosts have no default route'
   }),
   dhcp: service.meta({
-    description: 'DHCP server: true for the router of the vLAN, or the name of an entity'
+    description: 'DHCP server: true for the router of the vLAN, or the name of a machine'
   }),
-  dns: service.meta({ description: 'DNS server: true for the router of the vLAN, or the name of an entity' }),
+  dns: service.meta({ description: 'DNS server: true for the router of the vLAN, or the name of a machine' }),
   ra: service.meta({
-    description: 'Router advertisements: true for the router of the vLAN, or the name of an entity'
+    description: 'Router advertisements: true for the router of the vLAN, or the name of a machine'
   })
 } satisfies Shape<Omit<FileLan, keyof LanWords>>)
 
 const cable = z.strictObject({
   ends: z.array(text).length(maxCableEnds).meta({
-    description: 'The two interfaces, each as `ENTITY:NIC`. The entities get them as further vNICs'
+    description: 'The two interfaces, each as `MACHINE:NIC`. The machines get them as further vNICs'
   }),
   ...wordSchemas(lanWords, (word) => word.key !== 'cable'),
   link: lanLink

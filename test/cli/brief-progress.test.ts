@@ -16,7 +16,7 @@ test('`up` summarises the start of a large VIOLIN, and `apply` lists each entity
     return stderr
   }
   const brief = await progressOf('up')
-  assert.match(brief, /^✔ planned 50 entities and .* on \S+/m)
+  assert.match(brief, /^✔ planned 50 machines and .* on \S+/m)
   assert.match(brief, /^! .*share the kernel/m)
   assert.doesNotMatch(brief, /pc50/)
   assert.match(await progressOf('apply'), /pc50/)

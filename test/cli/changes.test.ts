@@ -29,7 +29,7 @@ describe('a destructive command', () => {
     const names = async (): Promise<string[]> => (await bench.service.list({})).map(({ name }) => name)
     const refusal = await onTerminal(bench, ['delete', 'asked'], 'n\n')
     assert.equal(refusal.status, 1)
-    assert.match(refusal.stdout, /delete asked and all files in its entities\? \[y\/N\]/)
+    assert.match(refusal.stdout, /delete asked and all files in its machines\? \[y\/N\]/)
     assert.ok((await names()).includes('asked'))
     assert.equal((await onTerminal(bench, ['delete', 'asked'], '\x04')).status, 1)
     assert.ok((await names()).includes('asked'))

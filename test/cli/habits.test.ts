@@ -121,7 +121,7 @@ describe('a suggestion', async () => {
       'down -v --remove-orphans': 'down',
       'log -f web': 'logs web -f',
       'lstart -d my-lab': 'up my-lab',
-      "exec -t lab.yaml --cmd 'ip a'": 'exec NAME/ENTITY -- ip a',
+      "exec -t lab.yaml --cmd 'ip a'": 'exec NAME/MACHINE -- ip a',
       'connect web': 'console web',
       'describe pod web -n lab': 'show lab/web',
       'delete pod web': 'restart web',
@@ -199,7 +199,7 @@ describe('on a terminal', () => {
     const { stdout } = await onTerminal(bench, ['attach', 'r1'], '')
     assert.equal(
       stdout,
-      'violin: r1 is an entity, and `attach` connects this host to a vLAN; did you\r\n  mean `violin console r1`?\r\n'
+      'violin: r1 is a machine, and `attach` connects this host to a vLAN; did you\r\n  mean `violin console r1`?\r\n'
     )
   })
 

@@ -48,7 +48,7 @@ describe('violin import', () => {
       assert.equal(made.status, 0, made.stderr)
       assert.match(
         made.stdout,
-        new RegExp(`^${name}.violin.yaml: ${entities} entities on \\d+ vLANs; \\d+ settings`)
+        new RegExp(`^${name}.violin.yaml: ${entities} machines on \\d+ vLANs; \\d+ settings`)
       )
       const planned = await bench.violin(['plan', join(work, `${name}.violin.yaml`)])
       assert.equal(planned.status, 0, planned.stderr)
@@ -125,7 +125,7 @@ describe('violin import', () => {
     assert.equal((await run('zoo/latin.graphml')).status, 0)
     assert.match(readFileSync(join(work, 'latin.violin.yaml'), 'utf8'), /^ {2}node-zurich:$/m)
     const windows = await run('frr/windows.clab.yml', '-o', 'windows.violin.yaml')
-    assert.match(windows.stdout, /^windows.violin.yaml: 7 entities/, windows.stderr)
+    assert.match(windows.stdout, /^windows.violin.yaml: 7 machines/, windows.stderr)
     const { status, stderr } = await run('frr/latin.clab.yml')
     assert.equal(status, 2)
     assert.match(

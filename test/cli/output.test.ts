@@ -62,7 +62,7 @@ describe('the output', () => {
     await bench.violin(['start', 'net/a'])
     assert.equal(stopped.status, 1)
     assert.match(stopped.stderr, /a: stopped/)
-    assert.match((await bench.violin(['ping', 'net/nobody'])).stderr, /net has no entity nobody/)
+    assert.match((await bench.violin(['ping', 'net/nobody'])).stderr, /net has no machine nobody/)
   })
 
   it('of show lists the paths that are not direct, and with --wide all', async () => {
@@ -108,7 +108,7 @@ describe('the output', () => {
     assert.equal(stdout, '# a: /etc/frr/frr.conf\nhostname a\n\n# a: start script\nvtysh -b\n')
     const one = await bench.violin(['show', 'net/b', '--config', '--json'])
     assert.deepEqual(json(one), [{ entity: 'b', files: [], start: '' }])
-    refused(await bench.violin(['show', 'net/c', '--config']), 1, 'net has no entity c; choose one of a, b')
+    refused(await bench.violin(['show', 'net/c', '--config']), 1, 'net has no machine c; choose one of a, b')
   })
 
   it('of show --watch is the state, then a line for each event', async () => {
@@ -380,11 +380,11 @@ describe('an error', () => {
       '--format: "png" is not one of svg, mermaid, dot; see violin graph --help'
     ],
     ['a verb that owns its output and is given --json', ['exec', 'net/a', '--json', '--', 'true'], /--json/],
-    ['a missing argument', ['link', 'set'], 'NAME/ENTITY:NIC is missing; see violin link set --help'],
+    ['a missing argument', ['link', 'set'], 'NAME/MACHINE:NIC is missing; see violin link set --help'],
     ['too many arguments', ['show', 'a', 'b'], 'unexpected argument "b"; see violin show --help'],
     ['a duration without a unit', ['wait', 'net', '--for', 'gone', '--timeout', '5'], /60s, 5m or 24h/],
     ['a state that is none', ['wait', 'net', '--for', 'ever'], /running/],
-    ['an entity that no VIOLIN has', ['exec', 'z', '--', 'true'], /has the entity z/],
+    ['an entity that no VIOLIN has', ['exec', 'z', '--', 'true'], /has the machine z/],
     ['no command to run', ['exec', 'net/a'], /no command/],
     ['a copy within this host', ['cp', './a', './b'], /one path must be local/],
     ['a file that is not there', ['apply', '/nonexistent.yaml'], /cannot be read/],

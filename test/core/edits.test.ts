@@ -51,7 +51,7 @@ test('an entity that failed over starts again on the host on which it ran', () =
 })
 
 test('an error about an unknown entity or vNIC lists the existing ones', () => {
-  assert.throws(() => withPower(spec, 'z', true), /net has no entity z/)
+  assert.throws(() => withPower(spec, 'z', true), /net has no machine z/)
   assert.throws(() => withLink(spec, { entity: 'x', nic: 'eth9' }), { remedy: 'it has eth0' })
 })
 

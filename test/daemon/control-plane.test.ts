@@ -144,7 +144,7 @@ test('plan and apply reject a topology with the same error', async () => {
   const { refused } = await owner.topologies.plan(two)
   assert.match(
     refused?.message ?? '',
-    /^vhost2 was refused by purdue: 2 entities exceed the limit of 1 on this host$/
+    /^vhost2 was refused by purdue: 2 machines exceed the limit of 1 on this host$/
   )
   const applied = await messageOf(collect(owner.topologies.apply(two, true, 20_000)))
   assert.equal(applied, `${refused?.message}; ${refused?.remedy}`)

@@ -148,7 +148,7 @@ test('a host applies changed settings, and keeps the former ones if the file is 
   const path = joinPath(host.dir, 'settings.json')
   await writeFile(path, '{"vms": 0}')
   await host.reloadSettings()
-  await host.reconciled(() => /1 entities exceed the limit of 0/.test(reason(host, id, 'vhost1')))
+  await host.reconciled(() => /1 machines exceed the limit of 0/.test(reason(host, id, 'vhost1')))
   await host.reconciled(() => entitiesOf(host, id).length === 0)
   for (const wrong of ['{"vms": -1}', '{"vmz": 1}', '{', '{"refuse": ["x"]}', '{"jetways": ["out"]}']) {
     await writeFile(path, wrong)

@@ -32,7 +32,7 @@ test('one version stops several machines, and an unknown name stops none', async
     changes.power({ violin: 'net', entity, on, timeoutMs: 60_000 })
   const machines = () =>
     hosts.flatMap(({ slices }) => [...slices.specs.values()].flatMap((one) => one.entities))
-  await assert.rejects(power(['vhost1', 'vhost9'], false), /has no entity vhost9/)
+  await assert.rejects(power(['vhost1', 'vhost9'], false), /has no machine vhost9/)
   assert.deepEqual(await power(['vhost1', 'vhost2'], false), { version: 2 })
   assert.equal(machines().length, 0)
   assert.deepEqual(await power(['vhost1', 'vhost2'], true), { version: 3 })

@@ -173,7 +173,7 @@ test('apply changes links without a restart', async () => {
 
 test('rejects unknown vNICs, invalid values and missing settings', async () => {
   refused(await home.runViolin(['link', 'down', 'net/b:eth7']), /b has no vNIC eth7; it has eth0/)
-  refused(await home.runViolin(['link', 'down', 'net/c:eth0']), /net has no entity c; choose one of a, b, m/)
+  refused(await home.runViolin(['link', 'down', 'net/c:eth0']), /net has no machine c; choose one of a, b, m/)
   const wrong = await home.runViolin(['link', 'set', 'net/b:eth0', '--delay', '20'])
   assert.equal(wrong.status, 2)
   assert.match(wrong.stderr, /"20" is not a valid delay: write it as 20ms, or 0/)

@@ -263,7 +263,7 @@ test('adding hosts updates DHCP and DNS without interrupting connections', async
 
 test('rejects impossible changes of vNICs', async () => {
   refused(await here.runViolin(['nic', 'add', 'net/r', '--lan', 'lan9']), /no vLAN lan9/)
-  refused(await here.runViolin(['nic', 'add', 'net/x', '--lan', 'lan1']), /no entity x/)
+  refused(await here.runViolin(['nic', 'add', 'net/x', '--lan', 'lan1']), /no machine x/)
   refused(await here.runViolin(['nic', 'add', 'net/a', '--lan', 'lan2', '--ip', '10.9.9.9']), /10\.9\.9\.9/)
   refused(await here.runViolin(['nic', 'remove', 'net/a', 'eth7']), /no vNIC eth7/)
   refused(await there.runViolin(['nic', 'remove', 'net/a', 'eth0']), /belongs to p1/)

@@ -93,5 +93,5 @@ test('a host that a member has filled still starts a machine of its own', async 
   await laptop.violin('settings', 'set', 'vms', '2')
   await apply(member, topology('full', 2))
   await apply(laptop, topology('late', 1))
-  await untilStopped('full', /3 entities exceed the limit of 2/)
+  await untilStopped('full', /3 machines exceed the limit of 2/)
 })

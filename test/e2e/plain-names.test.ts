@@ -58,7 +58,7 @@ test('other commands name the owner, unless the user has', async () => {
 test('a plain name never means a blocked owner, except to unblock it', async () => {
   succeeded(await run('refuse ci'))
   refused(await run('cp app.conf site/db:/secret'), /blocks the owner of site; .* site@ci/)
-  assert.match((await run('cp app.conf db:/secret')).stderr, /no VIOLIN of this host has the entity db/)
+  assert.match((await run('cp app.conf db:/secret')).stderr, /no VIOLIN of this host has the machine db/)
   await inside(ci, 'site/db', 'test', '!', '-e', '/secret')
   assert.equal(await inside(laptop, 'site@ci/db', 'hostname'), 'db')
   succeeded(await run('refuse site --undo'))

@@ -54,7 +54,7 @@ test('restart uses the image, and apply starts stopped entities', async () => {
   assert.match(planned, /restart.*b.*it was stopped/)
   await apply(home, topology)
   assert.equal(await stateOf('b'), 'running')
-  refused(await home.runViolin(['stop', 'net/c']), /net has no entity c; choose one of a, b, m, r/)
+  refused(await home.runViolin(['stop', 'net/c']), /net has no machine c; choose one of a, b, m, r/)
 })
 
 test('a stopped virtual machine boots from its image when it is started', async () => {

@@ -72,7 +72,7 @@ test('`migrate` and `drain` announce the former copy of a bound folder before th
   await inside(home, 'lab/n', 'sh', '-ec', 'cd /var/lib/app; mkdir .git; yes | head -c 70000000 >.git/large')
   for (const [from, line, firstStep] of [
     ['p2', 'migrate lab/n --to p1', 'is stored'],
-    ['p1', 'drain', 'accepts no new entities']
+    ['p1', 'drain', 'accepts no new machines']
   ] as const) {
     leaveFree(1_000)
     leaveFree(nearlyFullMiB, [lab.host(from)])

@@ -46,7 +46,7 @@ hosts: { a: { lan: lan, on: ${on} } }
 
 /** A guest is not told of the machines outside its part. */
 const missingRight =
-  /needs the role|no reachable host has the item|has not accepted|is not offered|knows no VIOLIN|lab has no entity a|is not in a private network|only an admin|no class|image small|is in no private network|(was|is) revoked|closed, which does not lend|cannot start on closed: the operator/
+  /needs the role|no reachable host has the item|has not accepted|is not offered|knows no VIOLIN|lab has no machine a|is not in a private network|only an admin|no class|image small|is in no private network|(was|is) revoked|closed, which does not lend|cannot start on closed: the operator/
 
 /** Returns `allowed`, `denied` for the lack of a right, or else the error. */
 export async function outcomeOf(attempt: Attempt, scene: Scene): Promise<string> {

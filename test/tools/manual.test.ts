@@ -9,7 +9,7 @@ test('makes a page for each command, with its flags and arguments', () => {
   const page = pages.get('violin-nic-add.1') ?? ''
   assert.match(page, /^violin nic add \(\\-\\-lan LAN\)/m)
   assert.match(page, /^\.B \[\\-\\-timeout\]\nLongest time to wait \[default = 60s\]$/m)
-  assert.match(page, /^\.SH ARGUMENTS\n\.TP\n\.B NAME\/ENTITY$/m)
+  assert.match(page, /^\.SH ARGUMENTS\n\.TP\n\.B NAME\/MACHINE$/m)
   assert.match(pages.get('violin.1') ?? '', /^\.BR violin\\-nic\\-add \(1\)$/m)
 })
 

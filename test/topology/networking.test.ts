@@ -390,7 +390,7 @@ describe('a program that forwards', () => {
     )
     assert.equal(
       refusal(...of('{ program: click, config: r.click }')),
-      't.yaml:4:43: "click" is not an absolute path inside the entity; write it as /usr/local/bin/click, and add the program with `files:` or an image'
+      't.yaml:4:43: "click" is not an absolute path inside the machine; write it as /usr/local/bin/click, and add the program with `files:` or an image'
     )
     assert.match(refusal(...of('{ program: /bin/click, config: none }')), /none cannot be read/)
     assert.match(refusal(...of('{ program: /bin/click }')), /`config:` is missing/)

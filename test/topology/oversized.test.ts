@@ -30,7 +30,7 @@ function parse(length: number, lan: Lan, host: object, folder: string = '/'): To
 test('vNICs and relations that `count` multiplies are refused', () => {
   assert.throws(() => parse(64, withIpv4, { count: 5_000 }), /320000 vNICs exceed the limit of 2 MiB/)
   assert.throws(() => parse(64, withoutAddresses, { count: 5_000 }), /320000 vNICs exceed the limit of 8 MiB/)
-  assert.throws(() => parse(1, withIpv4, { count: 5_000, apart: ['h'] }), /name 25000000 entities in total/)
+  assert.throws(() => parse(1, withIpv4, { count: 5_000, apart: ['h'] }), /name 25000000 machines in total/)
   assert.equal(parse(1, withIpv4, { count: 100, apart: ['h'] }).entities[0]?.apart?.length, 99)
 })
 

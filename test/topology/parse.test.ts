@@ -592,7 +592,7 @@ describe('a topology file is rejected with place and remedy for', () => {
     const env = `defaults: { env: { A: ${'x'.repeat(30_000)} } }`
     assert.match(
       refusal(lines(...head, env, 'hosts: { h: { count: 1000, unchecked: 1 } }')),
-      /: the variables and commands of all entities have 30001000 bytes; the limit is 8388608; /
+      /: the variables and commands of all machines have 30001000 bytes; the limit is 8388608; /
     )
   })
 

@@ -69,7 +69,7 @@ describe('a scenario', () => {
     for (const [steps, what] of [
       ['  - { at: 1s }', /^s.yaml:4:5: a step without an action; use one of exec, link/],
       ['  - { exec: a, run: x, stop: a }', /a step with several actions: exec, stop/],
-      ['  - { exec: z, run: x }', /s.yaml:4:13: line has no entity z; /],
+      ['  - { exec: z, run: x }', /s.yaml:4:13: line has no machine z; /],
       ['  - { exec: a }', /`exec:` needs `run:`/],
       ['  - { exec: a, run: x, down: true }', /`down:` does not apply to `exec:`/],
       ['  - { exec: a, run: x, at: 5 }', /`at`: /],

@@ -72,7 +72,7 @@ const driverFlag: {
     kind: 'enum',
     values: machineDrivers,
     optional: true,
-    brief: 'Driver of entities without a `driver:` of their own'
+    brief: 'Driver of machines without a `driver:` of their own'
   }
 }
 
@@ -260,13 +260,13 @@ function partArgument(
 }
 
 export const entityArgument: PartArgument = partArgument(
-  'NAME/ENTITY',
-  'An entity; NAME/ is optional if only one VIOLIN has it',
+  'NAME/MACHINE',
+  'A machine; NAME/ is optional if only one VIOLIN has it',
   ({ entities }) => entities
 )
 export const nicArgument: PartArgument = partArgument(
-  'NAME/ENTITY:NIC',
-  'A vNIC; :NIC is optional if the entity has only one',
+  'NAME/MACHINE:NIC',
+  'A vNIC; :NIC is optional if the machine has only one',
   ({ entities }) => entities.flatMap(({ name, nics }) => nics.map((nic) => ({ name: `${name}:${nic.name}` })))
 )
 export const lanArgument: PartArgument = partArgument('NAME/LAN', 'A vLAN of a VIOLIN', ({ lans }) => lans)

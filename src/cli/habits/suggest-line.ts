@@ -114,7 +114,7 @@ function translate(
 
 /** containerlab runs a command in all machines of a file; we need one machine. */
 function machineOf(target: string | undefined): string {
-  return target === undefined || /\.ya?ml$/.test(target) ? 'NAME/ENTITY' : target
+  return target === undefined || /\.ya?ml$/.test(target) ? 'NAME/MACHINE' : target
 }
 
 /** Separates flags from other words, and replaces foreign flags; null: one has no counterpart. */

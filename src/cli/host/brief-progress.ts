@@ -29,7 +29,7 @@ function summarise(plan: Plan): Progress[] {
   return [
     {
       kind: 'step',
-      text: `planned ${entities.length} entities and ${counted(lans.length, 'vLAN')} on ${hosts}`
+      text: `planned ${entities.length} machines and ${counted(lans.length, 'vLAN')} on ${hosts}`
     },
     ...remarks.map((text) => ({ kind: 'warning', text }) as const)
   ]

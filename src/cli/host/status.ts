@@ -177,7 +177,7 @@ export function hostProblems(hosts: readonly HostRow[]): Problem[] {
           }
         ]),
     ...(hosts.some(({ self, draining }) => self && draining)
-      ? [{ name: 'drain', detail: 'this host accepts no entities', remedy: 'violin drain --off' }]
+      ? [{ name: 'drain', detail: 'this host accepts no machines', remedy: 'violin drain --off' }]
       : [])
   ]
 }

@@ -66,7 +66,7 @@ export const fileArgument: TypedPositionalParameters<[file?: string], Context> =
 
 export const applyParameters: TypedCommandParameters<Readonly<ApplyFlags>, [file?: string], Context> = {
   flags: {
-    wait: { kind: 'boolean', default: true, brief: 'Wait until all entities run' },
+    wait: { kind: 'boolean', default: true, brief: 'Wait until all machines run' },
     timeout: durationFlag('Longest time to wait', '120s'),
     ...updateFlag,
     ...pullFlag,
@@ -144,7 +144,7 @@ async function* withKernelWarning(
     )
   )
   const text =
-    'entities with `driver: netns` share the kernel of their hosts: run untrusted programs with `driver: uml`'
+    'machines with `driver: netns` share the kernel of their hosts: run untrusted programs with `driver: uml`'
   for await (const row of rows) {
     yield row
     if (

@@ -42,7 +42,7 @@ export const attach: Command<Context> = buildCommand<AttachFlags, [target: strin
     if (machine !== null)
       throw new ViolinError(
         'usage',
-        `${target} is an entity, and \`attach\` connects this host to a vLAN`,
+        `${target} is a machine, and \`attach\` connects this host to a vLAN`,
         `did you mean \`violin console ${target}\`?`
       )
     const { violin, entity: lan } = await resolvePart(this.service, target, 'vLAN')

@@ -10,12 +10,12 @@ import { collectReport } from '../base/report.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 
-const leftOut = ['keys and invites', 'topology files and records', 'images', 'consoles and files of entities']
+const leftOut = ['keys and invites', 'topology files and records', 'images', 'consoles and files of machines']
 
 export const bugreport: Command<Context> = buildCommand<JsonFlag, [file?: string], Context>({
   docs: {
     brief: 'Pack logs, settings and states of this host into one file',
-    fullDescription: `Packs logs, settings and states of this host into one file for a bug report. Left out: ${leftOut.join(', ')}. Names and addresses of hosts and entities are in it.`
+    fullDescription: `Packs logs, settings and states of this host into one file for a bug report. Left out: ${leftOut.join(', ')}. Names and addresses of hosts and machines are in it.`
   },
   parameters: {
     flags: jsonFlag,
@@ -46,7 +46,7 @@ export const bugreport: Command<Context> = buildCommand<JsonFlag, [file?: string
       await writeUserFile(path, await readFile(archive), 0o600)
       if (json === true) return printJson({ file: path, files: [...files.keys()], leftOut })
       printLine(`${path} has ${files.size} files: ${[...files.keys()].join(', ')}`)
-      printLine(`left out: ${leftOut.join(', ')}; names and addresses of hosts and entities are in it`)
+      printLine(`left out: ${leftOut.join(', ')}; names and addresses of hosts and machines are in it`)
     } finally {
       await rm(folder, { recursive: true, force: true })
     }

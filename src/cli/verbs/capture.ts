@@ -15,9 +15,9 @@ interface Flags {
 export const capture: Command<Context> = buildCommand<Flags, [target: string], Context>({
   docs: {
     brief: 'Capture the frames of a vNIC or a vLAN',
-    customUsage: ['NAME/ENTITY:NIC [-w FILE]', 'NAME/LAN [-w FILE]'],
+    customUsage: ['NAME/MACHINE:NIC [-w FILE]', 'NAME/LAN [-w FILE]'],
     fullDescription:
-      'Writes pcapng until Ctrl-C: of a vNIC all frames that its entity sends and receives, of a vLAN each frame once. Only owners and operators of the VIOLIN may capture. To watch live: `violin capture NAME/LAN -w - | wireshark -k -i -`.'
+      'Writes pcapng until Ctrl-C: of a vNIC all frames that its machine sends and receives, of a vLAN each frame once. Only owners and operators of the VIOLIN may capture. To watch live: `violin capture NAME/LAN -w - | wireshark -k -i -`.'
   },
   parameters: {
     flags: {
@@ -49,7 +49,7 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
         `choose a file, or pipe the output: violin capture ${target} -w FILE`
       )
     const [owner = '', ...nic] = target.split(':')
-    const { violin, entity } = await resolvePart(this.service, owner, 'entity or vLAN')
+    const { violin, entity } = await resolvePart(this.service, owner, 'machine or vLAN')
     const finish = new AbortController()
     const abort = new AbortController()
     // The second signal stops without waiting for pending frames.

@@ -7,7 +7,7 @@ import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
 import { entityArgument, type NoFlags } from '../base/flags.ts'
 
 export const consoleVerb: Command<Context> = buildCommand<NoFlags, [target: string], Context>({
-  docs: { brief: 'Open a terminal in an entity (Ctrl-] leaves)' },
+  docs: { brief: 'Open a terminal in a machine (Ctrl-] leaves)' },
   parameters: { flags: {}, positional: { kind: 'tuple', parameters: [entityArgument] } },
   async func(_flags, target) {
     if (!hasTerminal())

@@ -17,17 +17,17 @@ interface Remote {
 
 export const cp: Command<Context> = buildCommand<NoFlags, [from: string, to: string], Context>({
   docs: {
-    brief: 'Copy files and folders to or from an entity',
+    brief: 'Copy files and folders to or from a machine',
     fullDescription:
-      'Copies with modes, in either direction: `violin cp FILE NAME/ENTITY:PATH`. An existing file is replaced. A folder from an entity arrives without the links that lead out of it. Write ./a:b for a local file with a colon in its name.'
+      'Copies with modes, in either direction: `violin cp FILE NAME/MACHINE:PATH`. An existing file is replaced. A folder from a machine arrives without the links that lead out of it. Write ./a:b for a local file with a colon in its name.'
   },
   parameters: {
     flags: {},
     positional: {
       kind: 'tuple',
       parameters: [
-        { parse: String, placeholder: 'FROM', brief: 'A local path, or NAME/ENTITY:PATH' },
-        { parse: String, placeholder: 'TO', brief: 'NAME/ENTITY:PATH, or a local path' }
+        { parse: String, placeholder: 'FROM', brief: 'A local path, or NAME/MACHINE:PATH' },
+        { parse: String, placeholder: 'TO', brief: 'NAME/MACHINE:PATH, or a local path' }
       ]
     }
   },
@@ -37,8 +37,8 @@ export const cp: Command<Context> = buildCommand<NoFlags, [from: string, to: str
     if ((source === null) === (target === null)) {
       throw new ViolinError(
         'usage',
-        'one path must be local, the other in an entity',
-        'violin cp FILE NAME/ENTITY:PATH, or violin cp NAME/ENTITY:PATH FILE'
+        'one path must be local, the other in a machine',
+        'violin cp FILE NAME/MACHINE:PATH, or violin cp NAME/MACHINE:PATH FILE'
       )
     }
     using progress = new ProgressLine()

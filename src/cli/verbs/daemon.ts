@@ -27,7 +27,7 @@ export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], C
   docs: {
     brief: 'Run this host, in the foreground or with --detach; --stop ends it',
     fullDescription:
-      'Entities keep running when the daemon ends, and the next daemon adopts them. `violin leave` ends them. Where the systemd service is enabled, --detach starts the service and --stop stops it.'
+      'Machines keep running when the daemon ends, and the next daemon adopts them. `violin leave` ends them. Where the systemd service is enabled, --detach starts the service and --stop stops it.'
   },
   parameters: {
     flags: {

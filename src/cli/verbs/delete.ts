@@ -26,7 +26,7 @@ export const deleteVerb: Command<Context> = buildCommand<Flags, [name: string], 
   },
   async func({ yes = false, 'no-trash': noTrash, timeout, json = false }, name) {
     if (noTrash !== true) await warnOfFullTrash(this.service, { violin: name })
-    await confirm(`delete ${name} and all files in its entities?`, yes)
+    await confirm(`delete ${name} and all files in its machines?`, yes)
     await showProgress(
       await lifecycleOf(this).delete({ name, timeoutMs: timeout, ...(noTrash === true && { trash: false }) }),
       json,

@@ -11,13 +11,13 @@ interface Flags extends JsonFlag {
 
 export const drain: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
-    brief: 'Move all entities to other hosts and accept no new ones',
+    brief: 'Move all machines to other hosts and accept no new ones',
     fullDescription:
-      'Each entity starts on the next host that may run it, and then stops here. Entities that cannot move are listed and stay.'
+      'Each machine starts on the next host that may run it, and then stops here. Machines that cannot move are listed and stay.'
   },
   parameters: {
     flags: {
-      off: switchFlag('Accept entities again'),
+      off: switchFlag('Accept machines again'),
       timeout: durationFlag('Longest time to wait', '120s'),
       ...jsonFlag
     }
@@ -26,7 +26,7 @@ export const drain: Command<Context> = buildCommand<Flags, [], Context>({
     await showProgress(
       await lifecycleOf(this).drain({ off, timeoutMs: timeout }),
       json,
-      off ? 'ending the drain' : 'moving entities to other hosts'
+      off ? 'ending the drain' : 'moving machines to other hosts'
     )
   }
 })

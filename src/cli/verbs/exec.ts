@@ -29,10 +29,10 @@ const flag = (brief: string): { kind: 'boolean'; optional: true; withNegated: fa
 
 export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
   docs: {
-    brief: 'Run a command in an entity',
-    customUsage: ['[-i | -it | -n] NAME/ENTITY [--] CMD...'],
+    brief: 'Run a command in a machine',
+    customUsage: ['[-i | -it | -n] NAME/MACHINE [--] CMD...'],
     fullDescription:
-      'Runs a command in an entity, whichever host runs it. The command gets piped standard input, but what is typed only with -i. Without `--`, all words after the first one of CMD belong to it, except --dir and --debug. A command that has a `--` of its own needs one before it. Use -n in a loop that reads lines: `while read h; do violin exec -n net/$h -- uptime; done`. Exits with the status of the command; 125: entity not reached, 126: not executable, 127: not found.'
+      'Runs a command in a machine, whichever host runs it. The command gets piped standard input, but what is typed only with -i. Without `--`, all words after the first one of CMD belong to it, except --dir and --debug. A command that has a `--` of its own needs one before it. Use -n in a loop that reads lines: `while read h; do violin exec -n net/$h -- uptime; done`. Exits with the status of the command; 125: machine not reached, 126: not executable, 127: not found.'
   },
   parameters: {
     flags: {

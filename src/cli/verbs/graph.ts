@@ -15,7 +15,7 @@ export const graph: Command<Context> = buildCommand<Flags, [name: string], Conte
   docs: {
     brief: 'Write a picture of a VIOLIN to standard output',
     fullDescription:
-      'Writes the picture of `violin ui` as SVG, or the entities and their vLANs as Mermaid or DOT: violin graph NAME > NAME.svg'
+      'Writes the picture of `violin ui` as SVG, or the machines and their vLANs as Mermaid or DOT: violin graph NAME > NAME.svg'
   },
   parameters: {
     flags: {

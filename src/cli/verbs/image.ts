@@ -81,7 +81,7 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
     brief: 'Import a container image or a disk image from a file',
     fullDescription:
       'Takes what docker save, podman save and buildah push write: a docker archive, an OCI archive, or an OCI folder. ' +
-      'Entities with this image start its program, as containers do. ' +
+      'Machines with this image start its program, as containers do. ' +
       'Also takes a disk image for `driver: qemu`: qcow2 or raw, plain or compressed with gzip or zstd. ' +
       'Reads standard input for `-`: `docker save web:1.2 | violin image import -`.'
   },
@@ -101,7 +101,7 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
     if (json === true) return printJson(imported)
     const { name: image, hash, command, ports, disk } = imported
     printLine(`imported ${image} (${hash.slice(0, 12)})`)
-    if (command.length > 0) printLine(`entities start its program: ${command.join(' ')}`)
+    if (command.length > 0) printLine(`machines start its program: ${command.join(' ')}`)
     if (ports.length > 0) printLine(`ports: ${ports.join(', ')}`)
     printLine(`use it in a topology file: image: ${image}${disk === undefined ? '' : ', driver: qemu'}`)
   }
@@ -161,7 +161,7 @@ const remove: Command<Context> = buildCommand<JsonFlag, [image: string], Context
 
 export const image: RouteMap<Context> = buildRouteMap({
   routes: { build, import: importCommand, list, pull, remove },
-  docs: { brief: 'Build, import, list, pull and remove the images of entities' }
+  docs: { brief: 'Build, import, list, pull and remove the images of machines' }
 })
 
 function parseBuilder(text: string): (typeof builders)[number] {

@@ -46,7 +46,7 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
         kind: 'enum',
         values: machineDrivers,
         optional: true,
-        brief: 'Driver of all entities (default: uml)'
+        brief: 'Driver of all machines (default: uml)'
       },
       force: switchFlag('Overwrite existing files'),
       ...labRootFlag,
@@ -97,6 +97,6 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
     const count = notes.all.length
     const notImported =
       count === 0 ? '' : `; ${count} ${count === 1 ? 'setting was' : 'settings were'} not imported, see above`
-    printLine(`${file}: ${entities.length} entities on ${lans.length} vLANs${notImported}`)
+    printLine(`${file}: ${entities.length} machines on ${lans.length} vLANs${notImported}`)
   }
 })

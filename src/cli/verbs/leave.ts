@@ -10,9 +10,9 @@ interface Flags extends JsonFlag, NoTrashFlag {
 
 export const leave: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
-    brief: 'Move all entities to other hosts, then leave the mesh',
+    brief: 'Move all machines to other hosts, then leave the mesh',
     fullDescription:
-      'Fails while entities run here that cannot move; --yes stops them. The owner keys stay in the folder.'
+      'Fails while machines run here that cannot move; --yes stops them. The owner keys stay in the folder.'
   },
   parameters: { flags: { ...noTrashFlag, ...yesFlag, ...jsonFlag } },
   async func({ yes = false, 'no-trash': noTrash, json = false }) {
@@ -21,7 +21,7 @@ export const leave: Command<Context> = buildCommand<Flags, [], Context>({
     await showProgress(
       await lifecycleOf(this).leave({ stop: yes, ...(noTrash === true && { trash: false }) }),
       json,
-      `moving entities to other hosts`
+      `moving machines to other hosts`
     )
   }
 })

@@ -120,13 +120,13 @@ const down: Command<Context> = buildCommand<
 const up: Command<Context> = changeCommand('Restore the link of a vNIC', { down: false })
 
 const show: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({
-  docs: { brief: 'Show the links of a VIOLIN, of an entity or of one vNIC' },
+  docs: { brief: 'Show the links of a VIOLIN, of a machine or of one vNIC' },
   parameters: {
     flags: jsonFlag,
     positional: {
       kind: 'tuple',
       parameters: [
-        { ...entityArgument, placeholder: 'NAME[/ENTITY[:NIC]]', brief: 'A VIOLIN, an entity or a vNIC' }
+        { ...entityArgument, placeholder: 'NAME[/MACHINE[:NIC]]', brief: 'A VIOLIN, a machine or a vNIC' }
       ]
     }
   },

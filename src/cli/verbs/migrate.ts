@@ -14,27 +14,27 @@ interface Flags extends JsonFlag {
 
 export const migrate: Command<Context> = buildCommand<Flags, [target: string], Context>({
   docs: {
-    brief: "Move an entity, or a vLAN's vSwitch, to another host",
+    brief: "Move a machine, or a vLAN's vSwitch, to another host",
     fullDescription:
-      'An entity pauses while its last changes are copied, and starts on the new host with all of its files. Its programs start again, or continue if both hosts can move memory. A vSwitch moves without losing frames.'
+      'A machine pauses while its last changes are copied, and starts on the new host with all of its files. Its programs start again, or continue if both hosts can move memory. A vSwitch moves without losing frames.'
   },
   parameters: {
     flags: {
       to: hostFlag('The new host (a vSwitch: default next candidate)'),
-      timeout: durationFlag('Longest time to wait for an entity', '120s'),
+      timeout: durationFlag('Longest time to wait for a machine', '120s'),
       ...jsonFlag
     },
     positional: {
       kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'NAME/WHAT', brief: 'An entity or a vLAN of a VIOLIN' }]
+      parameters: [{ parse: String, placeholder: 'NAME/WHAT', brief: 'A machine or a vLAN of a VIOLIN' }]
     }
   },
   async func({ to, timeout, json }, target) {
-    const { violin, entity: what } = await resolvePart(this.service, target, 'entity or vLAN')
+    const { violin, entity: what } = await resolvePart(this.service, target, 'machine or vLAN')
     const { entities } = await this.service.show({ name: violin, here: true })
     if (entities.some(({ name }) => name === what)) {
       if (to === undefined)
-        throw new ViolinError('usage', `${target} is an entity and needs a target host`, 'add --to HOST')
+        throw new ViolinError('usage', `${target} is a machine and needs a target host`, 'add --to HOST')
       const moving = await lifecycleOf(this).move({ violin, entity: what, to, timeoutMs: timeout })
       return showProgress(moving, json === true, `moving ${target} to ${to}`)
     }

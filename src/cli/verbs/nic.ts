@@ -17,9 +17,9 @@ const timeout = durationFlag('Longest time to wait', '60s')
 
 const add: Command<Context> = buildCommand<AddFlags, [target: string], Context>({
   docs: {
-    brief: 'Add a vNIC to a running entity',
+    brief: 'Add a vNIC to a running machine',
     fullDescription:
-      'Adds a vNIC to a running entity. A new vNIC of a router connects its vLAN to the others: all entities get the routes.'
+      'Adds a vNIC to a running machine. A new vNIC of a router connects its vLAN to the others: all machines get the routes.'
   },
   parameters: {
     flags: {
@@ -49,7 +49,7 @@ const add: Command<Context> = buildCommand<AddFlags, [target: string], Context>(
 })
 
 const remove: Command<Context> = buildCommand<Flags, [target: string, nic: string], Context>({
-  docs: { brief: 'Remove a vNIC from a running entity' },
+  docs: { brief: 'Remove a vNIC from a running machine' },
   parameters: {
     flags: { timeout, ...jsonFlag },
     positional: {
@@ -68,7 +68,7 @@ const remove: Command<Context> = buildCommand<Flags, [target: string, nic: strin
 
 export const nic: RouteMap<Context> = buildRouteMap({
   routes: { add, remove },
-  docs: { brief: 'Add and remove vNICs of running entities' }
+  docs: { brief: 'Add and remove vNICs of running machines' }
 })
 
 /** Removes the prefix length, which the vLAN determines. */

@@ -10,10 +10,10 @@ import { entityArgument, type JsonFlag, jsonFlag, memberArgument } from '../base
 
 export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({
   docs: {
-    brief: 'Send a frame to another host or to an entity, and show its path',
-    customUsage: ['[--json] HOST', '[--json] NAME/ENTITY'],
+    brief: 'Send a frame to another host or to a machine, and show its path',
+    customUsage: ['[--json] HOST', '[--json] NAME/MACHINE'],
     fullDescription:
-      'For a host, sends a frame in each VIOLIN in which both hosts have a port on one vLAN. Access rules treat it as ICMP. If no frame can be sent, the connection of the daemons decides. For an entity, also shows its state, and the path from each vNIC to the vSwitch. If a step fails, it is named, and the exit status is not 0.'
+      'For a host, sends a frame in each VIOLIN in which both hosts have a port on one vLAN. Access rules treat it as ICMP. If no frame can be sent, the connection of the daemons decides. For a machine, also shows its state, and the path from each vNIC to the vSwitch. If a step fails, it is named, and the exit status is not 0.'
   },
   parameters: {
     flags: jsonFlag,
@@ -22,8 +22,8 @@ export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], C
       parameters: [
         {
           parse: (text) => text,
-          placeholder: 'HOST|NAME/ENTITY',
-          brief: 'Name or id of a member, or an entity of a VIOLIN',
+          placeholder: 'HOST|NAME/MACHINE',
+          brief: 'Name or id of a member, or a machine of a VIOLIN',
           async proposeCompletions(this: Context) {
             const [members, entities] = await Promise.all([
               memberArgument.proposeCompletions.call(this),
@@ -74,7 +74,7 @@ async function pingEntity(
   if (entity === undefined)
     throw new ViolinError(
       'unknown-entity',
-      `${show.name} has no entity ${name}`,
+      `${show.name} has no machine ${name}`,
       `choose one of ${show.entities.map((one) => one.name).join(', ')}`
     )
   const isHere = (await service.hosts({})).some((host) => host.self && host.id === entity.hostId)

@@ -27,17 +27,17 @@ type Action = keyof typeof activities
 
 const flags = { timeout: durationFlag('Longest time to wait', '120s'), ...jsonFlag }
 export const stop: Command<Context> = powerCommand(
-  'Stop an entity or a VIOLIN; hosts and addresses stay',
+  'Stop a machine or a VIOLIN; hosts and addresses stay',
   'stop'
 )
-export const start: Command<Context> = powerCommand('Start a stopped entity or VIOLIN', 'start')
+export const start: Command<Context> = powerCommand('Start a stopped machine or VIOLIN', 'start')
 export const restart: Command<Context> = powerCommand(
-  'Restart an entity or a VIOLIN; only `keep:` keeps files',
+  'Restart a machine or a VIOLIN; only `keep:` keeps files',
   'restart'
 )
 
 export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target: string], Context>({
-  docs: { brief: 'Delete the files of an entity and start it from its image' },
+  docs: { brief: 'Delete the files of a machine and start it from its image' },
   parameters: {
     flags: { ...noTrashFlag, ...yesFlag, ...flags },
     positional: { kind: 'tuple', parameters: [entityArgument] }
@@ -62,8 +62,8 @@ export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target
 function powerCommand(brief: string, action: Action): Command<Context> {
   const parameter = {
     ...entityArgument,
-    placeholder: 'NAME[/ENTITY]',
-    brief: 'An entity, or all machines of a VIOLIN'
+    placeholder: 'NAME[/MACHINE]',
+    brief: 'A machine, or all machines of a VIOLIN'
   }
   return buildCommand<Flags, [target: string], Context>({
     docs: { brief },

@@ -21,7 +21,7 @@ export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Con
   docs: {
     brief: 'Give the clone of a host an identity of its own',
     fullDescription:
-      'Joins with an invite and new keys, and sends nothing with the copied keys, so the original stays as it is. Stops the entities of this host, and deletes its records. Kept files, shared folders and checkpoints go to the trash. Settings and images stay.'
+      'Joins with an invite and new keys, and sends nothing with the copied keys, so the original stays as it is. Stops the machines of this host, and deletes its records. Kept files, shared folders and checkpoints go to the trash. Settings and images stay.'
   },
   parameters: {
     flags: {

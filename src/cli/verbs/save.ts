@@ -62,9 +62,9 @@ export const save: Command<Context> = buildCommand<
   Context
 >({
   docs: {
-    brief: 'Write changes inside entities back to the topology',
+    brief: 'Write changes inside machines back to the topology',
     fullDescription:
-      'Writes files that changed inside running entities back to the files of the topology, so that the next `up` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored. For a lab of another tool, saves its shared folders in the folder of the lab.'
+      'Writes files that changed inside running machines back to the files of the topology, so that the next `up` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored. For a lab of another tool, saves its shared folders in the folder of the lab.'
   },
   parameters: {
     flags: {

@@ -43,16 +43,16 @@ interface Flags extends JsonFlag, WideFlag {
 
 export const show: Command<Context> = buildCommand<Flags, [name: string], Context>({
   docs: {
-    brief: 'Show the entities, addresses and vLANs of a VIOLIN',
+    brief: 'Show the machines, addresses and vLANs of a VIOLIN',
     fullDescription:
-      'Shows the state of a VIOLIN, its entities with their addresses, and its vLANs with their vSwitches.'
+      'Shows the state of a VIOLIN, its machines with their addresses, and its vLANs with their vSwitches.'
   },
   parameters: {
     flags: {
       ...wideFlag('Also show MAC addresses, kinds, standby hosts, all paths and the ids'),
       ...jsonFlag,
       config: switchFlag(
-        'Print the configuration of FRR, nftables and dnsmasq in its entities, or in NAME/ENTITY'
+        'Print the configuration of FRR, nftables and dnsmasq in its machines, or in NAME/MACHINE'
       ),
       drops: switchFlag('Show the frames that its hosts dropped, by reason'),
       stats: switchFlag('Show the bytes, frames and drops of each vNIC, vLAN and trunk'),
@@ -92,7 +92,7 @@ async function showOf({ service }: Context, name: string): Promise<Show> {
     return await service.show({ name })
   } catch (error: unknown) {
     const isUnknown = error instanceof ViolinError && error.code === 'unknown-violin'
-    const target = isUnknown ? await resolvePart(service, name, 'entity or vLAN').catch(() => null) : null
+    const target = isUnknown ? await resolvePart(service, name, 'machine or vLAN').catch(() => null) : null
     if (target === null) throw error
     return service.show({ name: target.violin })
   }
@@ -106,7 +106,7 @@ async function configOf(context: Context, target: string): Promise<readonly Enti
   const configs = all.filter((one) => one.entity === entity)
   if (configs.length > 0) return configs
   const entityNames = all.map((one) => one.entity).join(', ')
-  throw new ViolinError('unknown-entity', `${name} has no entity ${entity}`, `choose one of ${entityNames}`)
+  throw new ViolinError('unknown-entity', `${name} has no machine ${entity}`, `choose one of ${entityNames}`)
 }
 
 function showConfig(configs: readonly EntityConfig[], json: boolean): void {
@@ -115,7 +115,7 @@ function showConfig(configs: readonly EntityConfig[], json: boolean): void {
     ...files.map(({ path, text }) => [`# ${entity}: ${path}`, text] as const),
     ...(start === '' ? [] : [[`# ${entity}: start script`, start] as const])
   ])
-  if (texts.length === 0) printLine('no entity runs FRR, nftables or dnsmasq')
+  if (texts.length === 0) printLine('no machine runs FRR, nftables or dnsmasq')
   for (const [index, [title, text]] of texts.entries())
     print(styled(lines(index === 0 ? '' : '\n'), line(emphasis('bold', title)), lines(`${text.trimEnd()}\n`)))
 }
@@ -180,7 +180,7 @@ function showText(show: Show, wide: boolean): Styled {
     ...(show.lost === null ? [] : [paragraph(show.lost, process.stdout)]),
     ...staleLines(show).map((text) => paragraph(text, process.stdout)),
     ...(isElsewhere
-      ? [line(`runs on ${hosts.join(', ')}; run \`violin show\` there for its entities`)]
+      ? [line(`runs on ${hosts.join(', ')}; run \`violin show\` there for its machines`)]
       : [
           line(),
           entityTable(show),

@@ -22,7 +22,7 @@ interface Flags extends JsonFlag {
 export const trace: Command<Context> = buildCommand<Flags, [from: string, to: string], Context>({
   docs: {
     brief: 'Follow a probe from one machine to another, and its reply',
-    customUsage: ['[OPTIONS] NAME/ENTITY ENTITY[:NIC]', '[OPTIONS] NAME/ENTITY ADDRESS'],
+    customUsage: ['[OPTIONS] NAME/MACHINE MACHINE[:NIC]', '[OPTIONS] NAME/MACHINE ADDRESS'],
     fullDescription:
       'Sends one ping, and shows each hop that it takes with the hosts below it. If the probe or its reply is dropped, shows where and why, and the exit status is 1. Only owners and operators of the VIOLIN may trace.'
   },

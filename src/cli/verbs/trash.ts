@@ -45,7 +45,7 @@ const restore: Command<Context> = buildCommand<
   docs: {
     brief: 'Bring an item back',
     fullDescription:
-      'Kept files return to their machine, or to NAME/ENTITY. It restarts, and its present files go to the trash. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. Results return to their class, or to a new CLASS. A shared folder or replaced edits are copied to a new folder, by default ./ID.'
+      'Kept files return to their machine, or to NAME/MACHINE. It restarts, and its present files go to the trash. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. Results return to their class, or to a new CLASS. A shared folder or replaced edits are copied to a new folder, by default ./ID.'
   },
   parameters: {
     flags: { timeout: durationFlag('Longest time to wait for the machine', '10m'), ...jsonFlag },
@@ -57,7 +57,7 @@ const restore: Command<Context> = buildCommand<
           parse: String,
           optional: true,
           placeholder: 'TARGET',
-          brief: 'NAME/ENTITY, NAME/CHECKPOINT, CLASS or a new folder'
+          brief: 'NAME/MACHINE, NAME/CHECKPOINT, CLASS or a new folder'
         }
       ]
     }

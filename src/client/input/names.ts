@@ -21,12 +21,12 @@ export interface Target {
   readonly entity: string
 }
 
-type PartKind = 'entity' | 'vLAN' | 'jetway' | 'entity or vLAN'
+type PartKind = 'machine' | 'vLAN' | 'jetway' | 'machine or vLAN'
 const partKinds: Readonly<Record<PartKind, (show: Show) => readonly { readonly name: string }[]>> = {
-  entity: ({ entities }) => entities,
+  machine: ({ entities }) => entities,
   vLAN: ({ lans }) => lans,
   jetway: ({ jetways }) => jetways,
-  'entity or vLAN': ({ entities, lans }) => [...entities, ...lans]
+  'machine or vLAN': ({ entities, lans }) => [...entities, ...lans]
 }
 
 /** As {@link violinNameIn}, and reports another owner. */
@@ -104,7 +104,7 @@ async function checkSameLab(service: Service, name: string, labFolder: string): 
 export async function resolvePart(
   service: Service,
   text: string,
-  kind: PartKind = 'entity'
+  kind: PartKind = 'machine'
 ): Promise<Target> {
   if (text === '' || text.includes('/')) {
     const { violin, entity } = parseTarget(text)
@@ -152,7 +152,7 @@ export async function resolveViolinOrEntity(
   }
   if ((await service.list({})).some(({ name }) => name === text))
     return { violin: await resolveViolin(service, text) }
-  const isEntity = findNamed(await listParts(service, 'entity'), text).length > 0
+  const isEntity = findNamed(await listParts(service, 'machine'), text).length > 0
   return isEntity ? resolvePart(service, text) : { violin: text }
 }
 
@@ -163,7 +163,7 @@ export async function resolveNic(service: Service, text: string): Promise<Target
     throw new ViolinError(
       'usage',
       `${JSON.stringify(text)} is not a vNIC`,
-      'write it as NAME/ENTITY:NIC, such as figure2/vhost1:eth0'
+      'write it as NAME/MACHINE:NIC, such as figure2/vhost1:eth0'
     )
   const target = await resolvePart(service, owner)
   if (nic !== undefined) return { ...target, nic }

@@ -54,7 +54,7 @@ export function parseCaptureTarget(show: Show, part: string): CaptureRequest['ca
   if (entity === undefined)
     throw new ViolinError(
       'unknown-entity',
-      `${show.name} has no ${nic === undefined ? 'vLAN' : 'entity'} ${name}`,
+      `${show.name} has no ${nic === undefined ? 'vLAN' : 'machine'} ${name}`,
       `see \`violin show ${show.name}\``
     )
   const [only, ...others] = entity.nics
@@ -93,7 +93,7 @@ export async function runCapture(
       if (row.value.hosts.length === 0 && captures.isEmpty)
         throw new ViolinError(
           'not-running-here',
-          `no entity of ${name} to capture is running`,
+          `no machine of ${name} to capture is running`,
           `see \`violin show ${name}\``
         )
       if (!finishOrAbort.aborted) captures.startOn(row.value.hosts)

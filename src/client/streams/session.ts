@@ -33,8 +33,8 @@ export function parseTarget(text: string): { readonly violin: string; readonly e
   if (slash <= 0 || slash === text.length - 1) {
     throw new ViolinError(
       'usage',
-      `${JSON.stringify(text)} is not an entity`,
-      'write it as NAME/ENTITY, such as figure2/vhost1'
+      `${JSON.stringify(text)} is not a machine`,
+      'write it as NAME/MACHINE, such as figure2/vhost1'
     )
   }
   return { violin: text.slice(0, slash), entity: text.slice(slash + 1) }
@@ -143,7 +143,7 @@ function interruptedError(why: string, cause?: unknown): ViolinError {
   return new ViolinError(
     'nobody-reachable',
     `the session was interrupted: ${why}`,
-    'check with `violin show` whether the entity and its host are up',
+    'check with `violin show` whether the machine and its host are up',
     { cause }
   )
 }

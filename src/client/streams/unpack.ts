@@ -100,5 +100,9 @@ function stepsOf(path: string): Steps {
 }
 
 function invalidArchive(why: string): ViolinError {
-  return new ViolinError('refused', `the entity sent an invalid archive: ${why}`, 'copy single files instead')
+  return new ViolinError(
+    'refused',
+    `the machine sent an invalid archive: ${why}`,
+    'copy single files instead'
+  )
 }

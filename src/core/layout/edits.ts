@@ -126,7 +126,7 @@ export function entityOf(spec: Spec, name: string): SpecEntity {
   if (entity !== undefined) return entity
   throw new ViolinError(
     'unknown-entity',
-    `${spec.name} has no entity ${name}`,
+    `${spec.name} has no machine ${name}`,
     `choose one of ${spec.entities.map((other) => other.name).join(', ')}`
   )
 }

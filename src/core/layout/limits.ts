@@ -329,7 +329,7 @@ function reserveCapacity(
     used.nicsByViolin.set(violin, nics)
     return null
   }
-  if (vms > limits.vms) return `${vms} entities exceed the limit of ${limits.vms} on this host`
+  if (vms > limits.vms) return `${vms} machines exceed the limit of ${limits.vms} on this host`
   if (ownerMiB > limits.ownerMemoryMiB)
     return `${ownerMiB} MiB for one owner exceed the limit of ${limits.ownerMemoryMiB} on this host`
   if (memoryMiB > limits.memoryMiB)

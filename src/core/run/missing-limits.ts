@@ -39,7 +39,7 @@ export function missingLimits(support: GroupSupport, kernel: KernelFacts): reado
   if (!isVersion1 && !support.hasSystemd)
     missing.push({
       detail:
-        'cgroups v2 without systemd: VIOLINs and entities have no limits of their own, only `cpus` and `memoryMiB` for all',
+        'cgroups v2 without systemd: VIOLINs and machines have no limits of their own, only `cpus` and `memoryMiB` for all',
       remedy: ''
     })
   if (usable.includes('cpu') && !support.hasQuota)

@@ -387,15 +387,15 @@ export const placementWords: Words<PlacementWords> = {
     hasDefault: true,
     format: null
   },
-  after: { type: names, brief: 'Entities that must run before `up` starts this one', format: null },
+  after: { type: names, brief: 'Machines that must run before `up` starts this one', format: null },
   near: {
     type: names,
-    brief: 'Entities beside which it runs: on their host if it fits there, else close to it',
+    brief: 'Machines beside which it runs: on their host if it fits there, else close to it',
     format: null
   },
   apart: {
     type: names,
-    brief: 'Entities that must run on other hosts than this one, also its own copies',
+    brief: 'Machines that must run on other hosts than this one, also its own copies',
     format: null
   },
   restart: {

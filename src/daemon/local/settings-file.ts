@@ -78,16 +78,16 @@ const jetwayPermission = z.strictObject({
 
 const fields = {
   vms: z.int().min(0).max(100_000).exactOptional().meta({
-    description: 'Entities that can run at once, both virtual machines and namespaces; default: 200'
+    description: 'Machines that can run at once, both virtual machines and namespaces; default: 200'
   }),
   memoryMiB: z
     .int()
     .min(0)
     .exactOptional()
-    .meta({ description: 'Memory of all entities, MiB; default: all of the host' }),
+    .meta({ description: 'Memory of all machines, MiB; default: all of the host' }),
   ownerMemoryMiB: z.int().min(0).exactOptional().meta({
     description:
-      'Memory of all entities of one owner, MiB; default: a quarter of `memoryMiB`. All owner keys of one host count as one owner'
+      'Memory of all machines of one owner, MiB; default: a quarter of `memoryMiB`. All owner keys of one host count as one owner'
   }),
   imagesMiB: z.int().min(0).exactOptional().meta({
     description:

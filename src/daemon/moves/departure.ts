@@ -69,7 +69,7 @@ export class Departure {
     yield* this.#warnOfFullTrash()
     this.draining = true
     await this.#publishState()
-    yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new entities` }
+    yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new machines` }
     yield* this.#handOverAll(timeoutMs, 'all')
     const remaining = this.#runningHere()
     const kept = this.#parts.reconciler
@@ -79,7 +79,7 @@ export class Departure {
       yield { kind: 'warning', text: `the files of ${name} stay here until it starts on another host` }
     const rest =
       remaining.length === 0
-        ? 'no entity runs here'
+        ? 'no machine runs here'
         : `${remaining.map(({ name }) => name).join(', ')} cannot move`
     yield { kind: 'done', text: `${this.#parts.host.identity.name} is drained: ${rest}` }
   }
@@ -89,7 +89,7 @@ export class Departure {
     this.draining = false
     await this.#publishState()
     this.#parts.reconciler.reconcile()
-    yield { kind: 'done', text: `${this.#parts.host.identity.name} accepts entities again` }
+    yield { kind: 'done', text: `${this.#parts.host.identity.name} accepts machines again` }
   }
 
   /** Moves entities and vSwitches to the next host in their lists; reports those that cannot move. */
@@ -244,7 +244,7 @@ export class Departure {
         await this.#publishState()
       }
     }
-    yield { kind: 'step', text: 'no entity runs here any more' }
+    yield { kind: 'step', text: 'no machine runs here any more' }
     this.left = true
     await this.#publishState()
     const signal = answerTimeout(notifyTimeoutMs)
@@ -316,7 +316,7 @@ export class Departure {
     if (remaining.length > 0 && !stop)
       throw new ViolinError(
         'entities-running',
-        `${remaining.length} entities run on this host and cannot move (${listFirst(remaining, maxNamed)})`,
+        `${remaining.length} machines run on this host and cannot move (${listFirst(remaining, maxNamed)})`,
         'delete them first, or stop them with `violin leave --yes`'
       )
     const unkept = this.#runningHere().flatMap(({ violin, entity, name }) => {
@@ -369,7 +369,7 @@ export class Departure {
 
   async #waitStopped(): Promise<void> {
     const allStopped = (): boolean => this.#parts.slices.all().length === 0
-    if (!(await this.#until(allStopped, stopTimeoutMs))) throw timeoutError('some entities did not stop')
+    if (!(await this.#until(allStopped, stopTimeoutMs))) throw timeoutError('some machines did not stop')
   }
 
   /** Returns whether a condition becomes true in time. Checks it after every change of the running entities or of a record. */

@@ -42,7 +42,7 @@ export class NeighbourClocks {
       this.#eventLog.add(
         'clock-wrong',
         null,
-        `the clock is ${minutes} the neighbours; no entity starts and no record expires until it is set (timedatectl set-ntp true)`
+        `the clock is ${minutes} the neighbours; no machine starts and no record expires until it is set (timedatectl set-ntp true)`
       )
     else
       this.#eventLog.add('clock-wrong', null, `the clock is ${minutes} the only neighbour; check both clocks`)

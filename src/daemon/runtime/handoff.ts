@@ -49,7 +49,7 @@ export class Handoffs {
     if (slice !== null) return slice.call('handoff', { lan, to })
     throw new ViolinError(
       'not-running-here',
-      'no entity of the VIOLIN runs on this host',
+      'no machine of the VIOLIN runs on this host',
       'see `violin show`'
     )
   }

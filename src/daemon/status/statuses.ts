@@ -208,7 +208,7 @@ function pauseAfter({ entities, switches }: HostStatus): number {
 }
 
 const clockIsWrong =
-  'the clock of its host is wrong; no entity starts there until it is set (timedatectl set-ntp true)'
+  'the clock of its host is wrong; no machine starts there until it is set (timedatectl set-ntp true)'
 
 const none: HostStatus = { holds: 0, runs: null, trouble: '', entities: [], switches: [], digest: '' }
 

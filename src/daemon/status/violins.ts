@@ -133,7 +133,7 @@ export class Violins {
     if (parent !== undefined)
       return new ViolinError(
         'unknown-violin',
-        `this host knows no VIOLIN ${nameOrId}; ${parent.name} has such an entity`,
+        `this host knows no VIOLIN ${nameOrId}; ${parent.name} has such a machine`,
         `write ${parent.name}; to remove only ${nameOrId}, delete it from the file and run \`violin up FILE\``
       )
     const existingNames = all.flatMap((violin) => (violin.spec === null ? [] : [violin.name]))

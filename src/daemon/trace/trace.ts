@@ -147,7 +147,7 @@ export function findSender(violin: ViolinView, name: string, statuses: StatusMap
   const entity = findByName(violin.spec?.entities ?? [], name)
   const see = `see violin show ${violin.name}`
   if (entity === undefined)
-    throw new ViolinError('unknown-entity', `${violin.name} has no entity ${name}`, see)
+    throw new ViolinError('unknown-entity', `${violin.name} has no machine ${name}`, see)
   if (!isMachine(entity))
     throw new ViolinError(
       'refused',

@@ -26,7 +26,7 @@ export async function session(parts: SessionParts, request: SessionRequest): Pro
     const entityNames = violin.spec?.entities.map(({ name }) => name).join(', ') ?? ''
     throw new ViolinError(
       'unknown-entity',
-      `${violin.name} has no entity ${request.entity}`,
+      `${violin.name} has no machine ${request.entity}`,
       `it has ${entityNames}`
     )
   }

@@ -84,7 +84,7 @@ export class OrderedStarts {
       try {
         return await this.#startNext(violin, signal)
       } catch (error: unknown) {
-        const problem = `waiting entities were not started: ${errorData(error).message}`
+        const problem = `waiting machines were not started: ${errorData(error).message}`
         if (problem !== lastProblem && !signal.aborted)
           this.#parts.eventLog.add('step-failed', violin, problem)
         lastProblem = problem

@@ -68,8 +68,8 @@ export class Sessions {
     if (slice === null) {
       throw new ViolinError(
         'not-running-here',
-        `no entity of ${request.violin} runs on this host yet`,
-        'see `violin show` for the hosts of its entities'
+        `no machine of ${request.violin} runs on this host yet`,
+        'see `violin show` for the hosts of its machines'
       )
     }
     // Send the VIOLIN's id, so that a slice can reject a session for another VIOLIN.

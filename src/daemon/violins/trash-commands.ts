@@ -206,7 +206,7 @@ export class TrashCommands {
         throw new ViolinError(
           'unknown-entity',
           `${spec.name} has no machine ${name}`,
-          `add it and run \`violin up FILE\`, or name another: violin trash restore ${item.id} ${spec.name}/ENTITY`
+          `add it and run \`violin up FILE\`, or name another: violin trash restore ${item.id} ${spec.name}/MACHINE`
         )
       assertFits(item, entity, await keptFiles.formatOf(entity))
       return withPower(withReset(spec, name, item.host), name, false, expectedRunner(runs, entity))

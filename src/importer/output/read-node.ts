@@ -92,7 +92,7 @@ function readNics(foreign: ForeignNode, driver: MachineDriver, notes: Notes): No
     notes.add(
       place,
       'links',
-      `${name} of ${foreign.name} is not imported: ${driver === 'qemu' ? 'a `qemu` machine' : 'an entity'} has at most ${maxNics} vNICs; ${remedy}`
+      `${name} of ${foreign.name} is not imported: ${driver === 'qemu' ? 'a `qemu` machine' : 'a machine'} has at most ${maxNics} vNICs; ${remedy}`
     )
   return imported.map((nic) => {
     const name = nicNaming.nicName(nic.name)

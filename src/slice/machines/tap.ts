@@ -30,7 +30,7 @@ class TapMachine implements Machine {
     const error = new ViolinError(
       'refused',
       `${this.#setup.entity.name} is not a machine, so no program can run in it`,
-      'choose an entity that `violin show` lists with a driver'
+      'choose a machine that `violin show` lists with a driver'
     )
     failSession(stream, error)
   }

@@ -25,7 +25,7 @@ export function expandLinks(source: Source, file: TopologyFile): TopologyFile {
         throw source.errorAt(
           at,
           `${JSON.stringify(end)} is not an interface`,
-          'write it as ENTITY:NIC, such as r1:eth0'
+          'write it as MACHINE:NIC, such as r1:eth0'
         )
       const section = sections.hosts.has(entity) ? 'hosts' : 'routers'
       const written = sections[section].get(entity)

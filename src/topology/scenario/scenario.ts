@@ -254,8 +254,8 @@ function readAction(
     )
     throw source.errorAt(
       [...path, word],
-      `${topology.name} has no entity ${fileStep[word]}`,
-      suggestion === null ? 'use an entity of the topology' : `did you mean ${suggestion}?`
+      `${topology.name} has no machine ${fileStep[word]}`,
+      suggestion === null ? 'use a machine of the topology' : `did you mean ${suggestion}?`
     )
   }
   const need = (what: string): never => {
@@ -324,7 +324,7 @@ function readCapture(source: Source, topology: Topology, fileStep: FileStep, pat
     throw source.errorAt(
       [...path, 'capture'],
       `${topology.name} has no vNIC or vLAN ${target}`,
-      suggestion === null ? 'write it as ENTITY:NIC or LAN' : `did you mean ${suggestion}?`
+      suggestion === null ? 'write it as MACHINE:NIC or LAN' : `did you mean ${suggestion}?`
     )
   }
   return { kind: 'capture', target, forMs: parseTime(fileStep.for ?? '') }

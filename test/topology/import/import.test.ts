@@ -512,7 +512,7 @@ iface eth1 inet static
   it('has as many interfaces as the driver of a device allows', () => {
     const lab = { 'lab.conf': Array.from({ length: 65 }, (_, nic) => `sw[${nic}]=n${nic}\n`).join('') }
     const { notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
-    noted(notes, [/eth64 of sw is not imported: an entity has at most 64 vNICs/])
+    noted(notes, [/eth64 of sw is not imported: a machine has at most 64 vNICs/])
   })
 
   it('without a device is rejected', () => {

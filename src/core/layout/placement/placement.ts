@@ -258,7 +258,7 @@ function placeEntity(
     return { ...take(lastResort, 'no chosen host can run it'), isLastResort: true }
   }
   const usesKvm = entity.driver === 'qemu' && !emulates(best.host, entity)
-  return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest entities, then most memory free`)
+  return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest machines, then most memory free`)
 }
 
 /** Throws ViolinError `no-placement` if the host that has a machine is too old to send its files to another one. */
@@ -278,7 +278,7 @@ function cannotPlace(entity: Candidate, rooms: readonly Room[]): ViolinError {
       rooms.flatMap(({ host }) => (host.available ? [host.images] : []))
     ) ??
       driverRemedy(entity, rooms) ??
-      'add a host, or reduce the memory of the entity'
+      'add a host, or reduce the memory of the machine'
   )
 }
 

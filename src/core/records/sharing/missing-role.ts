@@ -44,7 +44,7 @@ export function missingRoleError({
       ? [`run the command on ${reachable}`, `get the role: \`${command}\` on ${reachable}`]
       : unreachable !== ''
         ? [`start ${unreachable} and run \`${command}\` there`, restore]
-        : [restore, `stop its entities on this host: violin refuse ${violin}`]
+        : [restore, `stop its machines on this host: violin refuse ${violin}`]
   const list = owners.map(({ name, state }) => name + remarks[state]).join(' and ')
   return new ViolinError(
     'not-owner',

@@ -144,7 +144,7 @@ function readNode(
     lab.notes.add(
       lab.at([...path, 'kind']),
       'nodes',
-      `${name} is of kind ${kind.slice(0, 60)}, whose image we cannot test: it becomes a plain Linux entity; to run its system, see ${vendorGuide}`
+      `${name} is of kind ${kind.slice(0, 60)}, whose image we cannot test: it becomes a plain Linux machine; to run its system, see ${vendorGuide}`
     )
   const image = linuxKinds.has(kind) ? imageOf(context, name) : null
   noteNetworkMode(lab, name)

@@ -124,7 +124,7 @@ function readNode(node: Gns3Node, nics: readonly ForeignNic[], context: ProjectC
   const disk = type === 'qemu' ? qemuDisk(node, nics, context) : null
   if (disk !== null) return { ...plain, disk }
   if (type !== 'vpcs') {
-    const text = `${name} is of type ${type}${type === 'qemu' ? ' and boots no disk of a PC' : ', whose system VIOLIN cannot run'}: it becomes a plain Linux entity without a configuration`
+    const text = `${name} is of type ${type}${type === 'qemu' ? ' and boots no disk of a PC' : ', whose system VIOLIN cannot run'}: it becomes a plain Linux machine without a configuration`
     context.notes.add(place, 'nodes', text)
     return plain
   }

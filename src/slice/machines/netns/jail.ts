@@ -95,7 +95,7 @@ function spawnInit(groups: readonly string[], program: string, args: readonly st
 }
 
 function notCreated(reason: string, cause?: unknown): ViolinError {
-  const message = `the entity's namespaces were not created: ${reason}`
+  const message = `the machine's namespaces were not created: ${reason}`
   return new ViolinError('boot-failed', message, 'run `violin doctor`', { cause })
 }
 
