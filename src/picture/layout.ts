@@ -48,6 +48,9 @@ const phoneWidth = 480
 const maxPolesWidth = 72
 /** Room for the name of a vLAN above its line. */
 const headHeight = 24
+/** A small card needs this width for its icon and margins, and for each character of its name. */
+const cardFrameWidth = 30
+const characterWidth = 9
 
 export interface Column {
   readonly host: string
@@ -118,6 +121,8 @@ interface Spread {
   /** Lane of each pole, and the number of lanes of each host. */
   readonly laneOf: ReadonlyMap<string, number>
   readonly lanes: ReadonlyMap<string, number>
+  /** Width of a small card that shows the longest name whole. */
+  readonly wholeNameWidth: number
 }
 
 /** Returns the hosts of the picture: all that hold the VIOLIN, in the order of their names. */
@@ -149,7 +154,7 @@ export function fitBoard(
   usualHeight: number,
   reserved: Reserved
 ): Board {
-  const scrolls = [1.15, 1.5]
+  const scrolls = [1.15, 2]
   const dots = arrange(show, width, height, 2, reserved)
   // Dots replace names only if they need less width.
   const maxWidth = width < phoneWidth ? Infinity : Math.max(width, dots.width)
@@ -301,7 +306,8 @@ function spread(show: Show): Spread {
     cells.set(key, [...(cells.get(key) ?? []), entity])
   }
   const lanes = new Map(Array.from(ends, ([host, laneEnds]) => [host, laneEnds.length]))
-  return { lans, rows, cells, laneOf, lanes }
+  const longestName = Math.max(0, ...show.entities.map(({ name }) => name.length))
+  return { lans, rows, cells, laneOf, lanes, wholeNameWidth: cardFrameWidth + longestName * characterWidth }
 }
 
 function hostOf({ host, hosts }: ShowEntity): string {
@@ -341,7 +347,8 @@ function cellOf(
   const size = densities[density]
   const padding = paddingOf(host, layout, reserved, density)
   const availableWidth = width - padding - 14 + size.gap
-  const perLine = density === 0 ? 1 : Math.max(1, Math.floor(availableWidth / (size.min + size.gap)))
+  const wantedWidth = Math.max(size.min, Math.min(size.max, layout.wholeNameWidth))
+  const perLine = density === 0 ? 1 : Math.max(1, Math.floor(availableWidth / (wantedWidth + size.gap)))
   const cardWidth = Math.max(size.min, Math.min(size.max, Math.floor(availableWidth / perLine) - size.gap))
   return { inner: x + padding, perLine, cardWidth }
 }

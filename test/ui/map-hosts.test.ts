@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core'
 import type { Service } from '#api/contract.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import { campus, campusFailover, scriptedDaemon } from './network.ts'
-import { fabric } from './shapes.ts'
+import { fabric, floors } from './shapes.ts'
 
 const stack = new AsyncDisposableStack()
 after(() => stack.disposeAsync())
@@ -49,4 +49,14 @@ test('fills the canvas with 100 machines, keeps the ends of their names, and lab
   assert.equal(await page.locator('.port:visible').count(), 0)
   for (let step = 0; step < 4; step++) await page.keyboard.press('+')
   await page.waitForSelector('.port:visible')
+})
+
+test('*By host* shows short names whole on small cards', async () => {
+  const page = await open(scriptedDaemon([floors]))
+  await page.click('text=By host')
+  await page.waitForSelector('.card .name:visible')
+  const cut = await page.$$eval('.card .name', (names) =>
+    names.filter((name) => name.scrollWidth > name.clientWidth).map((name) => name.textContent)
+  )
+  assert.deepEqual(cut, [])
 })

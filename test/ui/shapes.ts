@@ -93,6 +93,17 @@ export const fabric: Show = networkOf(
   )
 )
 
+/** Six floors with twelve machines each, whose names have five or six characters. */
+export const floors: Show = networkOf(
+  'floors',
+  Object.fromEntries(
+    ['math', 'chem', 'arts', 'econ', 'phys', 'geol'].map((floor, at) => [
+      floor,
+      [`10.${at}.0.0/24`, 'router', ...numbered(floor, 12)]
+    ])
+  )
+)
+
 /** Returns the topologies of examples/ as they run. */
 export function exampleNetworks(): Show[] {
   return examples.map(({ text, access }, index) => {
