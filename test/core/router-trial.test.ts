@@ -6,7 +6,7 @@ const series = (roundTripOf: (index: number) => number, baseMs = 10): Series => 
   via: 'router',
   baseMs,
   peakBitsPerSecond: 0,
-  leftAtMs: {},
+  departures: [],
   rounds: [0, 1, 2].map((round) =>
     Array.from({ length: roundProbes }, (_, index) => roundTripOf(round * roundProbes + index))
   )
@@ -14,6 +14,7 @@ const series = (roundTripOf: (index: number) => number, baseMs = 10): Series => 
 const healthy = series(() => 12)
 const slow = series(() => 400)
 const lossy = series((index) => (index % 10 === 0 ? Infinity : 12))
+const departure = { fault: 'slow', atMs: 0 } as const
 const faultOf = (used: Series, spare: Series, nowMs = 0) => judgeTrial(used, [spare], 1e6, nowMs)?.fault
 
 test('a route leaves a slow or lossy router, but only for a healthy one', () => {
@@ -35,14 +36,21 @@ test('a route stays on a router that is distant, stalls once, or carries a trans
 })
 
 test('a load that overwhelms each router does not move its route back and forth', () => {
-  const former = { ...healthy, leftAtMs: { slow: 0 } }
+  const former = { ...healthy, departures: [departure] }
   assert.equal(faultOf(slow, former, 599_000), undefined)
   assert.equal(faultOf(slow, former, 600_000), 'slow')
   assert.equal(faultOf(lossy, former), 'lossy')
 })
 
 test('a route returns at once if its router has carried over twice the present rate', () => {
-  const former = { ...healthy, leftAtMs: { slow: 0 } }
+  const former = { ...healthy, departures: [departure] }
   assert.equal(faultOf({ ...slow, peakBitsPerSecond: 2.1e6 }, former), 'slow')
   assert.equal(faultOf({ ...slow, peakBitsPerSecond: 1.9e6 }, former), undefined)
+})
+
+test('a route returns early to each router only once', () => {
+  const leftTwice = { ...healthy, departures: [departure, { ...departure, atMs: 10_000 }] }
+  const used = { ...slow, peakBitsPerSecond: 8e6 }
+  assert.equal(faultOf(used, leftTwice, 599_000), undefined)
+  assert.equal(faultOf(used, leftTwice, 600_000), 'slow')
 })

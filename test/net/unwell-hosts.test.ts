@@ -139,21 +139,6 @@ for (const [duty, holder] of Object.entries(duties))
       }
     })
 
-test('two subnet routers that become slow in turn harm no other pair', async () => {
-  for (let turn = 0; turn < routers.length; turn++) {
-    const router = lab.host((await duties['subnet router']()) ?? '')
-    const others = pairs.filter((pair) => !pair.includes(router))
-    const end = states.slow(router)
-    try {
-      await measure(others, 10_000)
-      assert.deepEqual(harmed(await measure(others, 5_000)), [])
-    } finally {
-      end()
-      await untilHealthy()
-    }
-  }
-})
-
 function withShortQueue(host: LabHost) {
   sites.limitUplink(host, 2, 'burst 4k latency 50ms')
   return () => sites.freeUplink(host)

@@ -12,20 +12,25 @@ const queuedMs = 50
 /** A router that carries this rate performs its duty. The transfer itself fills the queue, and a change would end it. */
 const workingBitsPerSecond = 5e6
 /**
- * Time in which a route does not return to a router to escape the fault for which it left that router. The member's own
- * load may cause that fault on every router, and each move ends connections.
+ * Time in which a route avoids a router that it has left for the same fault. The member's own load may cause that fault
+ * on every router, and each move ends connections.
  */
 const holdDownMs = 600_000
 
 export type RouterFault = 'slow' | 'lossy'
 
+/** A move of a route away from a router. */
+export interface Departure {
+  readonly fault: RouterFault
+  readonly atMs: number
+}
+
 export interface RouterHistory {
   /** Its shortest round trip; Infinity: unknown. */
   readonly baseMs: number
-  /** The highest rate that it has carried since a route last left it; 0: not measured. */
+  /** The member's highest rate while it used this router, since a route last left it; 0: not measured. */
   readonly peakBitsPerSecond: number
-  /** When a route last left it, for each fault. */
-  readonly leftAtMs: Partial<Record<RouterFault, number>>
+  readonly departures: readonly Departure[]
 }
 
 export interface Series extends RouterHistory {
@@ -45,13 +50,9 @@ export function hasRecovered(used: Series, spares: readonly Series[]): boolean {
   return round !== undefined && lostOf(round) === 0 && !spares.some((spare) => queuesMore(used, spare, -1))
 }
 
-/** Returns whether a route has recently left a router for one of the faults. */
-export function isHeldDown(
-  { leftAtMs }: RouterHistory,
-  nowMs: number,
-  faults: readonly RouterFault[] = ['slow', 'lossy']
-): boolean {
-  return faults.some((fault) => nowMs < (leftAtMs[fault] ?? -Infinity) + holdDownMs)
+/** Returns the departures whose hold-down still lasts. */
+export function recentDepartures({ departures }: RouterHistory, nowMs: number): Departure[] {
+  return departures.filter(({ atMs }) => nowMs < atMs + holdDownMs)
 }
 
 /** Returns the router that replaces the one in use, which carries `bitsPerSecond`; null: the route stays. */
@@ -62,12 +63,13 @@ export function judgeTrial(
   nowMs: number
 ): { via: string; fault: RouterFault } | null {
   if (used.rounds.length < judgedRounds || bitsPerSecond >= workingBitsPerSecond) return null
-  // A router that has carried over twice this rate is not overloaded by this member.
-  const mayBeOverloaded = 2 * bitsPerSecond >= used.peakBitsPerSecond
+  // A rate far below the peak suggests that this member does not overload the router. That permits only one early
+  // return, because the peak may belong to the other direction or to another subnet.
+  const earlyReturns = 2 * bitsPerSecond < used.peakBitsPerSecond ? 1 : 0
   for (const spare of spares) {
     const fault = faultBeside(used, spare)
-    if (fault === null || (mayBeOverloaded && isHeldDown(spare, nowMs, [fault]))) continue
-    return { via: spare.via, fault }
+    const departures = recentDepartures(spare, nowMs).filter((departure) => departure.fault === fault)
+    if (fault !== null && departures.length <= earlyReturns) return { via: spare.via, fault }
   }
   return null
 }

@@ -2,9 +2,10 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import {
   hasRecovered,
-  isHeldDown,
   lateAfterMs,
   judgeTrial,
+  recentDepartures,
+  type RouterFault,
   type RouterHistory,
   type Series,
   trialEveryMs,
@@ -50,7 +51,9 @@ export class RouterTrials {
 
   #watch(): void {
     // Reading the counters starts a program, and only a hold-down needs the result.
-    const hasHoldDown = this.#histories.values().some((history) => isHeldDown(history, performance.now()))
+    const hasHoldDown = this.#histories
+      .values()
+      .some((history) => recentDepartures(history, performance.now()).length > 0)
     if (hasHoldDown && !this.#isSamplingLoad) void this.#sampleLoad()
     if (performance.now() < this.#nextTrialMs) return
     for (const [via, contests] of Map.groupBy(this.#parts.contests(), (contest) => contest.via))
@@ -114,14 +117,17 @@ export class RouterTrials {
         return verdict === null ? [] : [{ to: contest.to, ...verdict }]
       })
       if (moves.length === 0) continue
-      for (const { fault, ...route } of moves) {
-        const leftAtMs = { ...this.#historyOf(via).leftAtMs, [fault]: performance.now() }
-        this.#updateHistory(via, { leftAtMs, peakBitsPerSecond: 0 })
-        this.#parts.move(route)
-      }
+      for (const fault of new Set(moves.map((move) => move.fault))) this.#addDeparture(via, fault)
+      for (const move of moves) this.#parts.move({ to: move.to, via: move.via })
       return true
     }
     return false
+  }
+
+  #addDeparture(via: string, fault: RouterFault): void {
+    const atMs = performance.now()
+    const departures = [...recentDepartures(this.#historyOf(via), atMs), { fault, atMs }]
+    this.#updateHistory(via, { departures, peakBitsPerSecond: 0 })
   }
 
   async #sendRound(via: string): Promise<Promise<number>[]> {
@@ -141,7 +147,7 @@ export class RouterTrials {
   }
 
   #historyOf(via: string): RouterHistory {
-    return this.#histories.get(via) ?? { baseMs: Infinity, peakBitsPerSecond: 0, leftAtMs: {} }
+    return this.#histories.get(via) ?? { baseMs: Infinity, peakBitsPerSecond: 0, departures: [] }
   }
 
   #updateHistory(via: string, change: Partial<RouterHistory>): void {
