@@ -8,6 +8,8 @@ import type { LongLink } from '#core/wires/long-links.ts'
 /** Large VIOLINs are sampled less often, so that sampling does not load their hosts. */
 const pauseMs = 500
 const pauseMsPerNic = 2
+/** Longest pause while machines run on several hosts, which report a change of their path for only two probes. */
+const maxPauseWithPathsMs = 1_000
 /** A large slice reads the waits of its threads only every few samples. This many may follow the end of a run. */
 const maxFinalSamples = 8
 /** A busy host delays the first probes of a new trunk. Later ones, a second apart, correct its estimate within this time. */
@@ -87,7 +89,7 @@ export class TimingLog {
   async follow(now: () => number, end: AbortSignal): Promise<void> {
     for (let isLast = false; !isLast;) {
       const { signal: cut } = (this.#cut = new AbortController())
-      await setTimeout(this.#waitMs, null, { signal: AbortSignal.any([end, cut]) }).catch(() => null)
+      await setTimeout(this.samplePauseMs, null, { signal: AbortSignal.any([end, cut]) }).catch(() => null)
       isLast = end.aborted
       const atMs = cut.aborted ? (cut.reason as number) : now()
       await this.sample(atMs)
@@ -96,6 +98,11 @@ export class TimingLog {
       await setTimeout(this.#waitMs)
       await this.sample(now())
     }
+  }
+
+  /** The time between two samples during the run. */
+  get samplePauseMs(): number {
+    return this.#hosts.size > 1 ? Math.min(this.#waitMs, maxPauseWithPathsMs) : this.#waitMs
   }
 
   get #waitMs(): number {

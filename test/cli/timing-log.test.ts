@@ -4,6 +4,7 @@ import type { Stats } from '#api/results.ts'
 import { noTiming } from '#core/status/timing.ts'
 import { verdictOf } from '#core/status/verdict.ts'
 import { TimingLog } from '#experiment/timing-log.ts'
+import { PathDelay } from '#frame/paths/path-delay.ts'
 
 /** Takes a sample each second. An answer is the time that the host's waits cover; null: it is silent. */
 async function logOf(...answers: (number | null)[]) {
@@ -61,4 +62,20 @@ test('a cable that was too fast spoils the run and the steps of that second, unl
   const { faithful, steps, warnings } = await verdictAfter(false, false, false, true, true, false)
   assert.deepEqual([faithful, steps], [false, { first: true, second: false, third: true }])
   assert.match(warnings.join(), /shortened the delay of l for up to a second; repeat the run$/)
+})
+
+test('a large VIOLIN is sampled often enough to notice each shorter path', async () => {
+  const nics = Array.from({ length: 2_000 }, (_, index) => ({ host: `p${index % 2}` }))
+  for (let shorterFromProbe = 20; shorterFromProbe < 30; shorterFromProbe++) {
+    const path = new PathDelay()
+    const log = new TimingLog([], () =>
+      Promise.resolve({ nics, shortCables: path.formerBaseMs === null ? [] : ['cable'] } as unknown as Stats)
+    )
+    let probe = 0
+    for (let atMs = 0; atMs < 40_000; atMs += log.samplePauseMs) {
+      for (; probe * 1_000 <= atMs; probe++) path.add(probe < shorterFromProbe ? 30 : 10)
+      await log.sample(atMs)
+    }
+    assert.equal(log.shortCables.length, 1, `shorter from probe ${shorterFromProbe}`)
+  }
 })
