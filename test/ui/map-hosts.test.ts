@@ -60,3 +60,14 @@ test('*By host* shows short names whole on small cards', async () => {
   )
   assert.deepEqual(cut, [])
 })
+
+test('marks the host of a vSwitch on a link whose labels are hidden', async () => {
+  const page = await open(scriptedDaemon([fabric]))
+  const { name, vswitch } = fabric.lans.find(({ ports }) => ports.length === 2)!
+  const dot = page.locator(`[data-lan="${name}"] .vswitch-dot:visible`)
+  const legend = page.locator(`.legend [data-host-name="${vswitch.active}"]`)
+  assert.equal(
+    await dot.evaluate((element) => getComputedStyle(element).stroke),
+    await legend.evaluate((element) => getComputedStyle(element).color)
+  )
+})

@@ -34,7 +34,8 @@ await page.waitForTimeout(settleMs)
 await page.screenshot({ path: join(folder, 'dashboard-failover.png') })
 
 const links = { 'r1:eth1': { down: 'true' }, 'r3:eth1': { delay: '20ms', rate: '10mbit' } }
-const asCable = (lan: ShowLan): ShowLan => (lan.ports.length === 2 ? { ...lan, isWire: true } : lan)
+const asCable = (lan: ShowLan): ShowLan =>
+  lan.ports.length === 2 ? { ...lan, isWire: true, vswitch: { ...lan.vswitch, standby: null } } : lan
 const cabledRing = { ...ring, lans: ring.lans.map(asCable) }
 const ringDaemon = scriptedDaemon([withLinks(cabledRing, links)])
 const ringDashboard = await openDashboard(ringDaemon, stack)

@@ -8,7 +8,7 @@ import type { Label } from '#picture/map/room.ts'
 import { formatRate, type Rates } from '#picture/rates.ts'
 import { pure } from '../base/pure.ts'
 import type { Select, Selection } from '../state/selection.ts'
-import { HostName } from './hosts.tsx'
+import { HostName, hueOf } from './hosts.tsx'
 import { Leaders, type PartsProps, placeAt } from './nodes.tsx'
 
 /** Bits per second below which a link counts as idle, so that hellos of routers do not flicker on the map. */
@@ -83,6 +83,9 @@ const LinkView = pure(({ link, classes, rate, vswitchHost, isDrop, select }: Lin
       <svg aria-hidden="true">
         <path class="grip" d={path} />
         <path class="cable" d={path} />
+        {vswitchHost !== undefined && (
+          <path class="vswitch-dot" d={path} pathLength={1} style={hueOf(vswitchHost)} />
+        )}
       </svg>
       <Leaders labels={subnet + rate === '' && states.length === 0 ? ends : [middle, ...ends]} />
       {ends.map((end) => (
