@@ -1,6 +1,6 @@
 /** Types the commands of docs/tutorials/two-sites.md, and starts each whole topology of the manual on those two hosts. */
 import assert from 'node:assert/strict'
-import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import { parse } from 'yaml'
@@ -61,3 +61,16 @@ for (const { page, text } of topologies)
     // One check of the guide fails on purpose; checks.test.ts compares its output.
     if (checks !== undefined && page !== 'docs/guides/checks.md') await office.violin('check', name)
   })
+
+test('the program of docs/guides/library.md runs', async () => {
+  const [, program = ''] = /^```ts\n(.*?)^```$/ms.exec(read('docs/guides/library.md')) ?? []
+  const project = join(office.folder, '../project')
+  mkdirSync(join(project, 'node_modules'), { recursive: true })
+  symlinkSync(root, join(project, 'node_modules/violin'))
+  writeFileSync(join(project, 'pair.mjs'), program)
+  const options = { env: { VIOLIN_DIR: office.folder }, timeoutMs: 180_000 }
+  const { stdout } = succeeded(
+    await office.run(['env', '-C', project, process.execPath, 'pair.mjs'], options)
+  )
+  assert.match(stdout, /3 packets received/)
+})
