@@ -45,7 +45,7 @@ const families = {
     'gauge',
     '1 while the mesh has neither a second admin nor a recovery file of its admin, else 0'
   ],
-  violin_entities: ['gauge', 'Machines on this host by state'],
+  violin_entities: ['gauge', 'Entities on this host by state'],
   violin_vswitch_up: ['gauge', '1 if this host is or reaches a vSwitch of the vLAN, else 0'],
   violin_vswitch_active: ['gauge', '1 if this host is the active vSwitch of the vLAN, else 0'],
   violin_vswitch_term: ['gauge', 'Term of the active vSwitch; it grows with each change'],

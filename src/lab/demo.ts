@@ -68,7 +68,7 @@ export async function demo({ keep, json }: DemoOptions): Promise<number> {
   try {
     const ended = await Promise.race([runDemo(creating, steps, findings, keep), interrupted])
     if (ended === 'interrupted') {
-      steps.abort('interrupted: removing the lab')
+      steps.abort('interrupted: removing the test mesh')
       return 130
     }
   } finally {
@@ -248,11 +248,14 @@ async function cleanUp(lab: Lab, steps: Steps): Promise<void> {
     await lab.host(owner).violin('delete', 'figure2', '--yes', ...patience)
     for (const host of lab.hosts) await assertIdle(host)
   })
-  await steps.step('remove the lab: no process, namespace, device, socket or file remains', async () => {
-    await lab[Symbol.asyncDispose]()
-    const remaining = [...lab.leftovers(), ...started.filter(isAlive).map(({ pid }) => `process ${pid}`)]
-    if (remaining.length > 0) throw new Error(remaining.join(', '))
-  })
+  await steps.step(
+    'remove the test mesh: no process, namespace, device, socket or file remains',
+    async () => {
+      await lab[Symbol.asyncDispose]()
+      const remaining = [...lab.leftovers(), ...started.filter(isAlive).map(({ pid }) => `process ${pid}`)]
+      if (remaining.length > 0) throw new Error(remaining.join(', '))
+    }
+  )
 }
 
 /** Throws if a host has slices or machines. */
@@ -278,7 +281,7 @@ function keepLab(lab: Lab, steps: Steps): void {
       'violin show figure2',
       'violin console figure2/vhost1   # Ctrl-] leaves',
       'violin lab off purdue           # `violin lab on purdue` undoes it',
-      `violin lab down ${lab.plan.name}          # removes the lab`
+      `violin lab down ${lab.plan.name}          # removes the test mesh`
     ].join('\n')
   )
 }

@@ -199,7 +199,11 @@ async function shutDown(state: LabPlan & { readonly keeper: ProcessId }): Promis
 /** Throws ViolinError `refused` if a lab has lost its underlay. */
 export function assertUnderlay(lab: LabState): void {
   if (isOnLoopback(lab) || isKeeper(lab)) return
-  throw new ViolinError('refused', `the underlay of the lab ${lab.name} has ended`, 'type: violin lab down')
+  throw new ViolinError(
+    'refused',
+    `the underlay of the test mesh ${lab.name} has ended`,
+    'type: violin lab down'
+  )
 }
 
 /**
@@ -231,7 +235,11 @@ async function waitUntilReady(keeper: ChildProcess): Promise<void> {
 }
 
 function keeperExited(): ViolinError {
-  return new ViolinError('boot-failed', 'the process that creates the lab exited', 'run `violin doctor`')
+  return new ViolinError(
+    'boot-failed',
+    'the process that creates the test mesh exited',
+    'run `violin doctor`'
+  )
 }
 
 /** The keeper is part of the same bundle as the hosts' `violin`. */

@@ -16,7 +16,7 @@ export function linksOf(lab: LabState, host?: string): HostLink[] {
   if (links === undefined)
     throw new ViolinError(
       'refused',
-      `an earlier release started the lab ${name}, which cannot change its links`,
+      `an earlier release started the test mesh ${name}, which cannot change its links`,
       'start it again: `violin lab down`, then `violin lab up`'
     )
   const hosts = host === undefined ? lab.hosts : [hostNamed(lab, host)]
@@ -33,7 +33,7 @@ export function changeLink(
   if (isOnLoopback(lab))
     throw new ViolinError(
       'refused',
-      `the hosts of the lab ${lab.name} use loopback ports, and have no links`,
+      `the hosts of the test mesh ${lab.name} use loopback ports, and have no links`,
       'change the link of a machine with `violin link set`'
     )
   assertUnderlay(lab)

@@ -132,9 +132,9 @@ async function down(all: boolean, name: string | undefined, json: boolean): Prom
   const lab = all ? null : findLab(name, 'violin lab down LAB')
   const matches = (state: LabState): boolean => all || state.name === lab?.name
   for (const state of visibleLabs(lab?.name).filter(matches)) assertOwn(state, 'lab down')
-  const ended = await withProgressLine('stopping the hosts of the lab', removeLabs(matches))
+  const ended = await withProgressLine('stopping the hosts of the test mesh', removeLabs(matches))
   if (json) printJson({ ended })
-  else for (const name of ended) printLine(`removed lab ${name}`)
+  else for (const name of ended) printLine(`removed test mesh ${name}`)
   return 0
 }
 
@@ -150,7 +150,7 @@ function assertOwn({ name, user }: LabState, command: string): void {
   if (user === ownUser) return
   throw new ViolinError(
     'needs-root',
-    `the lab ${name} belongs to root`,
+    `the test mesh ${name} belongs to root`,
     `type: sudo ${violinCommand()} ${command}`
   )
 }
@@ -159,7 +159,7 @@ function assertOwn({ name, user }: LabState, command: string): void {
 function requireLab(name: string | undefined, usage: string): LabState {
   const lab = findLab(name, usage)
   if (lab !== null) return lab
-  throw new ViolinError('usage', 'no lab runs on this computer', 'start one: violin lab up --hosts 5')
+  throw new ViolinError('usage', 'no test mesh runs on this computer', 'start one: violin lab up --hosts 5')
 }
 
 /**
@@ -171,13 +171,13 @@ function findLab(name: string | undefined, usage: string): LabState | null {
   if (name !== undefined) {
     const named = labs.find((lab) => lab.name === name)
     if (named !== undefined) return named
-    throw new ViolinError('usage', `no lab ${name} on this computer`, `available: ${namesOf(labs)}`)
+    throw new ViolinError('usage', `no test mesh ${name} on this computer`, `available: ${namesOf(labs)}`)
   }
   const abandoned = labs.filter(isDetached)
   if (abandoned.length > 1)
     throw new ViolinError(
       'usage',
-      `this computer has ${abandoned.length} labs`,
+      `this computer has ${abandoned.length} test meshes`,
       `${usage}, one of: ${namesOf(abandoned)}`
     )
   return abandoned[0] ?? null

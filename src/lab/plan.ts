@@ -103,7 +103,7 @@ export function hostNamed(lab: LabPlan, name: string): HostPlan {
   const found = lab.hosts.find((host) => host.name === name)
   if (found !== undefined) return found
   const names = lab.hosts.map((host) => host.name).join(', ')
-  throw new ViolinError('usage', `the lab ${lab.name} has no host ${name}`, `choose one of ${names}`)
+  throw new ViolinError('usage', `the test mesh ${lab.name} has no host ${name}`, `choose one of ${names}`)
 }
 
 /** Returns whether the network namespace of a host exists. */

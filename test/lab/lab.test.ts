@@ -248,7 +248,7 @@ test('an unprivileged user is told the sudo command for a lab of root, also besi
     assert.equal(status, 1)
     assert.match(
       stderr,
-      /^violin: the lab \w+ belongs to root; type: sudo \/\S+\/bin\/violin lab (down|off h1)\n$/
+      /^violin: the test mesh \w+ belongs to root; type: sudo \/\S+\/bin\/violin lab (down|off h1)\n$/
     )
   }
 })

@@ -395,7 +395,7 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'an address that several entities would share',
     lines(...head, 'hosts:', '  a: { lan: lan1, ip: 10.0.0.7, count: 2 }'),
-    't.yaml:5:40: entities made by `count` cannot share one address; omit `ip:` and `ipv6:`; each gets the next free address'
+    't.yaml:5:40: machines made by `count` cannot share one address; omit `ip:` and `ipv6:`; each gets the next free address'
   ],
   [
     'an address without a vLAN',
@@ -410,12 +410,12 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'an entity named like a vLAN',
     lines(...head, 'hosts: { lan1: { lan: lan1 } }'),
-    't.yaml:4:10: duplicate name lan1; names of entities, jetways and vLANs must differ: rename one'
+    't.yaml:4:10: duplicate name lan1; names of machines, jetways and vLANs must differ: rename one'
   ],
   [
     'a router named like a host that count makes',
     lines(...head, 'hosts: { a: { lan: lan1, count: 2 } }', 'routers: { a2: { lan: lan1 } }'),
-    't.yaml:5:12: duplicate name a2; names of entities, jetways and vLANs must differ: rename one'
+    't.yaml:5:12: duplicate name a2; names of machines, jetways and vLANs must differ: rename one'
   ],
   [
     'a vNIC that stands twice',
@@ -780,7 +780,7 @@ describe('relations between entities', () => {
     )
     assert.match(
       refusal(more('  a: {}', '  b: { after: c }', '  c: { after: b }')),
-      /^t\.yaml:6:15: b never starts: entities wait for each other; /
+      /^t\.yaml:6:15: b never starts: machines wait for each other; /
     )
   })
 })

@@ -47,18 +47,18 @@ interface LabFlags extends JsonFlag {
   readonly lab?: string
 }
 
-const labFlag = { lab: textFlag('LAB', 'Name of the lab, if there are several') }
+const labFlag = { lab: textFlag('LAB', 'Name of the test mesh, if there are several') }
 
 const link: Command<Context> = buildCommand<LabFlags & LinkFlags, [string?], Context>({
   docs: {
-    brief: 'Show or change the delay, loss and rate between hosts of a lab',
+    brief: 'Show or change the delay, loss and rate in a test mesh',
     fullDescription:
       'Changes the link between a host and all others, in both directions. Omitted flags keep their values; 0 removes a setting. Without such flags it shows the links. The round trip between two hosts is twice the sum of their delays.'
   },
   parameters: {
     positional: {
       kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'HOST', optional: true, brief: 'A host of the lab' }]
+      parameters: [{ parse: String, placeholder: 'HOST', optional: true, brief: 'A host of the test mesh' }]
     },
     flags: {
       ...linkFlags,
@@ -82,11 +82,11 @@ const link: Command<Context> = buildCommand<LabFlags & LinkFlags, [string?], Con
 })
 
 const off = switchCommand('off', {
-  brief: 'Switch a host of a lab off',
+  brief: 'Switch a host of a test mesh off',
   fullDescription:
     'Kills its daemon, vSwitches and machines without warning the other hosts. Its folder stays.'
 })
-const on = switchCommand('on', { brief: 'Switch a host of a lab on again' })
+const on = switchCommand('on', { brief: 'Switch a host of a test mesh on again' })
 
 function switchCommand(
   state: 'off' | 'on',
@@ -97,7 +97,7 @@ function switchCommand(
     parameters: {
       positional: {
         kind: 'tuple',
-        parameters: [{ parse: String, placeholder: 'HOST', brief: 'A host of the lab' }]
+        parameters: [{ parse: String, placeholder: 'HOST', brief: 'A host of the test mesh' }]
       },
       flags: { ...labFlag, ...jsonFlag }
     },
@@ -113,16 +113,21 @@ interface DownFlags extends JsonFlag {
 }
 
 const down: Command<Context> = buildCommand<DownFlags, [string?], Context>({
-  docs: { brief: 'Remove a lab' },
+  docs: { brief: 'Remove a test mesh' },
   parameters: {
     positional: {
       kind: 'tuple',
       parameters: [
-        { parse: String, placeholder: 'LAB', optional: true, brief: 'Name of the lab, if there are several' }
+        {
+          parse: String,
+          placeholder: 'LAB',
+          optional: true,
+          brief: 'Name of the test mesh, if there are several'
+        }
       ]
     },
     flags: {
-      all: switchFlag('Remove all your labs'),
+      all: switchFlag('Remove all your test meshes'),
       ...jsonFlag
     }
   },

@@ -33,8 +33,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
     const { violin, entity: what } = await resolvePart(this.service, target, 'machine or vLAN')
     const { entities } = await this.service.show({ name: violin, here: true })
     if (entities.some(({ name }) => name === what)) {
-      if (to === undefined)
-        throw new ViolinError('usage', `${target} is a machine and needs a target host`, 'add --to HOST')
+      if (to === undefined) throw new ViolinError('usage', `${target} needs a target host`, 'add --to HOST')
       const moving = await lifecycleOf(this).move({ violin, entity: what, to, timeoutMs: timeout })
       return showProgress(moving, json === true, `moving ${target} to ${to}`)
     }

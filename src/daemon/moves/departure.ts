@@ -316,7 +316,7 @@ export class Departure {
     if (remaining.length > 0 && !stop)
       throw new ViolinError(
         'entities-running',
-        `${remaining.length} machines run on this host and cannot move (${listFirst(remaining, maxNamed)})`,
+        `this host still runs ${listFirst(remaining, maxNamed)}, which cannot move`,
         'delete them first, or stop them with `violin leave --yes`'
       )
     const unkept = this.#runningHere().flatMap(({ violin, entity, name }) => {

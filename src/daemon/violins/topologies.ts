@@ -145,7 +145,7 @@ export class Topologies {
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
     const retries = unchanged && !isDeepEqual(withoutWaiting(violin.spec as Spec), planned.spec)
     const outcome = violin === planned.existing ? 'is unchanged' : 'is stored'
-    const text = `version ${violin.version} ${outcome}${retries ? '; failed entities are retried' : ''}`
+    const text = `version ${violin.version} ${outcome}${retries ? '; failed machines are retried' : ''}`
     yield { kind: 'step', text }
     const unable = withoutMulticast6(planned.spec)
     if (unable.length > 0)

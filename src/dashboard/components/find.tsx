@@ -5,7 +5,7 @@ import type { Show } from '#api/results.ts'
 import { find, type Select, type Selection } from '../state/selection.ts'
 
 const maxProposals = 8
-const kindNames = { entity: 'machine', lan: 'vLAN', host: 'host', link: 'link' } as const
+const kindNames = { entity: 'node', lan: 'vLAN', host: 'host', link: 'link' } as const
 
 interface FindProps {
   readonly field: RefObject<HTMLInputElement | null>
