@@ -248,14 +248,11 @@ async function cleanUp(lab: Lab, steps: Steps): Promise<void> {
     await lab.host(owner).violin('delete', 'figure2', '--yes', ...patience)
     for (const host of lab.hosts) await assertIdle(host)
   })
-  await steps.step(
-    'remove the test mesh: no process, namespace, device, socket or file remains',
-    async () => {
-      await lab[Symbol.asyncDispose]()
-      const remaining = [...lab.leftovers(), ...started.filter(isAlive).map(({ pid }) => `process ${pid}`)]
-      if (remaining.length > 0) throw new Error(remaining.join(', '))
-    }
-  )
+  await steps.step('clean up: no process, namespace, device, socket or file remains', async () => {
+    await lab[Symbol.asyncDispose]()
+    const remaining = [...lab.leftovers(), ...started.filter(isAlive).map(({ pid }) => `process ${pid}`)]
+    if (remaining.length > 0) throw new Error(remaining.join(', '))
+  })
 }
 
 /** Throws if a host has slices or machines. */
