@@ -26,6 +26,7 @@ import { hostIdOfPeer, privateKeyOfSeed } from './peer.ts'
 import { silentLogger } from './silent-logger.ts'
 import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
+import { withoutLateFrames } from './streams/late-frames.ts'
 import { withRoundRobin } from './streams/round-robin.ts'
 import { withFewWindowUpdates } from './streams/window-updates.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
@@ -144,7 +145,7 @@ function createMuxer(): StreamMuxerFactory {
       maxReadBufferLength: 2 * maxStreamWindowBytes
     }
   })
-  return withRoundRobin(withFewWindowUpdates(createFactory()))
+  return withRoundRobin(withFewWindowUpdates(withoutLateFrames(createFactory())))
 }
 
 /**
