@@ -67,7 +67,7 @@ test('marks the host of a vSwitch on a link whose labels are hidden', async () =
   const dot = page.locator(`[data-lan="${name}"] .vswitch-dot:visible`)
   const legend = page.locator(`.legend [data-host-name="${vswitch.active}"]`)
   assert.equal(
-    await dot.evaluate((element) => getComputedStyle(element).stroke),
-    await legend.evaluate((element) => getComputedStyle(element).color)
+    await dot.evaluate((element) => String(element.computedStyleMap().get('stroke'))),
+    await legend.evaluate((element) => String(element.computedStyleMap().get('color')))
   )
 })

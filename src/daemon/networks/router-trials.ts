@@ -51,9 +51,9 @@ export class RouterTrials {
 
   #watch(): void {
     // Reading the counters starts a program, and only a hold-down needs the result.
-    const hasHoldDown = this.#histories
-      .values()
-      .some((history) => recentDepartures(history, performance.now()).length > 0)
+    const hasHoldDown = [...this.#histories.values()].some(
+      (history) => recentDepartures(history, performance.now()).length > 0
+    )
     if (hasHoldDown && !this.#isSamplingLoad) void this.#sampleLoad()
     if (performance.now() < this.#nextTrialMs) return
     for (const [via, contests] of Map.groupBy(this.#parts.contests(), (contest) => contest.via))
