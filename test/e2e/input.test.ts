@@ -41,7 +41,7 @@ const cases: readonly Case[] = [
   { args: ['exec', 'nothing/a', '--', 'true'], status: 1, says: /nothing/ },
   { args: ['exec', 'noslash', '--', 'true'], status: 2, says: /noslash/ },
   { args: ['exec', 'net/a'], status: 2, says: /command/ },
-  { args: ['cp', 'a', 'b'], status: 2, says: /entity/ },
+  { args: ['cp', 'a', 'b'], status: 2, says: /in a machine/ },
   { args: ['cp', '/no/such/file', 'net/a:/tmp/'], status: 2, says: /no\/such\/file/ },
   { args: ['console', 'net/a'], status: 2, says: /terminal/ },
   { args: ['migrate', 'nothing/lan1', '--to', 'h1'], status: 1, says: /nothing/ },
