@@ -52,7 +52,7 @@ test('no decoder does more for an input than its length allows', async () => {
   }
 })
 
-/** Decoders of input from this host's own user, and of files that only their writer reads. */
+/** Decoders of input from this host's own user or kernel, and of files that only their writer reads. */
 const own = new Set([
   'slice/machines/qemu/saving/saved-folder.ts verifySaved',
   'experiment/measured.ts parseMeasurements',
@@ -64,6 +64,8 @@ const own = new Set([
   'client/streams/session.ts parseTarget',
   'cli/verbs/invite.ts parseUses',
   'daemon/membership/founding.ts parseEndpoints',
+  'daemon/membership/founding.ts parseListen',
+  'core/run/kernel-settings/refusals.ts parseProbe',
   'core/class/roster.ts parseRoster',
   'core/networks/mapped-routes.ts parseOwnRoutes',
   'core/base/text-file.ts decodeSpreadsheetText',
@@ -75,6 +77,8 @@ test('every decoder of the source is fuzzed', () => {
   const decoder =
     /^export (?:async )?(?:function|class) ((?:decode|parse|unpack|unarmour|verify|accept)(?![a-z])\w*|[A-Z]\w*(?:Decoder|Splitter|Unpacker|Window)|\w+FromWire)\b/gm
   const entered = new Set(targets.flatMap(({ enters }) => enters))
+  // It only downloads, and decodes with `parseIndex`, `unpackXz` and `entriesOf`.
+  entered.add('images/debian/packages.ts unpackPackages')
   // Decoders of single fields, which the decoders of records and chains call.
   const parts = /^core\/(records|admission)\/[\w/-]+\.ts \w+FromWire$|Unix$/
   for (const file of globSync('src/**/*.ts')) {

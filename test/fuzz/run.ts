@@ -5,6 +5,7 @@ import { type Target } from './target.ts'
 import { containers } from './targets/containers.ts'
 import { controlPlane } from './targets/control-plane.ts'
 import { dataPlane } from './targets/data-plane.ts'
+import { debian } from './targets/debian.ts'
 import { files } from './targets/files.ts'
 import { guests } from './targets/guests.ts'
 import { liveness } from './targets/liveness.ts'
@@ -22,6 +23,7 @@ export const targets: readonly Target[] = [
   ...local,
   ...files,
   ...containers,
+  ...debian,
   ...guests
 ]
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
+import { parseOpenFiles } from '#client/lab-folder/open-files.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeFrame } from '#core/trace/packet.ts'
@@ -26,7 +27,7 @@ import {
   writable
 } from '../../slice/vhost/guest.ts'
 import { frames, handshakes, mark } from '../../core/trace/frames.ts'
-import { type Target } from '../target.ts'
+import { bytesOf, type Target, text } from '../target.ts'
 
 /** Number of descriptors of a ring in an input, which are followed by the available index (`u16`) and the heads. */
 const described = 8
@@ -406,7 +407,22 @@ const probeFrames: Target = {
   }
 }
 
+const openFiles: Target = {
+  name: 'open files of a machine',
+  enters: ['client/lab-folder/open-files.ts parseOpenFiles'],
+  form: 'text',
+  samples: [bytesOf('/shared/db\n/shared/db-wal\nend\n')],
+  maxBytes: 4_096,
+  weight: 1,
+  decode(bytes) {
+    const paths = parseOpenFiles(text(bytes))
+    if (paths !== null) assert.ok(text(bytes).startsWith([...paths, 'end\n'].join('\n')))
+    return paths !== null
+  }
+}
+
 export const guests: readonly Target[] = [
+  openFiles,
   netRings,
   consoleControls,
   archives,
