@@ -198,18 +198,21 @@ for (const [attack, what] of Object.entries({
   messages: 'messages of all topics as fast as they go out',
   controls: 'control messages with ids without end and measure',
   streams: 'requests that begin and never end',
-  junk: 'bytes that mean nothing, on every protocol',
-  pointers: 'pointers of others in the DHT that nobody signed'
+  junk: 'bytes that mean nothing, on every protocol'
 })) {
   test(`other hosts keep working while a member sends ${what}`, async (t) => {
     const did = await runAttack(t, attack)
     assert.ok(Object.values(did).some((count) => count > 0))
-    if (attack !== 'pointers') return
-    assert.equal(did['taken'], 0)
-    // The host accepts a genuine pointer from any member, so it did understand the others.
-    assert.ok((did['genuine'] ?? 0) > 0)
   })
 }
+
+test('the DHT stores no forged pointer, and no pointer under the key of another VIOLIN', async (t) => {
+  const violins = await Promise.all(['net', 'three'].map((name) => show(honest, name)))
+  const did = await runAttack(t, 'pointers', honest.address, ...violins.map(({ id }) => `id/${id}`))
+  assert.equal(did['taken'], 0)
+  // The host accepts a genuine pointer from any member, so it did understand the others.
+  assert.ok((did['genuine'] ?? 0) > 0)
+})
 
 test('false accusations of a single member declare no host dead', async (t) => {
   let sampling = true

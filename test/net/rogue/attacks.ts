@@ -7,6 +7,7 @@ import type { HostBody } from '#core/records/format/bodies.ts'
 import type { RecordDraft } from '#core/records/record.ts'
 import { maxSyncBytes } from '#core/records/sync.ts'
 import { encodeBatch, signRefutation, signAccusation } from '#core/liveness/message.ts'
+import { pointersOf } from './eclipse.ts'
 import { replayJoins } from './joins.ts'
 import { putValue } from './kad.ts'
 import type { Rpc } from './member.ts'
@@ -247,21 +248,24 @@ async function junkOnAllProtocols(attack: Attack): Promise<Record<string, number
   return { asked, answered }
 }
 
-/** Stores forged and outdated pointers of other hosts in the DHT, as raw kad-dht messages without local checks. */
+/**
+ * Stores forged and misplaced pointers of another host in the DHT, as raw kad-dht messages without local checks.
+ * `words`: the IP address of that host, and the keys of its pointers.
+ */
 async function wrongPointers(attack: Attack): Promise<Record<string, number>> {
   const { self, rogue } = attack
-  const known = await allRecords(attack)
+  const [ownerIp = '', ...keys] = attack.words
+  const pointers = await pointersOf(attack, ownerIp, keys)
   const prefix = `/violin/${self.identity.mesh.slice(0, 16)}/kad/1`
   let [put, taken, genuine] = [0, 0, 0]
-  const ownRecord = known.find(({ author }) => author === self.identity.host.publicKey)
   while (going(attack)) {
-    for (const { author, bytes } of known) {
-      const key = new TextEncoder().encode(`/violin/host/${author}`)
+    for (const [name, bytes] of pointers) {
+      const key = new TextEncoder().encode(name)
       const values = [
         randomBytes(1_000),
         new Uint8Array(0),
         flipped(bytes, 100),
-        ownRecord === undefined || author === ownRecord.author ? randomBytes(9) : ownRecord.bytes,
+        ...[...pointers.values()].filter((other) => other !== bytes),
         randomBytes(9_000),
         bytes
       ]

@@ -79,7 +79,7 @@ function answering(
 }
 
 /** Returns the current pointers for some keys from the owner's host. */
-async function pointersOf(
+export async function pointersOf(
   { self, target }: Omit<Attack, 'rogue'>,
   ip: string,
   keys: readonly string[]

@@ -78,7 +78,7 @@ export function hostBody(self: Host, change: Partial<HostBody> = {}): HostBody {
 }
 
 export function flipped(bytes: Uint8Array, at: number): Uint8Array {
-  const copy = bytes.slice()
+  const copy = Uint8Array.from(bytes)
   copy[at] = (copy[at] ?? 0) ^ 1
   return copy
 }
