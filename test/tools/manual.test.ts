@@ -21,5 +21,8 @@ test('begins no line of text with a request', () => {
 
 test('describes each command by its brief', () => {
   assert.ok(pages.get('violin.1')?.includes(`status (1)\n${status.brief}\n`))
-  assert.match(pages.get('violin-lab-off.1') ?? '', /^violin\\-lab\\-off \\- Switch a host of a lab off$/m)
+  assert.match(
+    pages.get('violin-lab-off.1') ?? '',
+    /^violin\\-lab\\-off \\- Switch a host of a test mesh off$/m
+  )
 })
