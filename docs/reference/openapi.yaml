@@ -155,7 +155,7 @@ paths:
       operationId: ping
       summary: Sends frames to a member in each common VIOLIN, and pings its daemon
       description: Sends frames to a member in each common VIOLIN, and pings its daemon. With `entity`, the frames
-        go only to that entity of the member; `violin` is an id.
+        go only to that machine of the member; `violin` is an id.
       requestBody:
         required: true
         content:
@@ -486,8 +486,8 @@ paths:
   /previewSetting:
     post:
       operationId: previewSetting
-      summary: Returns the machines, as `NAME/ENTITY`, that this host would stop if a setting had this value; null
-      description: "Returns the machines, as `NAME/ENTITY`, that this host would stop if a setting had this value;
+      summary: Returns the machines, as `NAME/MACHINE`, that this host would stop if a setting had this value; null
+      description: "Returns the machines, as `NAME/MACHINE`, that this host would stop if a setting had this value;
         null: its default."
       requestBody:
         required: true
@@ -979,7 +979,7 @@ paths:
     post:
       operationId: show
       summary: Shows a VIOLIN
-      description: Shows a VIOLIN. With `here`, throws if this host knows no entities of the VIOLIN; the remedy
+      description: Shows a VIOLIN. With `here`, throws if this host knows no machines of the VIOLIN; the remedy
         names its hosts. `brief` implies `here`, and leaves out the paths and counters of slices that do not
         answer at once.
       requestBody:
@@ -1091,8 +1091,8 @@ paths:
   /config:
     post:
       operationId: config
-      summary: Returns the configuration of the services of each entity
-      description: Returns the configuration of the services of each entity.
+      summary: Returns the configuration of the services of each machine
+      description: Returns the configuration of the services of each machine.
       requestBody:
         required: true
         content:
@@ -1126,8 +1126,8 @@ paths:
   /wait:
     post:
       operationId: wait
-      summary: Waits until all entities of a VIOLIN run, or until it is deleted
-      description: Waits until all entities of a VIOLIN run, or until it is deleted.
+      summary: Waits until all machines of a VIOLIN run, or until it is deleted
+      description: Waits until all machines of a VIOLIN run, or until it is deleted.
       requestBody:
         required: true
         content:
@@ -2015,8 +2015,8 @@ paths:
   /move:
     post:
       operationId: move
-      summary: Moves an entity
-      description: "Moves an entity: it starts with its files on the new host, and stops on the old one."
+      summary: Moves a machine
+      description: "Moves a machine: it starts with its files on the new host, and stops on the old one."
       requestBody:
         required: true
         content:
@@ -2071,8 +2071,8 @@ paths:
   /addNic:
     post:
       operationId: addNic
-      summary: Adds a vNIC to a running entity
-      description: Adds a vNIC to a running entity. Changes the record like `apply`.
+      summary: Adds a vNIC to a running machine
+      description: Adds a vNIC to a running machine. Changes the record like `apply`.
       requestBody:
         required: true
         content:
@@ -2131,8 +2131,8 @@ paths:
   /removeNic:
     post:
       operationId: removeNic
-      summary: Removes a vNIC from a running entity
-      description: Removes a vNIC from a running entity.
+      summary: Removes a vNIC from a running machine
+      description: Removes a vNIC from a running machine.
       requestBody:
         required: true
         content:
@@ -3616,8 +3616,10 @@ paths:
   /offer:
     post:
       operationId: offer
-      summary: Offers a vLAN to the owner of another host, or withdraws the offer and detaches its entities
-      description: Offers a vLAN to the owner of another host, or withdraws the offer and detaches its entities.
+      summary: Offers a vLAN to the owner of another host, or withdraws the offer and detaches the machines and
+        hosts that used it
+      description: Offers a vLAN to the owner of another host, or withdraws the offer and detaches the machines and
+        hosts that used it.
       requestBody:
         required: true
         content:
@@ -3883,8 +3885,8 @@ paths:
   /power:
     post:
       operationId: power
-      summary: Stops or starts an entity, or several at once, and waits for them
-      description: Stops or starts an entity, or several at once, and waits for them. A stopped entity keeps its
+      summary: Stops or starts a machine, or several at once, and waits for them
+      description: Stops or starts a machine, or several at once, and waits for them. A stopped machine keeps its
         host and addresses.
       requestBody:
         required: true
@@ -4340,8 +4342,8 @@ paths:
   /drain:
     post:
       operationId: drain
-      summary: Moves all entities to other hosts and accepts no new ones; `off` accepts entities again
-      description: Moves all entities to other hosts and accepts no new ones; `off` accepts entities again.
+      summary: Moves all machines to other hosts and accepts no new ones; `off` accepts machines again
+      description: Moves all machines to other hosts and accepts no new ones; `off` accepts machines again.
       requestBody:
         required: true
         content:
@@ -4428,8 +4430,8 @@ paths:
   /leave:
     post:
       operationId: leave
-      summary: Moves all entities to other hosts, then leaves the mesh; `stop` stops entities that cannot move
-      description: Moves all entities to other hosts, then leaves the mesh; `stop` stops entities that cannot move.
+      summary: Moves all machines to other hosts, then leaves the mesh; `stop` stops machines that cannot move
+      description: Moves all machines to other hosts, then leaves the mesh; `stop` stops machines that cannot move.
       requestBody:
         required: true
         content:
@@ -4567,8 +4569,8 @@ paths:
   /whereabouts:
     post:
       operationId: captureHosts
-      summary: Returns the hosts that run the entities to capture
-      description: Returns the hosts that run the entities to capture. Returns them again whenever they may have
+      summary: Returns the hosts that run the machines to capture
+      description: Returns the hosts that run the machines to capture. Returns them again whenever they may have
         changed, until the VIOLIN is deleted.
       requestBody:
         required: true
@@ -7022,7 +7024,7 @@ components:
           items:
             type: string
     CaptureHostsRow:
-      description: The hosts that currently run the requested entities.
+      description: The hosts that currently run the requested machines.
       type: object
       required:
         - hosts
@@ -7337,7 +7339,7 @@ components:
         frames:
           type: number
     EntityConfig:
-      description: "Configuration of the services of an entity: generated files, or its own."
+      description: "Configuration of the services of a machine: generated files, or its own."
       type: object
       required:
         - entity
@@ -7453,7 +7455,7 @@ components:
           description: "Empty: no action is needed."
           type: string
     FramePing:
-      description: The test of a way with a frame from the entity `from` on this host to the entity `to`.
+      description: The test of a path with a frame from `from` on this host to `to`. Each is a machine or a door.
       anyOf:
         - type: object
           required:
@@ -7710,7 +7712,7 @@ components:
           description: It can run `netns` machines with `users:`.
           type: boolean
         draining:
-          description: The host accepts no new entities and moves its own to other hosts (`violin drain`).
+          description: The host accepts no new machines and moves its own to other hosts (`violin drain`).
           type: boolean
         clockAheadMs:
           description: Offset of the host's clock from the clocks of its neighbours; in whole minutes if the host itself
@@ -7770,11 +7772,11 @@ components:
             - qcow2
             - raw
         neededMiB:
-          description: "Memory that a `netns` entity needs, because it has files of this container image in its memory;
+          description: "Memory that a `netns` machine needs, because it has files of this container image in its memory;
             absent: other images."
           type: number
         usedBy:
-          description: VIOLINs known to this host with entities that use the image.
+          description: VIOLINs known to this host with machines that use the image.
           type: array
           items:
             type: string
@@ -8204,9 +8206,9 @@ components:
           items:
             $ref: "#/components/schemas/PlanStep"
         placement:
-          description: Delays and unequal loads caused by the places of the new entities, in ms over all vNICs, and a
+          description: Delays and unequal loads caused by the places of the new machines, in ms over all vNICs, and a
             lower bound for any places. If they are equal, no better places exist. Absent without such
-            entities.
+            machines.
           type: object
           required:
             - costMs
@@ -8222,12 +8224,12 @@ components:
           items:
             type: string
         unchosen:
-          description: "Hosts that get entities although the owner has not chosen them, each as a sentence; absent: none."
+          description: "Hosts that get machines although the owner has not chosen them, each as a sentence; absent: none."
           type: array
           items:
             type: string
         notes:
-          description: "Remarks on entities, such as converted line ends, each as a sentence; absent: none."
+          description: "Remarks on machines, such as converted line ends, each as a sentence; absent: none."
           type: array
           items:
             type: string
@@ -8235,10 +8237,10 @@ components:
           description: "The other folder whose lab has this name and would be replaced; absent: none."
           type: string
         replacesViolin:
-          description: A lab would replace all entities of a VIOLIN that this host applied from no lab's folder.
+          description: A lab would replace all machines of a VIOLIN that this host applied from no lab's folder.
           const: true
         refused:
-          description: Set if a host would refuse an entity because of its limits; `apply` would then fail with this
+          description: Set if a host would refuse a machine because of its limits; `apply` would then fail with this
             error.
           type: object
           required:
@@ -8301,7 +8303,7 @@ components:
                   - type: string
                   - type: "null"
         keptFiles:
-          description: What a restart or removal does to the files of an entity that has had `keep:`.
+          description: What a restart or removal does to the files of a machine that has had `keep:`.
           enum:
             - deleted
             - kept
@@ -8613,7 +8615,7 @@ components:
           items:
             type: string
         framesOnly:
-          description: Those of `stale` whose frames pass. Their entities have the state that they last published.
+          description: Those of `stale` whose frames pass. Their machines have the state that they last published.
             Absent like `roles`.
           type: array
           items:
@@ -8670,7 +8672,7 @@ components:
           items:
             type: string
         trouble:
-          description: Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent.
+          description: Why the VIOLIN is degraded, apart from the state of its machines; otherwise absent.
           type: string
     ShowDrops:
       description: Frames dropped on one host for one of the reasons in docs/reference/drops.md.
@@ -8737,7 +8739,7 @@ components:
           description: "Its files are stored on the disk of its host; absent: they are in memory."
           const: true
         by:
-          description: Host of the other owner, if the entity is on an offered vLAN.
+          description: Host of the other owner, if the machine or door is on an offered vLAN.
           anyOf:
             - type: string
             - type: "null"
@@ -8760,7 +8762,7 @@ components:
             - type: number
             - type: "null"
         warnings:
-          description: "Problems of a running entity; absent: none."
+          description: "Problems of a running machine; absent: none."
           type: array
           items:
             type: string
@@ -8996,7 +8998,7 @@ components:
           description: ISO 8601.
           type: string
         nics:
-          description: "`rx`: frames to the entity, `tx`: frames from it."
+          description: "`rx`: frames to the machine, `tx`: frames from it."
           type: array
           items:
             type: object
@@ -9037,7 +9039,7 @@ components:
                 items:
                   $ref: "#/components/schemas/QueueCounters"
         lans:
-          description: Frames that the entities sent into each vLAN, and those that its vSwitches dropped.
+          description: Frames that the vNICs sent into each vLAN, and those that its vSwitches dropped.
           type: array
           items:
             type: object
@@ -9683,7 +9685,7 @@ components:
                   items:
                     type: string
                 framesOnly:
-                  description: Those of `stale` whose frames pass. Their entities have the state that they last published.
+                  description: Those of `stale` whose frames pass. Their machines have the state that they last published.
                     Absent like `roles`.
                   type: array
                   items:
@@ -9740,7 +9742,7 @@ components:
                   items:
                     type: string
                 trouble:
-                  description: Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent.
+                  description: Why the VIOLIN is degraded, apart from the state of its machines; otherwise absent.
                   type: string
   responses:
     Failed:

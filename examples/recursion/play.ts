@@ -149,7 +149,7 @@ async function runDemo(): Promise<void> {
       const lab = await making
       for (const host of lab.hosts) give(image as unknown as HostImage, host.folder)
       await lab.foundMesh()
-      return `lab ${lab.plan.name}`
+      return `test mesh ${lab.plan.name}`
     })
     await Promise.race([play(await making, image as unknown as HostImage), interrupted])
   } finally {

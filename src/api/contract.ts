@@ -125,7 +125,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
   /** Asks members how they see this host: its NAT, and what others can reach. */
   checkNetwork(request: Record<string, never>): Promise<readonly Finding[]>
   /**
-   * Sends frames to a member in each common VIOLIN, and pings its daemon. With `entity`, the frames go only to that entity of
+   * Sends frames to a member in each common VIOLIN, and pings its daemon. With `entity`, the frames go only to that machine of
    * the member; `violin` is an id.
    */
   ping(request: {
@@ -166,7 +166,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly undo?: boolean
     readonly everywhere?: boolean
   }): Promise<{ readonly owner: string; readonly text: string } & Pick<Revoked, 'leftBehind' | 'warnings'>>
-  /** Returns the machines, as `NAME/ENTITY`, that this host would stop if a setting had this value; null: its default. */
+  /** Returns the machines, as `NAME/MACHINE`, that this host would stop if a setting had this value; null: its default. */
   previewSetting(request: {
     readonly name: string
     readonly value: string | null
@@ -204,7 +204,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
   /** Lists the VIOLINs that this host knows. */
   list(request: Record<string, never>): Promise<readonly ListRow[]>
   /**
-   * Shows a VIOLIN. With `here`, throws if this host knows no entities of the VIOLIN; the remedy names its hosts.
+   * Shows a VIOLIN. With `here`, throws if this host knows no machines of the VIOLIN; the remedy names its hosts.
    * `brief` implies `here`, and leaves out the paths and counters of slices that do not answer at once.
    */
   show(request: { readonly name: string; readonly here?: boolean; readonly brief?: boolean }): Promise<Show>
@@ -212,9 +212,9 @@ export interface Service extends ClassService, DeviceService, TrashService {
   watch(request: { readonly name: string }): AsyncIterable<WatchRow>
   /** Returns the counters of the vNICs, vLANs and trunks of a VIOLIN. */
   stats(request: { readonly name: string }): Promise<Stats>
-  /** Returns the configuration of the services of each entity. */
+  /** Returns the configuration of the services of each machine. */
   config(request: { readonly name: string }): Promise<readonly EntityConfig[]>
-  /** Waits until all entities of a VIOLIN run, or until it is deleted. */
+  /** Waits until all machines of a VIOLIN run, or until it is deleted. */
   wait(request: {
     readonly name: string
     readonly for: 'running' | 'gone'
@@ -254,7 +254,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly isWire?: true
     readonly warning?: string
   }>
-  /** Moves an entity: it starts with its files on the new host, and stops on the old one. */
+  /** Moves a machine: it starts with its files on the new host, and stops on the old one. */
   move(request: {
     readonly violin: string
     readonly entity: string
@@ -340,7 +340,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
   }): AsyncIterable<Progress>
   /** Renames this host, also in its private networks. */
   rename(request: { readonly name: string }): AsyncIterable<Progress>
-  /** Offers a vLAN to the owner of another host, or withdraws the offer and detaches its entities. */
+  /** Offers a vLAN to the owner of another host, or withdraws the offer and detaches the machines and hosts that used it. */
   offer(request: {
     readonly violin: string
     readonly lan: string
@@ -369,14 +369,14 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly violin?: string
     readonly lan?: string
   }): Promise<{ readonly from: readonly string[] }>
-  /** Stops or starts an entity, or several at once, and waits for them. A stopped entity keeps its host and addresses. */
+  /** Stops or starts a machine, or several at once, and waits for them. A stopped machine keeps its host and addresses. */
   power(request: {
     readonly violin: string
     readonly entity: string | readonly string[]
     readonly on: boolean
-    /** Stopped entities get the files that they have in this topology, after `uploadFiles`. */
+    /** Stopped machines get the files that they have in this topology, after `uploadFiles`. */
     readonly filesOf?: Topology
-    /** Also gives up the files that the entity keeps. */
+    /** Also gives up the files that the machine keeps. */
     readonly reset?: boolean
     /** False: deletes the files at once, instead of moving them to the trash. */
     readonly trash?: boolean
@@ -405,7 +405,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
    * did not answer have an event of kind `not-reached`.
    */
   events(request: { readonly follow: boolean; readonly violin?: string }): AsyncIterable<EventRow>
-  /** Adds a vNIC to a running entity. Changes the record like `apply`. */
+  /** Adds a vNIC to a running machine. Changes the record like `apply`. */
   addNic(request: {
     readonly violin: string
     readonly entity: string
@@ -414,7 +414,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly ip?: string
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
-  /** Removes a vNIC from a running entity. */
+  /** Removes a vNIC from a running machine. */
   removeNic(request: {
     readonly violin: string
     readonly entity: string
@@ -427,16 +427,16 @@ export interface Service extends ClassService, DeviceService, TrashService {
   pullImage(request: { readonly image: string; readonly from?: string }): AsyncIterable<Progress>
   /** Removes an unused image, by name, hash or prefix of the hash. */
   removeImage(request: { readonly image: string }): Promise<RemovedImage>
-  /** Moves all entities to other hosts and accepts no new ones; `off` accepts entities again. */
+  /** Moves all machines to other hosts and accepts no new ones; `off` accepts machines again. */
   drain(request: { readonly off: boolean; readonly timeoutMs: number }): AsyncIterable<Progress>
-  /** Moves all entities to other hosts, then leaves the mesh; `stop` stops entities that cannot move. */
+  /** Moves all machines to other hosts, then leaves the mesh; `stop` stops machines that cannot move. */
   leave(request: {
     readonly stop: boolean
     /** False: deletes the files at once, instead of moving them to the trash. */
     readonly trash?: boolean
   }): AsyncIterable<Progress>
   /**
-   * Returns the hosts that run the entities to capture. Returns them again whenever they may have changed, until the
+   * Returns the hosts that run the machines to capture. Returns them again whenever they may have changed, until the
    * VIOLIN is deleted.
    */
   captureHosts(request: {

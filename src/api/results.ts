@@ -53,7 +53,7 @@ export interface HostRow {
   readonly acceleration: 'kvm' | 'tcg' | null
   /** It can run `netns` machines with `users:`. */
   readonly hasUsers: boolean
-  /** The host accepts no new entities and moves its own to other hosts (`violin drain`). */
+  /** The host accepts no new machines and moves its own to other hosts (`violin drain`). */
   readonly draining: boolean
   /**
    * Offset of the host's clock from the clocks of its neighbours; in whole minutes if the host itself published the
@@ -110,7 +110,7 @@ export interface HostPing {
   })[]
 }
 
-/** The test of a way with a frame from the entity `from` on this host to the entity `to`. */
+/** The test of a path with a frame from `from` on this host to `to`. Each is a machine or a door. */
 export type FramePing =
   | {
       readonly result: 'passed'
@@ -177,7 +177,7 @@ export interface PlanStep {
     readonly from: string | null
     readonly to: string | null
   }[]
-  /** What a restart or removal does to the files of an entity that has had `keep:`. */
+  /** What a restart or removal does to the files of a machine that has had `keep:`. */
   readonly keptFiles?: 'kept' | 'deleted'
 }
 
@@ -185,21 +185,21 @@ export interface Plan {
   readonly name: string
   readonly steps: readonly PlanStep[]
   /**
-   * Delays and unequal loads caused by the places of the new entities, in ms over all vNICs, and a lower bound for any
-   * places. If they are equal, no better places exist. Absent without such entities.
+   * Delays and unequal loads caused by the places of the new machines, in ms over all vNICs, and a lower bound for any
+   * places. If they are equal, no better places exist. Absent without such machines.
    */
   readonly placement?: { readonly costMs: number; readonly boundMs: number }
   /** Hosts that run nothing because of their release, each as a sentence; absent: none. */
   readonly skipped?: readonly string[]
-  /** Hosts that get entities although the owner has not chosen them, each as a sentence; absent: none. */
+  /** Hosts that get machines although the owner has not chosen them, each as a sentence; absent: none. */
   readonly unchosen?: readonly string[]
-  /** Remarks on entities, such as converted line ends, each as a sentence; absent: none. */
+  /** Remarks on machines, such as converted line ends, each as a sentence; absent: none. */
   readonly notes?: readonly string[]
   /** The other folder whose lab has this name and would be replaced; absent: none. */
   readonly replacesLab?: string
-  /** A lab would replace all entities of a VIOLIN that this host applied from no lab's folder. */
+  /** A lab would replace all machines of a VIOLIN that this host applied from no lab's folder. */
   readonly replacesViolin?: true
-  /** Set if a host would refuse an entity because of its limits; `apply` would then fail with this error. */
+  /** Set if a host would refuse a machine because of its limits; `apply` would then fail with this error. */
   readonly refused?: { readonly message: string; readonly remedy: string }
 }
 
@@ -401,14 +401,14 @@ export interface ShowEntity {
   readonly restart: RestartPolicy
   /** Its files are stored on the disk of its host; absent: they are in memory. */
   readonly keep?: true
-  /** Host of the other owner, if the entity is on an offered vLAN. */
+  /** Host of the other owner, if the machine or door is on an offered vLAN. */
   readonly by: string | null
   readonly state: 'pending' | 'booting' | 'running' | 'stopped' | 'failed' | 'refused' | 'unreachable'
   readonly reason: string
   /** Its script has failed, but its machine accepts `exec`, `console` and `cp`. */
   readonly canEnter?: true
   readonly bootMs: number | null
-  /** Problems of a running entity; absent: none. */
+  /** Problems of a running machine; absent: none. */
   readonly warnings?: readonly string[]
   readonly nics: readonly {
     readonly name: string
@@ -466,7 +466,7 @@ export interface Show {
   /** Only with `brief`: the hosts whose paths and counters are left out. Their slices may merely be busy. */
   readonly late?: readonly string[]
   /**
-   * Those of `stale` whose frames pass. Their entities have the state that they last published. Absent like `roles`.
+   * Those of `stale` whose frames pass. Their machines have the state that they last published. Absent like `roles`.
    */
   readonly framesOnly?: readonly string[]
   /** What hosts of an older release prevent, each with its remedy; absent: nothing. */
@@ -481,7 +481,7 @@ export interface Show {
   readonly paths?: readonly ShowPath[]
   /** What threatens this host's membership or its mesh, each with its remedy; absent like `roles`. */
   readonly warnings?: readonly string[]
-  /** Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent. */
+  /** Why the VIOLIN is degraded, apart from the state of its machines; otherwise absent. */
   readonly trouble?: string
 }
 
@@ -542,7 +542,7 @@ export type WatchRow = {
   readonly events: readonly ChangeEvent[]
 } & (
   | { readonly kind: 'state'; readonly show: Show }
-  /** Has only the fields that changed, and only the vLANs and entities that changed. */
+  /** Has only the fields that changed, and only the items of `lans` and `entities` that changed. */
   | { readonly kind: 'change'; readonly show: Partial<Show> & Pick<Show, 'lans' | 'entities'> }
 )
 
@@ -579,7 +579,7 @@ export interface QueueCounters {
 export interface Stats {
   /** ISO 8601. */
   readonly at: string
-  /** `rx`: frames to the entity, `tx`: frames from it. */
+  /** `rx`: frames to the machine, `tx`: frames from it. */
   readonly nics: readonly (Traffic & {
     readonly entity: string
     readonly nic: string
@@ -589,7 +589,7 @@ export interface Stats {
     /** Absent: no direction of its link has a rate. */
     readonly queues?: readonly QueueCounters[]
   })[]
-  /** Frames that the entities sent into each vLAN, and those that its vSwitches dropped. */
+  /** Frames that the vNICs sent into each vLAN, and those that its vSwitches dropped. */
   readonly lans: readonly {
     readonly lan: string
     readonly frames: number
@@ -617,7 +617,7 @@ export interface Stats {
   readonly shortCables?: readonly string[]
 }
 
-/** Configuration of the services of an entity: generated files, or its own. */
+/** Configuration of the services of a machine: generated files, or its own. */
 export interface EntityConfig {
   readonly entity: string
   readonly files: readonly { readonly path: string; readonly text: string }[]
@@ -647,9 +647,9 @@ export interface ImageRow {
   readonly files: number | null
   /** Format of a disk image; absent: a tree of files. */
   readonly disk?: 'qcow2' | 'raw'
-  /** Memory that a `netns` entity needs, because it has files of this container image in its memory; absent: other images. */
+  /** Memory that a `netns` machine needs, because it has files of this container image in its memory; absent: other images. */
   readonly neededMiB?: number
-  /** VIOLINs known to this host with entities that use the image. */
+  /** VIOLINs known to this host with machines that use the image. */
   readonly usedBy: readonly string[]
   /** Why the image is incomplete; empty: the image is complete. */
   readonly reason: string
@@ -661,7 +661,7 @@ export interface RemovedImage {
   readonly names: readonly string[]
 }
 
-/** The hosts that currently run the requested entities. */
+/** The hosts that currently run the requested machines. */
 export interface CaptureHostsRow {
   readonly hosts: readonly { readonly id: string; readonly name: string }[]
 }

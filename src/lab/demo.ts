@@ -156,7 +156,7 @@ function describeLab({ lab: { plan } }: CreatedLab): string {
   const where = isOnLoopback(plan)
     ? `loopback ports ${hosts.map(({ port }) => port).join(', ')}`
     : `network namespaces, ${hosts[0]?.address} to ${hosts.at(-1)?.address}`
-  return `lab ${name}: ${where}\n${hosts.map((host) => host.name).join(', ')}`
+  return `test mesh ${name}: ${where}\n${hosts.map((host) => host.name).join(', ')}`
 }
 
 function withRemedy(error: unknown): never {

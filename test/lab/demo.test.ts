@@ -36,7 +36,7 @@ function start(
   const steps = args.includes('--json') ? child.stderr : child.stdout
   createInterface({ input: steps }).on('line', (line) => {
     lines.push(line)
-    const name = /^ *lab ([0-9a-f]+):/.exec(line)?.[1]
+    const name = /^ *test mesh ([0-9a-f]+):/.exec(line)?.[1]
     if (name !== undefined) named.resolve(name)
   })
   child.once('exit', () => named.reject(new Error(lines.join('\n'))))

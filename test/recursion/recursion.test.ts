@@ -41,7 +41,7 @@ test(
       ]
     )
     assert.ok(levels.every(({ pingMs, rateMbps }) => pingMs > 0 && rateMbps > 0))
-    const lab = /^ *lab ([0-9a-f]+)$/m.exec(stderr)?.[1] as string
+    const lab = /^ *test mesh ([0-9a-f]+)$/m.exec(stderr)?.[1] as string
     const places = ['princeton', 'purdue'].map((name) => ({ name, delayMs: 1 }))
     assert.deepEqual(leftoversOf(planLab(lab, places)), [])
   }

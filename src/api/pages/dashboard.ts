@@ -14,7 +14,7 @@ export type SocketRequest =
       readonly rows: number
       readonly columns: number
     }
-  /** Starts a capture. The server sends pcapng until the page sends any message. `part`: `ENTITY:NIC`, or a vLAN. */
+  /** Starts a capture. The server sends pcapng until the page sends any message. `part`: `MACHINE:NIC`, or a vLAN. */
   | { readonly kind: 'capture'; readonly key: string; readonly violin: string; readonly part: string }
 
 /** A request of the topology editor to `/topology/ACTION`. */
@@ -34,7 +34,7 @@ export type Stroke =
   | { readonly add: 'host' | 'router' | 'switch' }
   | { readonly link: readonly [string, string] }
   | { readonly rename: string; readonly to: string }
-  /** Entities, vLANs, and vNICs as `ENTITY:NIC`. */
+  /** Machines, vLANs, and vNICs as `MACHINE:NIC`. */
   | { readonly remove: readonly string[] }
 
 /** The answers of the actions, apart from `apply`, which sends rows of progress. */
