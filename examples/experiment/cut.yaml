@@ -1,4 +1,4 @@
-# What a slower link, a cut one and a router that starts anew do to pings: violin run examples/experiment/cut.yaml
+# Pings across a slower link, a cut link and a restart of the router: violin run examples/experiment/cut.yaml
 name: cut
 topology: line.violin.yaml
 seed: 1
@@ -9,5 +9,5 @@ steps:
   - { name: slower, after: frames, wait: 3s, link: 'a:eth0', set: { delay: 20ms, jitter: 2ms } }
   - { name: cut, after: slower, wait: 3s, link: 'r:eth1', down: true }
   - { name: mended, after: cut, wait: 2s, link: 'r:eth1', down: false }
-  - { name: anew, after: mended, wait: 2s, restart: r }
+  - { name: restarted, after: mended, wait: 2s, restart: r }
   - { name: kept, after: pings, gather: a, files: [/tmp/pings] }
