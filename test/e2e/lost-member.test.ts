@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
+import { spareMs } from '#frame/paths/underlay-paths.ts'
 import type { LabHost } from '#lab/host.ts'
 import { sh } from './exit-world.ts'
 import { emptyHosts } from './joining.ts'
@@ -72,6 +73,23 @@ test('an invite that another host has used up gives its addresses', async () => 
   assert.ok(await isConnectedTo(5005))
 })
 
+/** Returns whether `stranger` sends a datagram to the private address of `server`, during an action or a ping after it. */
+async function probesPrivateAddress(action: () => Promise<unknown>): Promise<boolean> {
+  await sh(
+    stranger,
+    `nft 'table ip seen { chain out { type filter hook output priority 0; ip daddr 192.168.78.1 meta l4proto udp counter; }; }'`
+  )
+  await action()
+  await stranger.violin('ping', 'server')
+  return /packets [1-9]/.test(await sh(stranger, 'nft list table ip seen; nft delete table ip seen'))
+}
+
+/** Keeps the trunk from resting for longer than the pause between two probes of a spare address. */
+async function pingOften(): Promise<void> {
+  const endMs = performance.now() + 1.2 * spareMs
+  while (performance.now() < endMs) await stranger.violin('ping', 'server')
+}
+
 test('with dialPrivate false, a trunk probes no private address through the default route', async () => {
   await sh(
     server,
@@ -82,18 +100,32 @@ test('with dialPrivate false, a trunk probes no private address through the defa
     'ip link add uplink up type veth peer name sink; ip link set sink up; ip route replace default dev uplink'
   )
   await stranger.violin('daemon', '--detach')
-  for (const isAllowed of [false, true]) {
-    await stranger.violin('settings', 'set', 'dialPrivate', `${isAllowed}`)
-    await sh(
-      stranger,
-      `nft 'table ip seen { chain out { type filter hook output priority 0; ip daddr 192.168.78.1 meta l4proto udp counter; }; }'`
-    )
-    await stranger.violin('network', 'join', 'home')
-    await stranger.violin('ping', 'server')
-    const counter = await sh(stranger, 'nft list table ip seen; nft delete table ip seen')
-    assert.equal(/packets [1-9]/.test(counter), isAllowed)
-    await stranger.violin('network', 'leave', 'home')
+  await stranger.violin('settings', 'set', 'dialPrivate', 'false')
+  assert.equal(await probesPrivateAddress(() => stranger.violin('network', 'join', 'home')), false)
+})
+
+test('a running trunk follows each change of dialPrivate, even one made while the daemon is stopped', async () => {
+  const allow = async (): Promise<void> => {
+    await stranger.violin('settings', 'set', 'dialPrivate', 'true')
+    assert.ok(await probesPrivateAddress(pingOften))
   }
+  const untilSilent = () =>
+    until(
+      'no probes',
+      () => probesPrivateAddress(pingOften),
+      (probes) => !probes,
+      40_000
+    )
+  await allow()
+  await stranger.violin('settings', 'set', 'dialPrivate', 'false')
+  await untilSilent()
+
+  await allow()
+  await stranger.violin('daemon', '--stop')
+  await stranger.violin('settings', 'set', 'dialPrivate', 'false')
+  await stranger.violin('daemon', '--detach')
+  await untilSilent()
+  await stranger.violin('network', 'leave', 'home')
 })
 
 for (const [ip, own] of [

@@ -70,6 +70,20 @@ test('uses the nearest address that answers', () => {
   assert.ok(Math.abs((network.paths.current?.rttMs ?? 0) - 3) < 0.02)
 })
 
+test('forgets a silent address that is no longer announced, and keeps one that answers', () => {
+  const network = new Network()
+  const silent = { ip: 0x0a000003, port: 3000 }
+  network.rtt.set(near.ip, 3).set(far.ip, 40)
+  network.paths.setAnnounced([near, far, silent], 0)
+  network.paths.addPath(pathKind.relayed, 0x0a000004, 4000, 0)
+  network.run(1_000)
+  network.paths.setAnnounced([near], network.now)
+  assert.deepEqual(
+    network.paths.candidates.map(({ port }) => port),
+    [near.port, far.port, 4000]
+  )
+})
+
 test('measures round trips longer than the probe interval', () => {
   const network = new Network()
   network.rtt.set(far.ip, 350)

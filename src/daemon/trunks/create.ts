@@ -64,6 +64,21 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
   return trunks
 }
 
+/**
+ * Applies the setting `dialPrivate` to running trunks, which learn the addresses of a peer only with a session. Returns
+ * the function that ends this.
+ */
+export function followDialPrivate(settings: Settings, trunks: TrunkAgreement): () => void {
+  // Adopted slices may have got their sessions under the default.
+  let applied = true
+  const apply = (): void => {
+    if (settings.dialPrivate !== applied) trunks.replaceSessions()
+    applied = settings.dialPrivate
+  }
+  apply()
+  return settings.onChange(apply)
+}
+
 /** Returns the UDP ports for relaying: first the number of the daemon's TCP port, then the ports of trunks. */
 function relayPorts(identity: Identity): UdpPorts[] {
   const { ports } = identity

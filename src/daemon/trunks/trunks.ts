@@ -131,6 +131,18 @@ export class TrunkAgreement {
         })
   }
 
+  /** Agrees on a new session for each trunk. The former session carries the frames until then. */
+  replaceSessions(): void {
+    for (const slice of this.#options.slices.all())
+      slice.call('status', {}).then(
+        ({ trunks }) => {
+          for (const { peer } of trunks) this.want(slice.violin, peer)
+        },
+        (error: unknown) =>
+          this.#options.log.debug('replacing trunk sessions failed', { reason: errorData(error).message })
+      )
+  }
+
   /** Handles a slice's report about its path to a peer. */
   pathChanged(violin: ViolinId, peer: HostId, isDirect: boolean): void {
     this.#paths.pathChanged(violin, peer, isDirect)

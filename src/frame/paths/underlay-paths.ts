@@ -15,6 +15,11 @@ import { ProbeHistory } from './probe-history.ts'
 /** An IPv4 address as a number, or an IPv6 address as a text. */
 type Ip = number | string
 
+interface Address {
+  readonly ip: Ip
+  readonly port: number
+}
+
 /** Kinds of paths to a peer, in order of preference: a path is used only if no path of a preferred kind answers. */
 export const pathKind = {
   direct: 0,
@@ -87,9 +92,7 @@ const trialPauseMs = 40
 /** Delay above its shortest round trip from which the relay in use is slow. */
 const queuedMs = 50
 
-export interface PathCandidate {
-  readonly ip: Ip
-  readonly port: number
+export interface PathCandidate extends Address {
   /** Index of the interface through which a backup leaves; 0: the routing table decides. */
   readonly uplink: number
   readonly learned: boolean
@@ -124,6 +127,7 @@ interface Trial {
 export class UnderlayPaths {
   current: PathCandidate | null = null
   #candidates: PathCandidate[] = []
+  #announced: readonly Address[] = []
   #backupUplinks: readonly number[] = []
   readonly #probes: PendingProbes<PathCandidate>
   readonly #random: () => number
@@ -192,9 +196,16 @@ export class UnderlayPaths {
     return isConfirmed(this.current) ? [this.current.uplink] : [0, ...this.#backupUplinks]
   }
 
-  /** Adds the addresses that the peer announced, and probes all candidates at once. */
-  setAnnounced(addresses: readonly { readonly ip: Ip; readonly port: number }[], nowMs: number): void {
+  /**
+   * Sets the addresses that the peer announces, and probes all candidates at once. An address that is no longer announced
+   * stays a candidate only if it answers.
+   */
+  setAnnounced(addresses: readonly Address[], nowMs: number): void {
     this.#deadlineMs = null
+    for (const former of this.#announced)
+      if (!addresses.some((one) => isSameAddress(one, former)) && !this.#answersAt(former))
+        this.#remove(former)
+    this.#announced = addresses
     for (const address of addresses) this.#add(address.ip, address.port, false, nowMs)
     for (const candidate of this.#candidates) {
       candidate.probesSent = 0
@@ -477,12 +488,22 @@ export class UnderlayPaths {
 
   /** Removes the oldest address that answers through no uplink; learned addresses are removed first. */
   #makeRoom(): boolean {
-    const used = this.#candidates.filter((one) => one.isReachable || one === this.current)
-    const idle = this.#candidates.filter((one) => !used.some((other) => isSameAddress(one, other)))
+    const idle = this.#candidates.filter((one) => !this.#answersAt(one))
     const removed = idle.find(({ learned }) => learned) ?? idle[0]
     if (removed === undefined) return false
-    this.#candidates = this.#candidates.filter((one) => !isSameAddress(one, removed))
+    this.#remove(removed)
     return true
+  }
+
+  /** Returns whether an address is in use, or answers through any uplink. */
+  #answersAt(address: Address): boolean {
+    return this.#candidates.some(
+      (one) => isSameAddress(one, address) && (one.isReachable || one === this.current)
+    )
+  }
+
+  #remove(address: Address): void {
+    this.#candidates = this.#candidates.filter((one) => !isSameAddress(one, address))
   }
 }
 
@@ -512,7 +533,7 @@ function newCandidate(
   }
 }
 
-function isSameAddress(one: PathCandidate, other: PathCandidate): boolean {
+function isSameAddress(one: Address, other: Address): boolean {
   return one.ip === other.ip && one.port === other.port
 }
 
