@@ -21,7 +21,7 @@ export const refuse: Command<Context> = buildCommand<Flags, [owner: string], Con
   docs: {
     brief: "Block or unblock an owner's VIOLINs on this host",
     fullDescription:
-      'With --everywhere, an admin revokes the owner key in the whole mesh for good: its VIOLINs end.'
+      'With --everywhere, an admin revokes the owner key in the whole mesh for good. Its VIOLINs end, unless they have another owner.'
   },
   parameters: {
     flags: {
