@@ -94,7 +94,7 @@ export class CaptureWriter extends Ring {
     this.words[header + 2] = stamp.seconds
     this.words[header + 3] = stamp.nanoseconds
     this.bytes.set(memory.subarray(at, at + length), target + headerBytes)
-    // This store makes the record visible target the reader.
+    // This store makes the record visible to the reader.
     Atomics.store(this.words, word.written, (written + neededBytes) >>> 0)
   }
 

@@ -12,7 +12,7 @@ export const leave: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
     brief: 'Move all machines to other hosts, then leave the mesh',
     fullDescription:
-      'Fails while machines run here that cannot move; --yes stops them. The owner keys stay in the folder.'
+      'Fails while machines run here that cannot move, or while this host is the only owner of a VIOLIN. --yes stops these machines and deletes these VIOLINs. The owner keys stay in the folder.'
   },
   parameters: { flags: { ...noTrashFlag, ...yesFlag, ...jsonFlag } },
   async func({ yes = false, 'no-trash': noTrash, json = false }) {

@@ -10,7 +10,7 @@ import type { Spec, SpecEntity, SpecNic } from '../spec/spec.ts'
 export type Branches = readonly SpecNic[]
 
 /**
- * Returns whether a router can forward IPv6 multicast. The kernel of virtual machines has no support for it, and with a
+ * Returns whether a router can forward IPv6 multicast. The kernel of User-Mode Linux has no support for it, and with a
  * forwarding program (`click:`) the kernel forwards nothing.
  */
 export function canForwardMulticast6(entity: SpecEntity): boolean {
@@ -21,7 +21,7 @@ export function canForwardMulticast6(entity: SpecEntity): boolean {
   )
 }
 
-/** Returns the names of routers that should forward IPv6 multicast, but are virtual machines. */
+/** Returns the names of routers that should forward IPv6 multicast, but whose kernel cannot. */
 export function withoutMulticast6({ entities }: Spec): string[] {
   return entities.flatMap((entity) =>
     isMulticast6Router(entity) && !driverTraits[entity.driver].forwardsIpv6Multicast ? [entity.name] : []
