@@ -154,13 +154,15 @@ export function fitBoard(
   usualHeight: number,
   reserved: Reserved
 ): Board {
-  const scrolls = [1.15, 2]
   const dots = arrange(show, width, height, 2, reserved)
+  // With many vLANs even the dots scroll, and would save little height.
+  const leastHeight = Math.max(usualHeight, arrange(show, width, 0, 2, reserved).height)
+  const maxHeights = [1.15 * usualHeight, 2 * leastHeight]
   // Dots replace names only if they need less width.
   const maxWidth = width < phoneWidth ? Infinity : Math.max(width, dots.width)
-  for (const [density, scroll] of scrolls.entries()) {
+  for (const [density, maxHeight] of maxHeights.entries()) {
     const board = arrange(show, width, 0, density as Density, reserved)
-    if (board.width <= maxWidth && board.height <= usualHeight * scroll)
+    if (board.width <= maxWidth && board.height <= maxHeight)
       return arrange(show, width, height, density as Density, reserved)
   }
   return dots

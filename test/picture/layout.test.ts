@@ -6,6 +6,7 @@ import { arrange, type Board, type Density, fitBoard, nothingReserved, reserve }
 import { summarize } from '#picture/summary.ts'
 import { networkSvg } from '#picture/svg.ts'
 import { campus, campusFailover, largeNetwork } from '../ui/network.ts'
+import { fabric } from '../ui/shapes.ts'
 
 /** Returns cards that cover each other. */
 function overlaps({ cards }: Pick<Board, 'cards'>): string[] {
@@ -48,6 +49,10 @@ test('names stay unless dots need less width', () => {
   const density = (width: number): Density => fitBoard(campus, width, 510, 470, nothingReserved).density
   assert.deepEqual([1_600, 620, 590, 420].map(density), [0, 1, 1, 0])
   assert.equal(fitBoard(largeNetwork(500), 818, 560, 560, nothingReserved).density, 2)
+})
+
+test('names stay in a fabric with so many vLANs that dots would scroll too', () => {
+  assert.equal(fitBoard(fabric, 1_130, 680, 680, nothingReserved).density, 1)
 })
 
 test('the summary names the cause first', () => {
