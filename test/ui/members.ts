@@ -14,7 +14,7 @@ const names = ['princeton', 'purdue', 'chicago', 'laptop', 'seattle', 'washingto
 const differences: Readonly<Record<string, Partial<HostRow>>> = {
   princeton: { self: true, role: 'admin' },
   purdue: { role: 'admin' },
-  laptop: { via: 'purdue', version: '0.2.0' },
+  laptop: { via: 'purdue', version: '0.4.0' },
   washington: { state: 'dead', rttMs: null, entities: null, lastSeenAt: minutesAgo(12) }
 }
 /** The host that each host admitted, and that is revoked with it. */
@@ -35,7 +35,7 @@ export function scriptMesh(service: Service, count: number): ScriptedMesh {
   service.invite = async ({ uses, role, expiresMs }) => {
     const expiresAt = new Date(Date.now() + expiresMs).toISOString()
     mesh.invites.push({ id: `invite${++created}`, role, uses, used: 0, expiresAt })
-    return { token: `violin1${'q7Xk2mZp9aLw'.repeat(28)}${created}`, expiresAt }
+    return { token: `violin1-${'q7Xk2mZp9aLw'.repeat(28)}${created}`, expiresAt }
   }
   service.invites = async ({ cancel }) => (mesh.invites = mesh.invites.filter(({ id }) => id !== cancel))
   service.revoke = async ({ host, dryRun = false }) => {
@@ -67,7 +67,7 @@ function hostOf(place: number): HostRow {
     load: 0.4,
     memoryMiB: 4_096,
     entities: place % 5,
-    version: '0.3.0',
+    version: '0.5.0',
     draining: false,
     clockAheadMs: 0,
     role: 'member',
