@@ -54,7 +54,6 @@ const fields = {
     description: 9,
     id: 10,
     timeoutMs: 11,
-    sweepMs: 12,
     expression: 17
   },
   description: { size: 1 },
@@ -79,8 +78,6 @@ type Values<K extends Kind> = Partial<Record<keyof (typeof fields)[K], number | 
 const flowsPerRequest = 128
 /** The kernel counts the bytes after this header. */
 const ethernetHeaderBytes = 14
-/** A renewal removes an expired lease, so the kernel need not wake up for that. */
-const leaseSweepMs = 3_600_000
 const leaseKey = data(words(0))
 
 /** The outer end of a veth, with the MAC of the inner one. */
@@ -111,7 +108,7 @@ export function createFlowTable(socket: number, maxFlows: number, leaseMs: numbe
   const description = encode('description', { size: maxFlows })
   commit(socket, 'add the table of nftables', [
     request('addTable', []),
-    request('addSet', encode('set', { ...lease, timeoutMs: long(leaseMs), sweepMs: long(leaseSweepMs) })),
+    request('addSet', encode('set', { ...lease, timeoutMs: long(leaseMs) })),
     request(
       'addSet',
       encode('set', { ...flows, description, expression: encode('expression', { name: 'counter' }) })
