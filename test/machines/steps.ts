@@ -203,7 +203,8 @@ export const privateNetwork: Step = {
     await machine.powerOff()
     await machine.boot()
     await machine.run(`violin daemon --detach; violin wait n --for running ${patience}`)
-    await machine.run('until [ -e /sys/class/net/violin0 ]; do sleep 1; done; grep VIOLIN /etc/hosts')
+    // The daemon writes the names after it has created the interface.
+    await machine.run('until [ -e /sys/class/net/violin0 ] && grep VIOLIN /etc/hosts; do sleep 1; done')
   }
 }
 
