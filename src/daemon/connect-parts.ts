@@ -22,12 +22,10 @@ import { ControlGroups } from './slices/control-groups.ts'
 import { Slices, type SlicesOptions } from './slices/slices.ts'
 import { createTrunks } from './trunks/create.ts'
 import { PathRates } from './trunks/path-rates.ts'
-import type { TrunkAgreement } from './trunks/trunks.ts'
 
 export interface DaemonParts {
   readonly doors: Doors
   readonly plane: ControlPlane
-  readonly trunks: TrunkAgreement
   readonly entrances: Entrances
   readonly teaching: Teaching
   readonly probing: Probing
@@ -88,7 +86,7 @@ export function connectParts(
     classes: teaching.classes
   })
   const reachability = new Reachability({ mesh, peers, ip: identity.ports.ip })
-  return { doors, plane, trunks, entrances, teaching, probing, recovery, reachability }
+  return { doors, plane, entrances, teaching, probing, recovery, reachability }
 }
 
 function openDoors(

@@ -14,7 +14,6 @@ import { PortMappings } from './nat/port-mappings.ts'
 import { openHost } from './open-host.ts'
 import { createHostMesh } from './peers/host-mesh.ts'
 import { createService } from './service.ts'
-import { followDialPrivate } from './trunks/create.ts'
 
 export interface DaemonOptions {
   readonly listen: readonly string[]
@@ -102,11 +101,10 @@ async function adoptSlices({ doors, plane }: DaemonParts): Promise<void> {
 
 /** Continues what waited for this daemon. Must run after this host has published its record. */
 function resumeWork(
-  { plane, trunks, entrances, recovery, teaching }: DaemonParts,
+  { plane, entrances, recovery, teaching }: DaemonParts,
   running: AsyncDisposableStack
 ): void {
   plane.runtime.reconciler.reconcile()
-  running.defer(followDialPrivate(plane.basics.settings, trunks))
   recovery.confirmation.start(running)
   entrances.hostNetworks.start()
   void teaching.pages.update()

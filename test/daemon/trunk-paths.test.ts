@@ -25,6 +25,7 @@ class Host {
   readonly finder: TrunkPathFinder
   isConnected = true
   hasTrunk = true
+  forbiddenIp: string | null = null
   readonly #self: HostId
   readonly #index: number
 
@@ -52,6 +53,7 @@ class Host {
     this.finder = new TrunkPathFinder({
       isQuiet: () => false,
       isAwaited: () => false,
+      mayProbe: (ip) => ip !== this.forbiddenIp,
       slowdown: () => 1,
       self,
       mesh,
@@ -94,6 +96,17 @@ test('both ends get the tunnel, a relay, and the outside address that the relay 
       { kind: 'relayed', ip: '198.51.100.1', port: 4780, relay: office },
       { kind: 'direct', ip: '203.0.113.5', port: 4790 }
     ])
+})
+
+test('leaves out an outside address that the operator forbids', async (t) => {
+  const [host] = pair(t)
+  host.forbiddenIp = '203.0.113.5'
+  t.mock.timers.tick(250)
+  await settle()
+  assert.deepEqual(
+    host.paths.map(({ kind }) => kind),
+    ['tunnelled', 'relayed']
+  )
 })
 
 test('tries the address from which the other daemon is connected', async (t) => {

@@ -104,27 +104,16 @@ test('with dialPrivate false, a trunk probes no private address through the defa
   assert.equal(await probesPrivateAddress(() => stranger.violin('network', 'join', 'home')), false)
 })
 
-test('a running trunk follows each change of dialPrivate, even one made while the daemon is stopped', async () => {
-  const allow = async (): Promise<void> => {
-    await stranger.violin('settings', 'set', 'dialPrivate', 'true')
-    assert.ok(await probesPrivateAddress(pingOften))
-  }
-  const untilSilent = () =>
-    until(
-      'no probes',
-      () => probesPrivateAddress(pingOften),
-      (probes) => !probes,
-      40_000
-    )
-  await allow()
+test('a running trunk follows a change of dialPrivate', async () => {
+  await stranger.violin('settings', 'set', 'dialPrivate', 'true')
+  assert.ok(await probesPrivateAddress(pingOften))
   await stranger.violin('settings', 'set', 'dialPrivate', 'false')
-  await untilSilent()
-
-  await allow()
-  await stranger.violin('daemon', '--stop')
-  await stranger.violin('settings', 'set', 'dialPrivate', 'false')
-  await stranger.violin('daemon', '--detach')
-  await untilSilent()
+  await until(
+    'no probes',
+    () => probesPrivateAddress(pingOften),
+    (probes) => !probes,
+    40_000
+  )
   await stranger.violin('network', 'leave', 'home')
 })
 

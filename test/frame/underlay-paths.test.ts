@@ -77,11 +77,14 @@ test('forgets a silent address that is no longer announced, and keeps one that a
   network.paths.setAnnounced([near, far, silent], 0)
   network.paths.addPath(pathKind.relayed, 0x0a000004, 4000, 0)
   network.run(1_000)
+  const ports = (): number[] => network.paths.candidates.map(({ port }) => port)
   network.paths.setAnnounced([near], network.now)
-  assert.deepEqual(
-    network.paths.candidates.map(({ port }) => port),
-    [near.port, far.port, 4000]
-  )
+  assert.deepEqual(ports(), [near.port, far.port, 4000])
+
+  network.rtt.delete(far.ip)
+  network.run(60_000)
+  network.paths.setAnnounced([near], network.now)
+  assert.deepEqual(ports(), [near.port, 4000])
 })
 
 test('measures round trips longer than the probe interval', () => {

@@ -61,22 +61,15 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
       trunks.endSessions()
     })
   )
+  // Running trunks learn the addresses of a peer only with a session.
+  let dialsPrivate = settings.dialPrivate
+  cleanup.defer(
+    settings.onChange(() => {
+      if (settings.dialPrivate !== dialsPrivate) trunks.replaceSessions()
+      dialsPrivate = settings.dialPrivate
+    })
+  )
   return trunks
-}
-
-/**
- * Applies the setting `dialPrivate` to running trunks, which learn the addresses of a peer only with a session. Returns
- * the function that ends this.
- */
-export function followDialPrivate(settings: Settings, trunks: TrunkAgreement): () => void {
-  // Adopted slices may have got their sessions under the default.
-  let applied = true
-  const apply = (): void => {
-    if (settings.dialPrivate !== applied) trunks.replaceSessions()
-    applied = settings.dialPrivate
-  }
-  apply()
-  return settings.onChange(apply)
 }
 
 /** Returns the UDP ports for relaying: first the number of the daemon's TCP port, then the ports of trunks. */

@@ -78,6 +78,8 @@ export interface TrunkPathsOptions extends HostParts<'mesh' | 'slices' | 'log'> 
   readonly isQuiet: () => boolean
   /** Returns whether a host is dead, and not worth a search through other hosts. */
   readonly isAwaited: (host: HostId) => boolean
+  /** Returns whether the operator lets trunks try an address of a peer. */
+  readonly mayProbe: (ip: string) => boolean
   /** Returns the factor for delays. A needless search would slow a busy host down further. */
   readonly slowdown: () => number
   /** Returns whether another host runs the same VIOLIN, so that the two may have a trunk. */
@@ -240,7 +242,7 @@ export class TrunkPathFinder {
   }
 
   async #openPaths(trunk: Trunk, relays: readonly HostId[]): Promise<void> {
-    const { relay, mesh, log } = this.#options
+    const { relay, mesh, mayProbe, log } = this.#options
     const { peer, own, other, port } = trunk
     const [first] = relays
     const tunnelRelay = mesh.directAddressOf(peer) === null ? first : undefined
@@ -259,7 +261,8 @@ export class TrunkPathFinder {
       if (ip === null) return
       await this.#addPaths(trunk, [{ kind: 'relayed', ip, port: relayPort, relay: host }])
       const { address } = await relay.ask(host, own, other, true)
-      if (address !== null) await this.#addPaths(trunk, [{ kind: 'direct', ...address }])
+      if (address !== null && mayProbe(address.ip))
+        await this.#addPaths(trunk, [{ kind: 'direct', ...address }])
     })
     for (const result of await Promise.allSettled(uses))
       if (result.status === 'rejected')

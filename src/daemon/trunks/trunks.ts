@@ -103,6 +103,7 @@ export class TrunkAgreement {
       slices: this.#options.slices,
       isQuiet: () => options.records.isQuiet,
       isAwaited: options.isAwaited,
+      mayProbe: options.mayProbe,
       slowdown: options.slowdown,
       isCoHost: (violin, host) => this.#coHosts(violin).has(host),
       authorityMs: (peer) => this.#authorityMs(peer)

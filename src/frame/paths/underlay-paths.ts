@@ -127,6 +127,7 @@ interface Trial {
 export class UnderlayPaths {
   current: PathCandidate | null = null
   #candidates: PathCandidate[] = []
+  /** Includes withdrawn addresses that still answered, so that a later session can remove them. */
   #announced: readonly Address[] = []
   #backupUplinks: readonly number[] = []
   readonly #probes: PendingProbes<PathCandidate>
@@ -202,10 +203,9 @@ export class UnderlayPaths {
    */
   setAnnounced(addresses: readonly Address[], nowMs: number): void {
     this.#deadlineMs = null
-    for (const former of this.#announced)
-      if (!addresses.some((one) => isSameAddress(one, former)) && !this.#answersAt(former))
-        this.#remove(former)
-    this.#announced = addresses
+    const withdrawn = this.#announced.filter((former) => !addresses.some((one) => isSameAddress(one, former)))
+    for (const address of withdrawn) if (!this.#answersAt(address)) this.#remove(address)
+    this.#announced = [...addresses, ...withdrawn.filter((address) => this.#answersAt(address))]
     for (const address of addresses) this.#add(address.ip, address.port, false, nowMs)
     for (const candidate of this.#candidates) {
       candidate.probesSent = 0
