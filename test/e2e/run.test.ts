@@ -59,7 +59,7 @@ test('the example runs with one command and writes its results', async () => {
   )
   // Packets in flight when the link was cut may still arrive.
   assert.deepEqual(during(at('ended', 'cut') + 100, at('began', 'mended')), [])
-  assert.ok(during(at('ended', 'mended'), at('began', 'anew')).length > 5)
+  assert.ok(during(at('ended', 'mended'), at('began', 'restarted')).length > 5)
   assert.ok(at('began', 'slower') - at('ended', 'reached') >= 3_000)
   assert.equal(
     readFileSync(join(folder, 'files/kept/a/tmp/pings'), 'utf8').match(/time=/g)?.length,
