@@ -25,11 +25,11 @@ const tutorials: readonly Tutorial[] = [
   },
   {
     page: 'ospf-lab.md',
-    // The script would be faster than the new routes.
+    // The script would be faster than the new routes. A traceroute that begins before them shows `*` for its first probes.
     changes: [
       [
         /^(violin link down .*)\n(.*)/m,
-        '$1\nuntil $2 | grep -A 1 10.4.0.2 | grep -B 1 10.2.0.1; do sleep 1; done'
+        '$1\nuntil $2 | grep -A 1 "2  10.4.0.2" | grep -B 1 "3  10.2.0.1"; do sleep 1; done'
       ]
     ],
     shows: /4 of 4 checks passed[^]*r:eth1: down[^]* 2 +10\.4\.0\.2.*\n +3 +10\.2\.0\.1/
