@@ -1,6 +1,6 @@
 # A station publishes weather, an agency news; a farmer takes the one, a reader the other, an editor both.
 say violin up
-# Repeats a command inside an entity until it says something so many times.
+# Repeats a command inside a machine until it says something so many times.
 wait_for() { violin exec pubsub/$1 -- sh -c "until [ \$($2 | grep -c '$3') = $4 ]; do sleep 0.2; done"; }
 say violin check pubsub
 for name in station agency farmer reader editor; do violin cp ../../examples pubsub/$name:/srv/; done

@@ -1,7 +1,7 @@
 # Five seconds of video, ten pictures a second, to four receivers; each prints what it received, and one shows its last picture.
 group=239.1.1.1
 say violin up
-# Repeats a command inside an entity until it says something.
+# Repeats a command inside a machine until it says something.
 wait_for() { violin exec streaming/$1 -- sh -c "until $2 | grep -q '$3'; do sleep 0.2; done"; }
 say violin check streaming
 for name in camera monitor tv1 tv2 tv3; do violin cp ../../examples streaming/$name:/srv/; done

@@ -353,7 +353,7 @@ export class Entities {
     const options = this.#options
     const folder = join(options.folder, entry.name)
     if (!/^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$/.test(entry.name))
-      throw new ViolinError('refused', `"${entry.name}" is not a valid name for an entity`, 'rename it')
+      throw new ViolinError('refused', `"${entry.name}" is not a valid name for a machine`, 'rename it')
     const start = options.machines[spec.driver]
     if (start === undefined)
       throw new ViolinError('refused', `this host has no driver ${spec.driver}`, 'use another driver')

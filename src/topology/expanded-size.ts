@@ -16,7 +16,7 @@ export function checkExpandedSize(source: Source, content: unknown): void {
   if (entityCount > maxEntities)
     throw source.errorAt(
       ['name'],
-      `${entityCount} entities exceed the limit of ${maxEntities}`,
+      `${entityCount} machines and jetways exceed the limit of ${maxEntities}`,
       'split it into several VIOLINs'
     )
   const own = machines.reduce((sum, machine) => sum + countOf(machine) * textLength(machine), 0)

@@ -122,13 +122,16 @@ test('plan and apply reject a topology with the same error', async () => {
   })
   const many = { ...unpinned('many'), lans: [{ name: 'lan1', subnet: '10.1.0.0/16', vswitch: [] }], entities }
   const tooLarge = await messageOf(owner.topologies.plan(many))
-  assert.match(tooLarge, /^many with 400 entities needs a record of \d+ bytes; the limit is 2097152; /)
+  assert.match(
+    tooLarge,
+    /^many with 400 machines and doors needs a record of \d+ bytes; the limit is 2097152; /
+  )
   assert.equal(await messageOf(collect(owner.topologies.apply(many, true, 20_000))), tooLarge)
   // A topology that cannot fit is refused before its placement, which would fail for this host.
   const huge = entities.map((one) => ({ ...one, on: 'unknown', env: { KEY: 'x'.repeat(30_000) } }))
   assert.match(
     await messageOf(owner.topologies.plan({ ...many, entities: huge })),
-    /^400 entities with 400 vNICs exceed the limit of 8 MiB /
+    /^400 machines and doors with 400 vNICs exceed the limit of 8 MiB /
   )
   // The kernel of a virtual machine mounts its own files there.
   const hidden = oneLan('hidden', ['purdue'])

@@ -136,7 +136,9 @@ test('entities keep running without a record until the host learns their current
   await until([back], () => onlyViolin(back)?.version === 1)
   await back.reconciled(() => back.reconciler.violins.all().values().next().value?.part?.version === 1)
   assert.equal(await countEvents(back, 'stopped'), 0)
-  assert.deepEqual(await eventTexts(back, 'adopted'), ['adopted 1 entity that kept running without a daemon'])
+  assert.deepEqual(await eventTexts(back, 'adopted'), [
+    'adopted its slice, which kept running without a daemon'
+  ])
   await collect(owner.topologies.delete('net', 20_000))
   await back.reconciled(() => back.slices.specs.size === 0)
 })

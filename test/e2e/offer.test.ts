@@ -90,7 +90,7 @@ test('another owner sees and manages only its own entities', async () => {
   refused(await h2.runViolin(['delete', 'net', '--yes']), /belongs to h1/)
   refused(
     await h2.runViolin(['attach', 'net/lan1', '--vhost', 'a', '--driver', 'netns']),
-    /already has an entity a/
+    /already uses the name a/
   )
   assert.notEqual((await h2.runViolin(['exec', 'net/a', '--', 'true'])).status, 0)
   refused(

@@ -587,7 +587,7 @@ describe('a topology file is rejected with place and remedy for', () => {
     const groups = Array.from({ length: 3_000 }, (_, i) => `  h${i}-: { count: 1000 }`)
     assert.match(
       refusal(lines(...head, 'hosts:', ...groups)),
-      /: 3000000 entities exceed the limit of 5000; /
+      /: 3000000 machines and jetways exceed the limit of 5000; /
     )
     const env = `defaults: { env: { A: ${'x'.repeat(30_000)} } }`
     assert.match(
@@ -623,7 +623,7 @@ describe('a topology file is rejected with place and remedy for', () => {
 
   it('too many entities', () => {
     const text = lines(...head, 'hosts: { a: { count: 5000 }, b: {} }')
-    assert.match(refusal(text), /^t\.yaml:1:7: 5001 entities exceed the limit of 5000; /)
+    assert.match(refusal(text), /^t\.yaml:1:7: 5001 machines and jetways exceed the limit of 5000; /)
   })
 
   it('a missing file', () => {

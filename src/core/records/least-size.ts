@@ -21,7 +21,7 @@ export function sizeProblem({ lans, entities }: Pick<Topology, 'lans' | 'entitie
   if (lans.length > specLimits.lans) return `${lans.length} vLANs exceed the limit of ${specLimits.lans}`
   const problem = (maxBytes: number, of: string): string => {
     const nics = entities.reduce((sum, entity) => sum + entity.nics.length, 0)
-    return `${entities.length} entities with ${nics} vNICs exceed the limit of ${maxBytes / 2 ** 20} MiB for ${of}`
+    return `${entities.length} machines and doors with ${nics} vNICs exceed the limit of ${maxBytes / 2 ** 20} MiB for ${of}`
   }
   let [packed, unpacked] = [0, 0]
   for (const entity of entities) {

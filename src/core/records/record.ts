@@ -207,7 +207,9 @@ export function withSignature(
   const maxBytes = maxBytesOf(draft.kind)
   if (bytes.length > maxBytes) {
     const subject =
-      spec === null ? `a ${draft.kind} record` : `${spec.name} with ${spec.entities.length} entities`
+      spec === null
+        ? `a ${draft.kind} record`
+        : `${spec.name} with ${spec.entities.length} machines and doors`
     throw new ViolinError(
       'too-large',
       `${subject} needs a record of ${bytes.length} bytes; the limit is ${maxBytes}`,

@@ -154,7 +154,7 @@ export class Offers {
       if (guestsOfHost.length >= maxGuests)
         throw new ViolinError(
           'refused',
-          `the limit of ${guestsOfHost.length} entities by offers is reached`,
+          `this host has reached the limit of ${guestsOfHost.length} attachments to offered vLANs`,
           'detach one first'
         )
       return withGuest(spec, guest, from, image, from)
@@ -207,7 +207,7 @@ function withGuest(
   if ([...spec.entities, ...spec.lans].some(({ name }) => name === guest.name))
     throw new ViolinError(
       'name-taken',
-      `${spec.name} already has an entity ${guest.name}`,
+      `${spec.name} already uses the name ${guest.name}`,
       'choose another name'
     )
   const { name, driver, lan, ip } = guest

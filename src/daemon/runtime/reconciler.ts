@@ -253,13 +253,10 @@ export class Reconciler {
     for (const one of status.switches) running.switches.set(one.lan, one)
     for (const { peer, up } of status.trunks) this.#parts.claims.trunkChanged(violin, peer, up)
     this.#parts.claims.adopt(violin, entities)
-    const count = entities.length
-    // A slice can have vSwitches but no entities.
-    const adopted = count === 0 ? 'its slice' : count === 1 ? '1 entity' : `${count} entities`
     this.#parts.eventLog.add(
       'adopted',
       this.violins.subject(violin),
-      `adopted ${adopted} that kept running without a daemon`
+      'adopted its slice, which kept running without a daemon'
     )
     this.violins.changed(violin)
   }
