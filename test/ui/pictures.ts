@@ -74,6 +74,10 @@ await tabs.click('.packet .field >> text=Source')
 await tabs.locator('footer').screenshot({ path: join(folder, 'dashboard-packets.png') })
 
 scriptMesh(daemon, 6)
+// The private network shows a path that the list of members also has.
+const home = await daemon.network({ name: 'home' })
+const members = home.members.map((one) => ({ ...one, name: 'laptop', via: 'purdue', rttMs: 53 }))
+daemon.network = async () => ({ ...home, members })
 await tabs.click('.pages >> text=Mesh')
 await tabs.click('text=Create invite')
 await tabs.click('.networks summary')
