@@ -11,8 +11,8 @@ export interface Timers {
 }
 
 /**
- * BFD reports a neighbour after 0.6 s. The failover of a vSwitch is faster, so it does not change routes. OSPF retransmits
- * soon, because the first exchange with a neighbour loses packets that arrive too early.
+ * BFD reports a neighbour after 0.6 s without a packet. A killed vSwitch is usually replaced sooner, so routes stay. OSPF
+ * retransmits soon, because the first exchange with a neighbour loses packets that arrive too early.
  */
 export const fastTimers: Timers = { bfdMs: 200, deadSeconds: 4, retransmitSeconds: 1 }
 /** Those of OSPF are the defaults of RFC 2328. */
