@@ -108,6 +108,22 @@ test('the example runs with one command and writes its results', async () => {
   assert.deepEqual(await home.json('list'), [], 'the VIOLIN is gone')
 })
 
+test('the example with a matrix measures no ping that waited for ARP', async () => {
+  const folder = join(work, 'delays')
+  const scenario = join(root, 'examples/experiment/delays.yaml')
+  succeeded(
+    await home.runViolin(['run', scenario, '--set', 'delay=100ms', '-o', folder], { timeoutMs: 120_000 })
+  )
+  const firstReplies = readdirSync(join(folder, 'runs')).map((run) => {
+    const output = entriesOf(join(folder, 'runs', run)).map(({ text }) => text)
+    return Number(/time=([\d.]+) ms/.exec(output.join('\n'))?.[1])
+  })
+  assert.equal(firstReplies.length, 3)
+  // ARP would add a second round trip of 200 ms.
+  const shortest = Math.min(...firstReplies)
+  assert.ok(shortest >= 200 && shortest < 400, firstReplies.join())
+})
+
 test('a failed step is reported, and dependent steps do not start', async () => {
   const again = join(work, 'cut/experiment')
   writeFileSync(
