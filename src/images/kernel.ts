@@ -39,7 +39,7 @@ const tools: Readonly<Record<string, string>> = {
   xz: 'xz-utils'
 }
 /** Approximate number of files that are compiled, for the progress. */
-const expectedFiles = 1_250
+const expectedFiles = 1_350
 /** Usually a kernel boots and halts in 0.2 s. */
 const bootTimeoutSeconds = 60
 
