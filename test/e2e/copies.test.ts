@@ -28,9 +28,11 @@ const machine = async () => (await show(home, 'net')).entities[0] ?? assert.fail
 const move = async () =>
   home.violin('migrate', 'net/m', '--to', (await machine()).host === 'p1' ? 'p2' : 'p1')
 
+/** Waits for a new copy on the machine's own host, from which it restarts after a change of the topology. */
 async function nextCopy(): Promise<void> {
   const since = Date.now()
-  const copies = () => setTimeout(100, globSync(join(home.folder, 'snapshots/*/m.+([a-z0-9-])')))
+  const { folder } = lab.host((await machine()).host ?? assert.fail())
+  const copies = () => setTimeout(100, globSync(join(folder, 'snapshots/*/m.+([a-z0-9-])')))
   await until('a copy', copies, (all) => all.flatMap(readHistory).some((run) => run.until > since))
 }
 
