@@ -10,6 +10,7 @@ const exceptions: Readonly<Record<string, RegExp>> = {
   'limits that a virtual machine derives from its free memory':
     /^ipv4\/(inet_peer_threshold|tcp_mem|udp_mem)$/,
   'lists of modules': /\/tcp_(allowed|available)_|\/nf_log\//,
+  'a protocol that the default kernel lacks, and that the kernel of a host can forbid': /^mptcp\/enabled$/,
   'values in units of a kernel: ticks, processors and ids':
     /^ipv6\/neigh\/\w+\/retrans_time$|\/rps_default_mask$|\/ping_group_range$/
 }
