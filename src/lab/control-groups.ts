@@ -3,27 +3,19 @@
  * when all processes have ended.
  */
 import { readFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { linksFromWire } from '#core/admission/link.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { maxChainBytes } from '#core/admission/chain.ts'
 import { decodeCbor, MalformedDataError } from '#core/base/cbor.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { hostGroupName, sliceFolder } from '#core/run/control-groups.ts'
-import { groupsNamed, removeGroup, removeSliceUnit } from '#process/confinement/control-groups.ts'
+import { groupsOfHost } from '#process/confinement/host-groups.ts'
 import type { HostPlan } from './plan.ts'
 
 /** Returns the folders of the groups that the daemon of a host created. */
 export function controlGroupsOf({ folder }: Pick<HostPlan, 'folder'>): readonly string[] {
   const host = readHostId(folder)
-  return host === null ? [] : [hostGroupName(host), sliceFolder(host)].flatMap(groupsNamed)
-}
-
-/** Removes a group whose processes have ended. Those of systemd are units that it has to stop. */
-export async function removeControlGroup(folder: string): Promise<void> {
-  const name = basename(folder)
-  if (!name.endsWith('.slice')) return void (await removeGroup(folder))
-  await removeSliceUnit(name)
+  return host === null ? [] : groupsOfHost(host)
 }
 
 /** Returns the id of the host whose folder this is; null: it has no identity. */

@@ -13,7 +13,8 @@ import { codeOf, type ErrorData, errorData, ignoring, ViolinError } from '#core/
 import { findProcess, type ProcessId } from '#process/process-id.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { Forwarder } from '#slice/forwarder-client/forwarder.ts'
-import { controlGroupsOf, removeControlGroup } from './control-groups.ts'
+import { removeControlGroup } from '#process/confinement/host-groups.ts'
+import { controlGroupsOf } from './control-groups.ts'
 import {
   checkLabsFolder,
   isOnLoopback,

@@ -6,6 +6,7 @@ import { test, type TestContext } from 'node:test'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { GroupLimits } from '#core/run/control-groups.ts'
 import { ControlGroups, groupSupport } from '#daemon/slices/control-groups.ts'
+import { groupsOfHost, removeUnusedGroups } from '#process/confinement/host-groups.ts'
 import { needs } from '../abilities.ts'
 import { until } from '../until.ts'
 
@@ -75,6 +76,24 @@ test(
     assert.equal(ran(prefix, 512), 'SIGKILL')
   }
 )
+
+test('the groups of a former id stay while a program runs in one of them', options, async (context) => {
+  const host = `former-${process.pid}` as HostId
+  const groups = new ControlGroups(host, () => free)
+  const { prefix } = groups.open(violin, null)
+  const idle = groups.open('b2'.repeat(32) as ViolinId, null).machines.get('cpu') ?? assert.fail()
+  const child = spawn('/usr/bin/env', [...prefix, 'sh', '-c', 'echo; exec cat'])
+  context.after(async () => {
+    child.kill('SIGKILL')
+    await groups.removeAll()
+  })
+  await once(child.stdout, 'data')
+  await removeUnusedGroups(host)
+  assert.ok(existsSync(idle), idle)
+  child.stdin.end()
+  await removeUnusedGroups(host)
+  assert.deepEqual(groupsOfHost(host), [])
+})
 
 /** Returns the groups of a host on which the first letter of a VIOLIN's id names its owner. The host itself is `0`. */
 function hostWithOwners(context: TestContext, limits: GroupLimits) {

@@ -4,6 +4,7 @@ import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSyn
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { TrashRow } from '#api/trash.ts'
+import { controlGroupsOf } from '#lab/control-groups.ts'
 import type { LabHost } from '#lab/host.ts'
 import { vmDriver } from './drivers.ts'
 import { apply, clientOf, exec, inside, meshOf, refused, show, succeeded, until } from './world.ts'
@@ -204,10 +205,12 @@ test('the files and checkpoints of a clone return after `rejoin`', async () => {
   await inside(other, 'net/n', 'sh', '-c', 'echo clone >/root/file')
   await run('checkpoint net cloned', other)
   const { token } = await clientOf(home).api.invite({ expiresMs: 600_000, uses: 1, role: 'member' })
+  const formerGroups = controlGroupsOf(other)
   assert.match(
     await run(`rejoin ${token} --name p3 --yes`, other),
     /moved the kept files of \w+\/n to the trash/
   )
+  assert.deepEqual(formerGroups.filter(existsSync), [])
   assert.equal((await idsOf('checkpoint', 'cloned', other)).length, 1)
   await apply(other, topology('n: { lan: lan1, on: p3 }').replace('name: net', 'name: next'))
   await run(`trash restore ${(await idsOf('kept', 'n', other)).at(-1)} next/n`, other)

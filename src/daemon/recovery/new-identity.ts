@@ -7,6 +7,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { JoinOptions, Rejoined } from '#api/tasks.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { removeUnusedGroups } from '#process/confinement/host-groups.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { renameDurably } from '#process/durable.ts'
 import { waitForExit } from '#process/process-id.ts'
@@ -50,6 +51,7 @@ export async function replaceIdentity(
   options: JoinOptions,
   trashFiles: () => Promise<string[]>
 ): Promise<Rejoined> {
+  const former = await loadIdentity(dir)
   // Fails while a daemon has the store's lock.
   await (await openOrRepair(join(dir, 'store'))).store.close()
   const staging = await mkdtemp(join(dir, 'identity.next-'))
@@ -66,6 +68,8 @@ export async function replaceIdentity(
   await renameDurably(join(dir, 'identity'), formerKeys)
   await renameDurably(join(staging, 'identity'), join(dir, 'identity'))
   await rm(staging, { recursive: true, force: true })
+  // The groups are named after the former id, so no later daemon would find them.
+  await removeUnusedGroups(former.id)
   return { ...joined, formerKeys, trashed }
 }
 

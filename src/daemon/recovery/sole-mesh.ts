@@ -12,8 +12,6 @@ import { storedViolins } from '../files/last-runs.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
 import { loadIdentity } from '../local/identity.ts'
 import { isTaken } from '../local/listen-port.ts'
-import { readSettings } from '../local/settings-task.ts'
-import { ControlGroups } from '../slices/control-groups.ts'
 import { assertNotExpired } from '../membership/founding.ts'
 import { replaceIdentity } from './new-identity.ts'
 import { readStore } from './backup.ts'
@@ -36,14 +34,10 @@ export async function describeSoleMesh(
 /** Joins the mesh of an invite, and only then gives up the former one. No daemon may run. Throws ViolinError. */
 export async function replaceSoleMesh(dir: string, token: string, options: JoinOptions): Promise<Rejoined> {
   const { violins } = await readSoleMesh(dir, token, null)
-  const { id, name, listen, announce } = await loadIdentity(dir)
+  const { name, listen, announce } = await loadIdentity(dir)
   const needsPort = options.anyPort === true && (await isTaken(listen))
   const next = { name, announce, ...(!needsPort && { listen }), ...options }
-  const settings = await readSettings(dir)
-  const joined = await replaceIdentity(dir, token, next, () => trashCloneFiles(dir, violins))
-  // The groups are named after the former id, so no later daemon would find them.
-  await new ControlGroups(id, () => settings.groupLimits(0)).removeAll()
-  return joined
+  return replaceIdentity(dir, token, next, () => trashCloneFiles(dir, violins))
 }
 
 async function readSoleMesh(dir: string, text: string, given: StoredState | null): Promise<MeshView> {

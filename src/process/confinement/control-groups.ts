@@ -7,8 +7,8 @@ import { run } from '../spawn.ts'
 
 export const groupsRoot = '/sys/fs/cgroup'
 /** Time for the processes of a group to leave it after they were killed. */
-const emptyTimeoutMs = 2_000
-const pollMs = 10
+export const emptyTimeoutMs = 2_000
+export const pollMs = 10
 /** Folder in which `systemctl set-property --runtime` stores properties (systemd.unit(5)). */
 const runtimeProperties = '/run/systemd/system.control'
 
