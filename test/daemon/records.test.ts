@@ -89,6 +89,31 @@ class Node {
   }
 }
 
+test('a synchronisation that begins while the daemon starts waits for the mesh', async () => {
+  const network = new FakeNetwork()
+  const running = new Node(first, network)
+  await running.publish('running')
+  const self = idOf(others[0] as TestHost)
+  const starting = new Records({
+    root: root.publicKey,
+    self,
+    store: memoryStore(),
+    wallNow: () => running.records.now,
+    eventLog: { add: () => undefined },
+    log: silentLog
+  })
+  const members = starting.sync
+    .run(idOf(first), [], AbortSignal.timeout(10_000))
+    .then(() => [...starting.view.members.keys()])
+  const cancel = new AbortController()
+  const cancelled = starting.sync.run(idOf(first), [], cancel.signal)
+  cancel.abort()
+  await assert.rejects(cancelled, { name: 'AbortError' })
+  starting.attach(network.join(self).asMesh)
+  starting.close()
+  assert.deepEqual(await members, [idOf(first)])
+})
+
 test('hosts whose clocks differ by less than ten minutes see and expire the same records', async () => {
   const network = new FakeNetwork()
   const early = new Node(first, network, memoryStore(), -4.9 * minuteMs)

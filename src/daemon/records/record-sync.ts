@@ -1,4 +1,5 @@
 /** Synchronises records with connected peers: answers their requests, and starts an exchange with each of them. */
+import { once } from 'node:events'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, Instant, ViolinId, WallTime } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
@@ -53,6 +54,7 @@ export class RecordSync {
    * missing: those that arrive before the version are dropped, and others can follow in a later message.
    */
   readonly #incomplete = new Map<ViolinId, { readonly since: Instant; sender: HostId | null }>()
+  readonly #attached = Promise.withResolvers<Mesh>()
   #mesh: Mesh | null = null
 
   constructor(options: RecordSyncOptions) {
@@ -62,6 +64,7 @@ export class RecordSync {
   /** Answers requests from now on, and synchronises with each member that is or becomes connected. */
   attach(mesh: Mesh): void {
     this.#mesh = mesh
+    this.#attached.resolve(mesh)
     mesh.serve('sync', { maxRequestBytes: maxSyncBytes }, (body, from) => this.#answer(body, from))
     mesh.on((event) => {
       // Both sides start a synchronisation, because the side that connects first may not be verified by the other yet.
@@ -83,12 +86,19 @@ export class RecordSync {
    * records the peer had before, so that it must learn of their deletion. Rejects if the peer does not answer.
    */
   async run(peer: HostId, also: readonly ViolinId[], signal: AbortSignal): Promise<void> {
-    if (this.#mesh === null) return
+    const mesh = this.#mesh ?? (await this.#awaitMesh(signal))
     const beganAt = monotonicNow()
-    const hasCompleted = await this.#exchange(this.#mesh, peer, also, signal)
+    const hasCompleted = await this.#exchange(mesh, peer, also, signal)
     const isFirst = !this.#syncedAt.has(peer)
     this.#syncedAt.set(peer, beganAt)
     this.#options.onSynced(isFirst || hasCompleted)
+  }
+
+  /** A starting daemon already works on its machines before {@link attach}, and relies on the peer having its records. */
+  async #awaitMesh(signal: AbortSignal): Promise<Mesh> {
+    if (!signal.aborted) await Promise.race([this.#attached.promise, once(signal, 'abort')])
+    signal.throwIfAborted()
+    return this.#attached.promise
   }
 
   /** Exchanges the records that one side lacks; returns whether this completed a new VIOLIN. */
