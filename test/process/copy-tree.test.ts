@@ -68,6 +68,13 @@ test('the last round sends only the changed blocks, and skipped paths stay', asy
   assert.equal(shell('cmp from/big to/big && cat to/run'), 'own\n')
 })
 
+test('data that became a hole at the end of a file takes no space in the copy', async (t) => {
+  const { shell, send, receive } = workplace(t)
+  shell('mkdir to; yes | head -c 70001 >from/a')
+  await receive(await send(() => shell('truncate -s 0 from/a; truncate -s 5000 from/a')))
+  assert.equal(shell('cmp from/a to/a && stat -c %b to/a'), shell('stat -c %b from/a'))
+})
+
 for (const closes of [false, true])
   test(
     `a write through a ${closes ? 'closed' : 'lasting'} mapping arrives`,

@@ -33,6 +33,13 @@ static void remove_entry(struct entry *entry, int parent)
         check(result, "remove a file");
 }
 
+/* A hole at the end of a file must cover its whole last page. Otherwise that page is only filled with zeros. */
+static void make_hole(int fd, u64 at, u64 length)
+{
+    u64 whole_pages = (length + page_bytes - 1) / page_bytes * page_bytes;
+    check(sys(fallocate, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, whole_pages), "make a hole");
+}
+
 static void receive_content(struct entry *file, int parent, const struct statx *former)
 {
     bool is_patch = get_number(), is_file = S_ISREG(former->stx_mode);
@@ -54,7 +61,7 @@ static void receive_content(struct entry *file, int parent, const struct statx *
         if (piece != same_data && fd < 0)
             fd = check(open_entry(file, O_WRONLY), "write a file");
         if (piece == hole && is_patch && seek_page(fd, at, SEEK_DATA, size) < at + length)
-            check(sys(fallocate, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, length), "make a hole");
+            make_hole(fd, at, length);
         if (piece != new_data)
             continue;
         const char *bytes = get_bytes(length);
