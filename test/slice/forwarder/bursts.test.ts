@@ -143,15 +143,27 @@ test('a change of the link loses no segment of a burst, and keeps their order', 
   }
 })
 
+const residentMiB = (): number => process.memoryUsage.rss() / 2 ** 20
+
+test('a long queue and a long delay take no memory before frames arrive', () => {
+  using pairs = new DisposableStack()
+  for (const jitterMs of [0, 0.001]) {
+    // V8 can add some MiB of its own during any one measurement.
+    const growthsMiB = Array.from({ length: 5 }, () => {
+      const beforeMiB = residentMiB()
+      pairs.use(new TcpPair([{ ...gigabit, delayMs: 200, queueMs: 200, jitterMs }]))
+      return residentMiB() - beforeMiB
+    })
+    assert.ok(Math.min(...growthsMiB) < 4, growthsMiB.join())
+  }
+})
+
 test('a queue and a delay each hold 200 ms of 1 Gbit/s, and their memory is returned afterwards', () => {
-  const residentMiB = (): number => process.memoryUsage.rss() / 2 ** 20
   const frameMs = (45 * 1_514 * 8) / 1e6
   const queued = Math.floor(200 / frameMs)
   // Jitter stores each segment by itself.
   for (const jitterMs of [0, 0.001]) {
-    const beforeMiB = residentMiB()
     using pair = new TcpPair([{ ...gigabit, delayMs: 200, queueMs: 200, jitterMs }])
-    assert.ok(residentMiB() - beforeMiB < 4)
     for (let count = 0; count < 3 * queued; count++) pair.send(Math.max(0, count - queued + 1) * frameMs)
     pair.run(1_000)
     assert.equal(pair.segments.length, 3 * queued * 45)
