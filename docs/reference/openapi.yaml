@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: VIOLIN
-  version: 0.5.0
+  version: 0.6.0
   description: |-
     Requests to the daemon of a host, which listens on the socket `api.sock` in the folder of the host:
 

@@ -13,7 +13,13 @@ import { type LabHost, violinProgram } from '#lab/host.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 /** The commit of each earlier release, oldest first. They all run with today's dependencies. */
-const commits = { '0.1.0': 'a949a0d', '0.2.0': '049d6d80', '0.3.0': 'a46a727c', '0.4.0': 'f4e21b5a' } as const
+const commits = {
+  '0.1.0': 'a949a0d',
+  '0.2.0': '049d6d80',
+  '0.3.0': 'a46a727c',
+  '0.4.0': 'f4e21b5a',
+  '0.5.0': '36da81f3'
+} as const
 
 export type Version = keyof typeof commits
 export const versions = Object.keys(commits) as readonly Version[]
