@@ -26,7 +26,6 @@ import {
   sessionUpgrade,
   tooLarge
 } from './methods.ts'
-import { acceptedBy } from './release-0.4/inputs.ts'
 import { type ResponseTimeouts, defaultTimeouts, watchResponse } from './response-timeouts.ts'
 
 interface Envelope {
@@ -86,9 +85,7 @@ export function connectApi(
   const plain = Object.fromEntries(entries) as unknown as Omit<Service, 'session'>
   const uploaded = async <R extends { readonly topology: Topology }>(request: R): Promise<R> => ({
     ...request,
-    topology: await (
-      await import('./file-upload.ts')
-    ).uploadFiles(plain, await acceptedBy(plain, request.topology))
+    topology: await (await import('./file-upload.ts')).uploadFiles(plain, request.topology)
   })
   return {
     ...plain,

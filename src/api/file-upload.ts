@@ -9,8 +9,6 @@ import type { FilePart, Service } from './contract.ts'
 const batchBytes: number = 512 * 1024
 /** Hashes or parts in one request. */
 export const maxBatchItems = 1_000
-/** Limit of the originals of converted files in a request, bytes. Only a daemon of release 0.4.0 reads their contents. */
-const maxOriginalsBytes: number = 128 * 1024
 
 type Uploads = Pick<Service, 'missingFiles' | 'putFiles'>
 
@@ -62,19 +60,16 @@ async function send(service: Uploads, contents: ReadonlyMap<string, Uint8Array>)
   if (parts.length > 0) await service.putFiles({ parts })
 }
 
+/** The daemon needs only to know which files and scripts were converted, so their originals are left out, too. */
 function withoutFiles(entities: readonly TopologyEntity[]): TopologyEntity[] {
-  let room = maxOriginalsBytes
-  const fits = (length: number): boolean => length <= room && (room -= length) >= 0
   return entities.map((whole) => {
     const { run: _, shared: __, ...entity } = whole
     if (entity.written === undefined) return { ...entity, files: [] }
     const { files, run } = entity.written
     const written = {
       ...entity.written,
-      ...(run === undefined || fits(run.length) ? {} : { run: '' }),
-      ...(files === undefined
-        ? {}
-        : { files: files.map((file) => (fits(file.data.length) ? file : storedFile(file, unknownContent))) })
+      ...(run === undefined ? {} : { run: '' }),
+      ...(files === undefined ? {} : { files: files.map((file) => storedFile(file, unknownContent)) })
     }
     return { ...entity, files: [], written }
   })

@@ -38,7 +38,7 @@ import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
 import { TapLeases } from './tap-leases.ts'
 import { TapRequests } from './tap-requests.ts'
 import { TimingMeter } from './timing-meter.ts'
-import { sliceFlags } from './release-0.4/flags.ts'
+import { sliceFlags } from './release-0.5/flags.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
 
@@ -385,8 +385,6 @@ export class Slice {
     const before = this.#forwarder.lanReport(key)
     if (before === null || !this.#spec?.lans.some(({ name }) => name === lan))
       throw new ViolinError('unknown-lan', `this host has no vLAN ${lan}`, 'list the vLANs: violin show NAME')
-    // Only a daemon of release 0.4.0 asks for this.
-    if (before.isWire === true) return { active: this.#parts.start.self, term: before.term }
     if (before.active !== this.#self)
       throw new ViolinError(
         'refused',
@@ -417,8 +415,7 @@ export class Slice {
     })
     return {
       contract: contractVersion,
-      ...sliceFlags(this.#parts.start.kept !== undefined),
-      hasWires: true,
+      ...sliceFlags,
       keepsBinds: this.#parts.start.kept !== undefined,
       pid: process.pid,
       version: this.#spec?.version ?? 0,

@@ -44,8 +44,6 @@ const entityRun = z.object({
   origin: fileHistory.nullable(),
   /** The kept files that it uses; absent: none. */
   keptSince: count.exactOptional(),
-  /** That archive was one instant of the whole tree. Without this, a daemon of release 0.4.0 looks for later changes. */
-  isFromTree: z.literal(true).exactOptional(),
   /** It is frozen, because a host has got its copy for a move. */
   freeze: z.object({ id: runId, movesTo: hostId }).exactOptional()
 })
@@ -212,7 +210,7 @@ export const sliceCounters = z.object({
         lan: word,
         drops: dropStatuses,
         access: accessCounters.exactOptional(),
-        /** This host is its vSwitch. Absent in release 0.4.0. */
+        /** This host is its vSwitch. */
         isActive: z.literal(true).exactOptional()
       })
     )
@@ -229,8 +227,6 @@ export const sliceStatus = z.object({
   contract: count,
   /** Its machines can have bind stores. Absent in release 0.4.0. */
   keepsBinds: z.boolean().exactOptional(),
-  /** Its cables need no vSwitch. Absent in release 0.4.0. */
-  hasWires: z.boolean().exactOptional(),
   /** Process id in the slice's own PID namespace. */
   pid: count,
   version: count,

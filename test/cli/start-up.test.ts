@@ -7,6 +7,7 @@ import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { serveApi } from '#api/server.ts'
 import { version } from '#client/base/version.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { violinProgram } from '#lab/host.ts'
 import { startBench } from './violin.ts'
 
@@ -67,7 +68,7 @@ for (const [command, verbs] of Object.entries({
   })
 
 test('`status` checks the folder itself if the daemon has another release or another path', async () => {
-  assert.ok((await loadedBy(['status'], '0.4.0')).includes('runDaemonTask'))
+  assert.ok((await loadedBy(['status'], oldestPeer)).includes('runDaemonTask'))
   assert.ok((await loadedBy(['status'], version, '/elsewhere')).includes('runDaemonTask'))
 })
 

@@ -15,8 +15,8 @@ test('a format includes all below it', () => {
   )
 })
 
-test('a host is older unless it announces that all its slices are recent', () => {
+test('a host is older unless it announces that its cables need no vSwitch', () => {
   assert.equal(isOlderHost({ protocols: announcements() }), false)
-  assert.equal(isOlderHost({ protocols: announcements().filter(({ name }) => name !== 'election') }), true)
+  assert.equal(isOlderHost({ protocols: announcements().filter(({ name }) => name !== 'wires') }), true)
   assert.equal(isOlderHost(undefined), false)
 })

@@ -26,9 +26,9 @@ function pair(a: LinkSettings, b: LinkSettings, words: Partial<TopologyLan> = { 
   return settle(topology([lan('l', '10.0.0.0/24', words)], ends), hostsApart(0))
 }
 
-function longLinks(spec: Spec, baseMs: number, { recentMs = baseMs, usesWires = true } = {}) {
+function longLinks(spec: Spec, baseMs: number, { recentMs = baseMs } = {}) {
   const pathOf = () => ({ baseMs, recentMs })
-  return findLongLinks(spec, { hostOf: ({ hosts }) => hosts[0]!, pathOf, usesWires }, (one) => one.slice(-2))
+  return findLongLinks(spec, { hostOf: ({ hosts }) => hosts[0]!, pathOf }, (one) => one.slice(-2))
 }
 
 const realMs = (...args: Parameters<typeof longLinks>) => longLinks(...args)[0]?.realMs ?? 'faithful'
@@ -64,20 +64,18 @@ test('a queue on the path lengthens a cable', () => {
   assert.equal(realMs(pair({ delayUs: 50_000 }, {}), 40, { recentMs: 60 }), 120)
 })
 
-test('the path adds to other vLANs, to hubs, and to cables with a host of release 0.4.0', () => {
+test('the path adds to other vLANs and to hubs', () => {
   const link = { delayUs: 50_000 }
   assert.equal(realMs(pair(link, {}, {}), 49), 149)
   assert.equal(realMs(pair(link, {}, { switching: 'hub' }), 49), 149)
   assert.equal(realMs(pair(link, {}, { switching: 'central', vswitch: ['h2'] }), 49), 198)
-  assert.equal(realMs(pair(link, {}), 49, { usesWires: false }), 149)
 })
 
 test('frames that pass a vSwitch count the way through the active one', () => {
   const spec = pair({ delayUs: 50_000 }, {}, { switching: 'central', vswitch: ['h0', 'h2'] })
   const surroundings = {
     hostOf: ({ hosts }: SpecEntity) => hosts[0]!,
-    pathOf: () => ({ baseMs: 8, recentMs: 8 }),
-    usesWires: true
+    pathOf: () => ({ baseMs: 8, recentMs: 8 })
   }
   const realMsWith = (active: string) =>
     findLongLinks(spec, { ...surroundings, vswitchOf: () => id(active) }, String)[0]?.realMs
@@ -86,21 +84,6 @@ test('frames that pass a vSwitch count the way through the active one', () => {
 
 test('a cable beside a private network is a wire', () => {
   assert.equal(realMs({ ...pair({ delayUs: 50_000 }, {}), admit: 'members' }, 49), 'faithful')
-})
-
-test('beside a host of release 0.4.0, a placement expects no cable to hide a path', () => {
-  const wanted = topology(
-    [lan('l', '10.0.0.0/24', { cable: true })],
-    [end('a', { delayUs: 20_000 }), end('b', {})]
-  )
-  const loadsWith = (lacksWires: boolean) =>
-    loadsOf(
-      settle(
-        wanted,
-        hostsApart(10).map((one) => ({ ...one, lacksWires: lacksWires && one.name === 'h2' }))
-      )
-    )
-  assert.deepEqual([loadsWith(false), loadsWith(true)], [[1, 1], [2]])
 })
 
 test('a run is not faithful while a link is too long, and its warning names every link', () => {
@@ -183,9 +166,13 @@ test('a fast cable stays on one host, also within a site', () => {
 test('cables do not slow the elections of other vLANs', () => {
   const spec = backbone(1, [40, 40, 40], 100)
   const self = spec.entities[0]!.hosts[0]!
-  const slowdown = (usesWires: boolean) =>
-    localPart(self, { version: 1, hash: '' }, spec, new Map(), () => '' as Mac, usesWires)?.slowdown
-  assert.deepEqual([slowdown(true), slowdown(false)], [undefined, 4])
+  const slowdownOf = (one: Spec) =>
+    localPart(self, { version: 1, hash: '' }, one, new Map(), () => '' as Mac)?.slowdown
+  const lans = spec.lans.map((one) => {
+    const { cable: _, ...switched } = one
+    return switched
+  })
+  assert.deepEqual([slowdownOf(spec), slowdownOf({ ...spec, lans })], [undefined, 4])
 })
 
 test('a cable counts as short for two probes after its path has lost more than the tolerance', () => {
@@ -198,7 +185,7 @@ test('a cable counts as short for two probes after its path has lost more than t
       recentMs: delay.recentMs!,
       ...(delay.formerBaseMs === null ? {} : { formerBaseMs: delay.formerBaseMs })
     }
-    return findShortCables(spec, { hostOf: ({ hosts }) => hosts[0]!, pathOf: () => path, usesWires: true })
+    return findShortCables(spec, { hostOf: ({ hosts }) => hosts[0]!, pathOf: () => path })
   }
   const settled = (ms: number): number[] => Array(10).fill(ms)
   assert.deepEqual(shortAfter(...settled(30), 10), ['l'])

@@ -92,12 +92,7 @@ test('after a vNIC with an MTU was added, a crash is a loss, and a restart for a
   const losses = started(folder.path, [])
   const warningAfter = (run: string, ...mtus: number[]): string => {
     const nics = mtus.map((mtu, index) => ({ name: `eth${index}`, lan: `lan${index}`, ips: [], mtu }))
-    const machine = {
-      ...entity,
-      files: [],
-      nics,
-      services: nics.map(({ name, mtu }) => `mtu ${name} ${mtu}`)
-    }
+    const machine = { ...entity, files: [], nics }
     losses.started({ id: violin } as never, machine, { id: run, origin: null }, 1, false)
     return losses.warningOf(violin, 'm')
   }

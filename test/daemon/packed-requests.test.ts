@@ -1,10 +1,9 @@
-/** A host answers a request for an archive of cpio or tar with a tree or an error, never with "no files". */
+/** A host answers a request for an archive of cpio or tar with an error, never with "no files". */
 import assert from 'node:assert/strict'
 import { Duplex, duplexPair } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
-import { type Announcements, announcements } from '#core/spec/capabilities.ts'
 import { KeptHandover } from '#daemon/files/kept-handover.ts'
 import { MachineFiles } from '#daemon/files/machine-files.ts'
 import { sessionOutput } from '#daemon/files/machine-streams.ts'
@@ -12,24 +11,13 @@ import { SentFiles } from '#daemon/files/sent-files.ts'
 
 const violin = 'a'.repeat(64)
 const spec = { entities: [{ name: 'm', hosts: ['peer'], keptSince: 1 }] }
-const refusal = { code: 'refused', message: /the receiver runs code of a release before 0\.4\.0/ }
+const refusal = { code: 'refused', message: /the receiver runs code of a release before/ }
 
-/** Sends a request from a host with these announcements. Returns the request that reaches the slice. */
-async function ask(
-  Server: new (parts: never) => object,
-  protocols: Announcements,
-  request: object
-): Promise<unknown> {
+/** Sends a request of another host, and reads the answer. */
+async function ask(Server: new (parts: never) => object, request: object): Promise<void> {
   const [client, server] = duplexPair()
-  let received: unknown
-  const session = (copy: object): Duplex => {
-    received = copy
-    return Duplex.from([encodeSessionFrame(sessionFrameType.exit, new Uint8Array(4))])
-  }
-  const view = {
-    violins: new Map([[violin, { spec }]]),
-    members: new Map([['peer', { body: { protocols } }]])
-  }
+  const session = (): Duplex => Duplex.from([encodeSessionFrame(sessionFrameType.exit, new Uint8Array(4))])
+  const view = { violins: new Map([[violin, { spec }]]), members: new Map([['peer', {}]]) }
   const serveStream = (_name: string, serve: (stream: Duplex, from: string) => void): void =>
     serve(server, 'peer')
   void new Server({
@@ -41,18 +29,13 @@ async function ask(
   } as never)
   client.write(`${JSON.stringify({ violin, entity: 'm', ...request })}\n`)
   await buffer(sessionOutput(client, 1_000))
-  return received
 }
 
-test('a host of release 0.4.0 that asks for a packed snapshot gets a tree', async () => {
-  assert.deepEqual(await ask(MachineFiles, announcements(), {}), { violin, copyOf: 'm' })
-})
-
-test('a packed move is refused, and so is a packed snapshot for an older host', async () => {
-  await assert.rejects(ask(MachineFiles, announcements(), { startsWith: 'b'.repeat(64) }), refusal)
-  await assert.rejects(ask(MachineFiles, [], {}), refusal)
+test('a request for a packed move or snapshot is refused', async () => {
+  await assert.rejects(ask(MachineFiles, { startsWith: 'b'.repeat(64) }), refusal)
+  await assert.rejects(ask(MachineFiles, {}), refusal)
 })
 
 test('a request for packed kept files is refused', async () => {
-  await assert.rejects(ask(KeptHandover, [], { since: 1, transfer: 'c'.repeat(16), claim: 2 }), refusal)
+  await assert.rejects(ask(KeptHandover, { since: 1, transfer: 'c'.repeat(16), claim: 2 }), refusal)
 })

@@ -13,9 +13,7 @@ test('a quiet host stays so until a VIOLIN with machines names it, which all hos
   const { id } = b.host.identity
   const departure = { draining: false, left: false }
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet }
-  const own = stack.adopt(new OwnRecord({ ...b, departure, log, slices: { all: () => [] } }), (one) =>
-    one.close()
-  )
+  const own = stack.adopt(new OwnRecord({ ...b, departure, log }), (one) => one.close())
   await own.publish()
   assert.equal(b.records.isQuiet, false, 'a new host waits')
   await publishHostRecord(b.host, b.records, { ...departure, addresses: b.mesh.addresses(), isQuiet: true })

@@ -14,7 +14,7 @@ const names = ['princeton', 'purdue', 'chicago', 'laptop', 'seattle', 'washingto
 const differences: Readonly<Record<string, Partial<HostRow>>> = {
   princeton: { self: true, role: 'admin' },
   purdue: { role: 'admin' },
-  laptop: { via: 'purdue', version: '0.4.0' },
+  laptop: { via: 'purdue', version: '0.5.0' },
   washington: { state: 'dead', rttMs: null, entities: null, lastSeenAt: minutesAgo(12) }
 }
 /** The host that each host admitted, and that is revoked with it. */
@@ -67,7 +67,7 @@ function hostOf(place: number): HostRow {
     load: 0.4,
     memoryMiB: 4_096,
     entities: place % 5,
-    version: '0.5.0',
+    version: '0.6.0',
     draining: false,
     clockAheadMs: 0,
     role: 'member',

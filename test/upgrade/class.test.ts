@@ -3,12 +3,13 @@ import assert from 'node:assert/strict'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { inside, nearMs } from '../e2e/world.ts'
 import { rebootUpgraded, unpackRelease } from './release.ts'
 
-for (const version of ['0.3.0', '0.4.0'] as const)
+for (const version of ['0.3.0', '0.4.0', '0.5.0'] as const)
   test(`a copy of release ${version} keeps its link, its work and the checks with which it started`, async () => {
     using release = unpackRelease(version)
     await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
@@ -41,48 +42,54 @@ checks: { ping: { from: a, reachable: ${address}, deadline: 3s } }`
     assert.deepEqual(await links(), before)
   })
 
-test('copies that release 0.4.0 has updated keep their work, in its slices and in new ones', async () => {
-  using release = unpackRelease('0.4.0')
-  await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
-  const home = lab.host('home')
-  home.program = release.program
-  await lab.foundMesh()
-  const path = (name: string): string => join(home.folder, '..', name)
-  const writeFiles = (text: string, ...names: string[]): void => {
-    for (const name of names) writeFileSync(path(`data/${name}`), `${text}\n`)
-  }
-  const inFolders = (student: string, script: string) =>
-    inside(
-      home,
-      `ex-${student}/pc`,
-      'sh',
-      '-ec',
-      `for folder in /own /shared; do cd $folder; ${script}; done`
+for (const version of ['0.4.0', '0.5.0'] as const)
+  test(`copies that release ${version} has updated keep their work, in its slices and in new ones`, async () => {
+    using release = unpackRelease(version)
+    using previous = unpackRelease(oldestPeer)
+    await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+    const home = lab.host('home')
+    home.program = release.program
+    await lab.foundMesh()
+    const path = (name: string): string => join(home.folder, '..', name)
+    const writeFiles = (text: string, ...names: string[]): void => {
+      for (const name of names) writeFileSync(path(`data/${name}`), `${text}\n`)
+    }
+    const inFolders = (student: string, script: string) =>
+      inside(
+        home,
+        `ex-${student}/pc`,
+        'sh',
+        '-ec',
+        `for folder in /own /shared; do cd $folder; ${script}; done`
+      )
+    const updateOne = async (student: string): Promise<void> => {
+      await inFolders(student, 'echo mine >late; ln -s late link')
+      await home.violin('class', 'update', 'ex', '--student', student, '--yes')
+      const files =
+        'dropped:mine late:mine late.new:3 link:mine once:mine once.new:2 plain:3 twice:mine twice.new:3'
+      assert.equal(await inFolders(student, 'test -L link; echo $(grep . *)'), `${files}\n${files}`)
+    }
+    mkdirSync(path('data'))
+    writeFiles('1', 'dropped', 'late', 'once', 'plain', 'twice')
+    writeFileSync(path('roster.csv'), 'name\nAda\nBob\n')
+    writeFileSync(
+      path('ex.violin.yaml'),
+      'name: ex\ndriver: netns\nlans: { l: {} }\nhosts: { pc: { lan: l, files: { /own: data }, shared: { /shared: data } } }'
     )
-  const updateOne = async (student: string): Promise<void> => {
-    await inFolders(student, 'echo mine >late; ln -s late link')
-    await home.violin('class', 'update', 'ex', '--student', student, '--yes')
-    const files =
-      'dropped:mine late:mine late.new:3 link:mine once:mine once.new:2 plain:3 twice:mine twice.new:3'
-    assert.equal(await inFolders(student, 'test -L link; echo $(grep . *)'), `${files}\n${files}`)
-  }
-  mkdirSync(path('data'))
-  writeFiles('1', 'dropped', 'late', 'once', 'plain', 'twice')
-  writeFileSync(path('roster.csv'), 'name\nAda\nBob\n')
-  writeFileSync(
-    path('ex.violin.yaml'),
-    'name: ex\ndriver: netns\nlans: { l: {} }\nhosts: { pc: { lan: l, files: { /own: data }, shared: { /shared: data } } }'
-  )
-  await home.violin('class', 'start', path('ex.violin.yaml'), path('roster.csv'))
-  for (const student of ['ada', 'bob']) await inFolders(student, 'echo mine | tee dropped once twice')
-  writeFiles('2', 'once', 'plain', 'twice')
-  rmSync(path('data/dropped'))
-  await home.violin('class', 'update', 'ex', '--yes')
-  writeFiles('3', 'late', 'plain', 'twice')
-  // Only the command line is new.
-  home.program = violinProgram()
-  await updateOne('ada')
-  await rebootUpgraded([home])
-  await home.violin('wait', 'ex-bob', '--for', 'running')
-  await updateOne('bob')
-})
+    await home.violin('class', 'start', path('ex.violin.yaml'), path('roster.csv'))
+    for (const student of ['ada', 'bob']) await inFolders(student, 'echo mine | tee dropped once twice')
+    writeFiles('2', 'once', 'plain', 'twice')
+    rmSync(path('data/dropped'))
+    await home.violin('class', 'update', 'ex', '--yes')
+    writeFiles('3', 'late', 'plain', 'twice')
+    await home.stopDaemon()
+    home.program = previous.program
+    await home.startDaemon()
+    await home.violin('wait', 'ex-ada', '--for', 'running')
+    // Only the command line is new.
+    home.program = violinProgram()
+    await updateOne('ada')
+    await rebootUpgraded([home])
+    await home.violin('wait', 'ex-bob', '--for', 'running')
+    await updateOne('bob')
+  })

@@ -39,7 +39,7 @@ test(`machines move to and from a host of release ${oldestPeer} with their files
   }
 })
 
-for (const version of ['0.3.0', '0.4.0'] as const)
+for (const version of ['0.3.0', '0.4.0', '0.5.0'] as const)
   test(`kept files, checkpoints and another host's copy of release ${version} open after an upgrade`, async () => {
     using release = unpackRelease(version)
     await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))

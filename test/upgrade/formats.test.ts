@@ -1,6 +1,6 @@
 /**
- * Release 0.2.0 introduced the record formats 2 to 6, 0.3.0 the formats 7 to 19, and 0.4.0 the formats 20 to 22. Their
- * host folders open whole, and hosts of 0.4.0 run such records of today.
+ * Release 0.2.0 introduced the record formats 2 to 6, 0.3.0 the formats 7 to 19, 0.4.0 the formats 20 to 22, and 0.5.0 the
+ * formats 23 to 25. Their host folders open whole, and hosts of 0.5.0 run such records of today.
  */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -8,8 +8,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import { connectApi } from '#api/client.ts'
-import { readTopology } from '#client/input/topology-file.ts'
+import type { connectApi } from '#api/client.ts'
+import type { readTopology } from '#client/input/topology-file.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
@@ -141,14 +141,21 @@ async function applyMachine(owner: LabHost, on: string, formerName: string, name
   const file = join(owner.folder, '../net.violin.yaml')
   const machine = `{ lan: lan1, driver: netns, usr: host, keep: true, on: ${on} }`
   writeFileSync(file, `name: on-${on}\nlans: { lan1: {} }\nhosts: { ${name}: ${machine} }`)
-  const service = connectApi(owner.api)
-  const read = await readTopology(file, service)
+  // The client of today refuses a daemon of release 0.4.0, so each daemon gets the client of its own release.
+  const source = join(owner.program, '../../src')
+  const client = (await import(join(source, 'api/client.ts'))) as { connectApi: typeof connectApi }
+  const reader = (await import(join(source, 'client/input/topology-file.ts'))) as {
+    readTopology: typeof readTopology
+  }
+  const service = client.connectApi(owner.api)
+  const read = await reader.readTopology(file, service)
   const renamed = { ...read, entities: read.entities.map((one) => ({ ...one, formerName })) }
   for await (const _ of service.apply({ topology: renamed, wait: true, timeoutMs: 60_000 })) continue
 }
 
-test('records of release 0.4.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
+test('records of release 0.4.0 run after an upgrade and a reboot, and hosts of 0.5.0 run those of today', async () => {
   using release = unpackRelease('0.4.0')
+  using previous = unpackRelease('0.5.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2] = [lab.host('h1'), lab.host('h2')]
   for (const host of lab.hosts) host.program = release.program
@@ -171,6 +178,9 @@ test('records of release 0.4.0 run after an upgrade and a reboot, and its hosts 
   await renameMachine('h1')
   const before = await contentOf(h1, 'on-h1')
 
+  await h2.killAll()
+  h2.program = previous.program
+  await h2.startDaemon()
   await rebootUpgraded([h1])
   await until(
     'the network as before',
@@ -185,4 +195,50 @@ test('records of release 0.4.0 run after an upgrade and a reboot, and its hosts 
   await renameMachine('h2')
   for (const machine of ['on-h1/b', 'on-h2/b'])
     assert.equal(await inside(h1, machine, '/usr/bin/bash', '-c', 'cat /root/note'), 'saved')
+})
+
+/** A long queue is format 24, and a cost is format 25. */
+const queuedTopology = (name: string): string => `
+name: ${name}
+driver: netns
+lans: { lan1: { subnet: 10.0.0.0/24, cost: 100 } }
+hosts:
+  a: { nics: [{ lan: lan1, link: { rate: 1gbit, queue: 20000 } }], on: h1, keep: true }
+  b: { lan: lan1, on: h2 }
+`
+
+test('records of release 0.5.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
+  using release = unpackRelease('0.5.0')
+  await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  for (const host of lab.hosts) host.program = release.program
+  await lab.foundMesh()
+  await h1.violin('network', 'create', 'home', '--subnet', '10.84.3.0/24')
+  await h2.violin('network', 'join', 'home')
+  // `routes:` is format 23.
+  const access = 'access: { routes: { h2: 192.168.7.0/24 }, rules: [{ from: h2, to: h1 }] }\n'
+  const network = (await h1.violin('network', 'export', 'home')) + access
+  const files = [network, queuedTopology('old')]
+  for (const file of files) await apply(h1, file)
+  await inside(h1, 'old/a', 'sh', '-c', 'echo saved >/root/note')
+  const before = await contentOf(h1, 'old')
+
+  await rebootUpgraded([h1])
+  await until(
+    'the network as before',
+    () => contentOf(h1, 'old'),
+    (now) => isDeepStrictEqual(now, before)
+  )
+  for (const input of files)
+    assert.match(succeeded(await h1.runViolin(['apply', '-'], { input })).stderr, /is unchanged/)
+  assert.equal(await inside(h1, 'old/a', 'cat', '/root/note'), 'saved')
+  await until(
+    'the private network',
+    () => h2.run(['ping', '-c', '1', '-W', '2', '10.84.3.1']),
+    ({ status }) => status === 0
+  )
+  assert.notEqual((await h1.run(['ping', '-c', '1', '-W', '2', '10.84.3.2'])).status, 0)
+
+  await apply(h1, queuedTopology('new'))
+  for (const name of ['old', 'new']) await inside(h1, `${name}/a`, 'ping', '-c', '1', '-w', '30', 'b')
 })

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
-import { isOlderRelease } from '#core/spec/releases.ts'
 import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { nearMs, refused, until } from '../e2e/world.ts'
@@ -30,23 +29,24 @@ test('a host of each release joins with an invite of today, and is renewed', asy
     150_000
   )
   refused(
-    await lab.host('today').runViolin(['admin', 'v0-3-0', '--yes']),
-    /v0-3-0 runs code of a release before/
+    await lab.host('today').runViolin(['admin', 'v0-4-0', '--yes']),
+    /v0-4-0 runs code of a release before/
   )
   await lab.host('today').violin('network', 'list')
-  await lab.host('today').violin('revoke', 'v0-4-0', '--yes')
-  for (const name of ['v0-1-0', 'v0-2-0', 'v0-3-0']) {
+  await lab.host('today').violin('revoke', 'v0-5-0', '--yes')
+  for (const name of ['v0-1-0', 'v0-2-0', 'v0-3-0', 'v0-4-0']) {
     await until(
       'the revocation',
       () => lab.host(name).violin('hosts'),
-      (text) => !/^v0-4-0 /m.test(text)
+      (text) => !/^v0-5-0 /m.test(text)
     )
     const rows = (await lab.host('today').json('hosts')) as HostRow[]
     assert.equal(rows.find((row) => row.name === name)?.state, 'alive')
   }
 })
 
-for (const version of versions.filter(isOlderRelease))
+// Later releases understand the request to join.
+for (const version of ['0.1.0', '0.2.0', '0.3.0'] as const)
   test(`an invite of release ${version} admits a host of today only after the inviter's upgrade`, async () => {
     using release = unpackRelease(version)
     await using lab = await Lab.create(['old', 'today'].map((name) => ({ name, delayMs: nearMs })))

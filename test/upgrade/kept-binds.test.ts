@@ -1,4 +1,4 @@
-/** Bound folders stay whole in all drivers, on the host of an ordinary user, and beside hosts and slices of release 0.4.0. */
+/** Bound folders stay whole in all drivers, on the host of an ordinary user, and beside hosts and slices of release 0.5.0. */
 import assert from 'node:assert/strict'
 import {
   chownSync,
@@ -19,7 +19,7 @@ import { clientOf, exec, inside, nearMs, remove, show, succeeded, until } from '
 import { giveRouterImage } from '../images/router-image.ts'
 import { unpackRelease } from './release.ts'
 
-const release = unpackRelease('0.4.0')
+const release = unpackRelease('0.5.0')
 const mesh = await Lab.create(['home', 'user', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await mesh[Symbol.asyncDispose]()
@@ -194,7 +194,7 @@ for (const driver of ['netns', 'uml'])
   })
 
 // Until here, no other host could take a machine over during a reboot.
-test('the hosts of an ordinary user and of release 0.4.0 join', async () => {
+test('the hosts of an ordinary user and of release 0.5.0 join', async () => {
   await asUser('join', await mesh.invite(1), '--name', 'user')
   await asUser('settings', 'set', 'netns', 'true')
   await asUser('daemon', '--detach')
@@ -261,7 +261,7 @@ test('qemu: binds survive a restart and a move, and a rollback does not rewind t
   await assertInTrash(node, user)
 })
 
-test('a virtual machine with an image keeps its binds, also on a host of release 0.4.0', async () => {
+test('a virtual machine with an image keeps its binds, also on a host of release 0.5.0', async () => {
   for (const { folder } of [home, old]) await giveRouterImage(folder)
   const node = new Node('image', 'uml', home, ', frr:/etc/frr')
   node.write('frr/frr.conf', 'hostname a\n')
@@ -293,7 +293,7 @@ test('a failover refills the binds from the mirror and says so, even where an ea
   await node.down()
 })
 
-test('a lab that release 0.4.0 started keeps running, and gets a store with its next slice', async () => {
+test('a lab that release 0.5.0 started keeps running after the upgrade', async () => {
   const node = new Node('upgraded', 'netns', old)
   await node.begin()
   await node.sh(': >/tmp/mark')

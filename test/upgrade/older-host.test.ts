@@ -8,7 +8,7 @@ import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 
-const [older, former] = [unpackRelease('0.3.0'), unpackRelease('0.4.0')]
+const [older, former] = [unpackRelease('0.4.0'), unpackRelease('0.5.0')]
 const lab = await Lab.create(['new', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()
@@ -22,6 +22,7 @@ name: ${name}
 driver: netns
 lans: { lan1: { subnet: 10.0.0.0/24 } }
 hosts: { a: { lan: lan1, ip: 10.0.0.1, keep: true${a} }, b: { lan: lan1, ip: 10.0.0.2 } }
+links: { cable: { ends: [a:eth1, b:eth1], subnet: 10.0.1.0/30 } }
 `
 
 const placesOf = async (name: string) => (await show(current, name)).entities.map(({ host }) => host)
@@ -39,7 +40,7 @@ async function assertNothingMoved(): Promise<void> {
     assert.match(await inside(current, `net/${machine}`, 'cat', '/root/work'), /precious/)
 }
 
-test('a mesh of 0.3.0 and 0.4.0 runs a machine on each host, and upgrades the newer host', async () => {
+test('a mesh of 0.4.0 and 0.5.0 runs a machine on each host, and upgrades the newer host', async () => {
   current.program = former.program
   old.program = older.program
   await current.violin('init', '--name', 'new')
@@ -58,7 +59,7 @@ test('a mesh of 0.3.0 and 0.4.0 runs a machine on each host, and upgrades the ne
 test('`status` and `upgrade --check` name the older host with the remedy', async () => {
   for (const command of [['status'], ['upgrade', '--check']]) {
     const { stdout } = await current.runViolin(command)
-    assert.match(stdout.replaceAll(/\s+/g, ' '), /before 0\.4\.0.* upgrade old to 0\.4\.0 and reboot it/)
+    assert.match(stdout.replaceAll(/\s+/g, ' '), /before 0\.5\.0.* upgrade old to 0\.5\.0 and reboot it/)
   }
 })
 
@@ -67,7 +68,7 @@ test('it gets no new machine', async () => {
   assert.deepEqual(await placesOf('other'), ['new', 'new'])
   refused(
     await current.runViolin(['apply', '-'], { input: topology('pinned', ', on: old') }),
-    /a cannot run on old, which runs code of a release before 0\.4\.0; save .* upgrade old/
+    /a cannot run on old, which runs code of a release before 0\.5\.0; save .* upgrade old/
   )
 })
 
@@ -108,7 +109,7 @@ test('no host takes over a machine while the daemon of the other one is down', a
 
 test('an unchanged file leaves its machine there, with a warning', async () => {
   const { stderr } = succeeded(await current.runViolin(['apply', '-'], { input: topology('net') }))
-  assert.match(stderr, /old runs code of a release before 0\.4\.0/)
+  assert.match(stderr, /old runs code of a release before 0\.5\.0/)
   await assertNothingMoved()
 })
 
@@ -116,7 +117,7 @@ test('a new command asks for the restart of an older daemon, and sends it no cha
   old.program = today
   refused(
     await old.runViolin(['drain']),
-    /the daemon runs release 0\.3\.0, which is too old for this command; restart it with /
+    /the daemon runs release 0\.4\.0, which is too old for this command; restart it with /
   )
   old.program = older.program
   assert.equal(((await old.json('hosts')) as HostRow[]).find(({ self }) => self)?.draining, false)
@@ -124,12 +125,12 @@ test('a new command asks for the restart of an older daemon, and sends it no cha
 
 test('after the upgrade and the reboot, its machine has its kept files and its frames pass', async () => {
   await restart(old, former.program)
-  assert.equal((await until('the upgrade', oldRow, (row) => row?.version === '0.4.0'))?.isTooOld, true)
+  assert.equal((await until('the upgrade', oldRow, (row) => row?.version === '0.5.0'))?.isTooOld, true)
   assert.match((await current.runViolin(['upgrade', '--check'])).stdout, /then\s+reboot\s+old/)
   await old.killAll()
   await old.startDaemon()
   await until('old is recent', oldRow, (row) => row?.isTooOld === undefined)
   await current.violin('wait', 'net')
   await assertNothingMoved()
-  await inside(current, 'net/b', 'ping', '-c', '1', '-w', '10', '10.0.0.1')
+  for (const to of ['10.0.0.1', '10.0.1.1']) await inside(current, 'net/b', 'ping', '-c', '1', '-w', '10', to)
 })

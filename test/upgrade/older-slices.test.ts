@@ -14,7 +14,13 @@ const former = unpackRelease(oldestPeer)
 after(() => former[Symbol.dispose]())
 const topology =
   '{ name: net, driver: netns, lans: { l: { subnet: 10.0.0.0/24 } }, hosts: { a: { lan: l } } }'
-const refusal = /violin: a release before 0\.4\.0 still runs net on this host; .*`violin cp`.* reboot/
+
+/** Returns the pattern of a refusal whose remedy needs a release. */
+function refusalWith(version: string): RegExp {
+  return new RegExp(
+    `violin: a release before ${oldestPeer} still runs net on this host; with release ${version}, .*violin cp.* reboot`
+  )
+}
 
 async function restartWith(host: LabHost, program: string): Promise<void> {
   await host.stopDaemon()
@@ -47,14 +53,15 @@ function preinstOf(host: LabHost): () => ReturnType<LabHost['run']> {
 }
 
 test('a refused upgrade changes nothing, and succeeds with all files after a drain and a reboot', async () => {
-  using older = unpackRelease('0.3.0')
+  const refusal = refusalWith(oldestPeer)
+  using older = unpackRelease('0.4.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2] = [lab.host('h1'), lab.host('h2')]
   h1.program = older.program
   h2.program = former.program
   await lab.foundMesh()
+  // Without `on:`, h2 would take the machine over if the daemon of h1 stayed down for long.
   await apply(h1, topology.replace('lan: l', 'lan: l, on: h1'))
-  await apply(h1, topology)
   await inside(h1, 'net/a', 'sh', '-c', 'echo mine >/root/note')
   await restartWith(h1, former.program)
   const preinst = preinstOf(h1)
@@ -70,6 +77,7 @@ test('a refused upgrade changes nothing, and succeeds with all files after a dra
   const saved = join(h1.folder, '../note')
   await h1.violin('cp', 'net/a:/root/note', saved)
   assert.equal(readFileSync(saved, 'utf8'), 'mine\n')
+  await apply(h1, topology)
   await until(
     'the drain',
     () => h1.runViolin(['drain']),
@@ -81,8 +89,9 @@ test('a refused upgrade changes nothing, and succeeds with all files after a dra
   assert.equal(await outputOf(h1, 'cat', '/root/note'), 'mine')
 })
 
-for (const version of ['0.1.0', '0.2.0'] as const)
+for (const version of ['0.1.0', '0.2.0', '0.3.0'] as const)
   test(`a running slice of release ${version} is refused, and its folder opens after a reboot`, async () => {
+    const refusal = refusalWith('0.4.0')
     using older = unpackRelease(version)
     await using lab = await Lab.create([{ name: 'h1', delayMs: nearMs }])
     const host = lab.host('h1')

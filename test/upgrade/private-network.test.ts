@@ -73,7 +73,7 @@ test('a private network of release 0.2.0 names its older member, and works once 
 })
 
 test('a private network admits no older host', async () => {
-  using release = unpackRelease('0.3.0')
+  using release = unpackRelease('0.4.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   lab.host('h2').program = release.program
   await assert.rejects(createHome(lab.host('h1'), lab.host('h2')), /h2 runs code of a release before/)

@@ -1,11 +1,12 @@
 /**
- * A file that release 0.4.0 applied restarts nothing. If a change of a reader fails this test, add its step to
- * src/core/layout/release-0.4/normalise.ts. Add a sample for each change that none of these shows.
+ * A file that release 0.4.0 or a later one applied restarts nothing. If a change of a reader fails this test, add its step to
+ * src/core/layout/normalise.ts. Add a sample for each change that none of these shows.
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { readRequest } from '#client/lifecycle/source.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
 import { ImageStore } from '#images/store.ts'
 import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
@@ -14,14 +15,21 @@ import { applyRequest, type Files, restartsOf, serviceOf, writeFiles } from '../
 import { inside, jails, nearMs, succeeded } from '../e2e/world.ts'
 import { coreImn, coreXml, gns3 } from '../topology/import/drawn-samples.ts'
 import { chainOf, containerlab, containerlabFiles, graphml, kathara } from '../topology/import/samples.ts'
-import { unpackRelease } from './release.ts'
+import { type Release, unpackRelease } from './release.ts'
 
 const stack = new AsyncDisposableStack()
 after(() => stack.disposeAsync())
-const release = stack.use(unpackRelease('0.4.0'))
-const released = (await import(join(release.folder, 'src/client/lifecycle/source.ts'))) as {
-  readonly readRequest: typeof readRequest
+const [firstRelease, previous] = [stack.use(unpackRelease('0.4.0')), stack.use(unpackRelease(oldestPeer))]
+
+async function readerOf({ folder }: Release): Promise<typeof readRequest> {
+  const module = (await import(join(folder, 'src/client/lifecycle/source.ts'))) as {
+    readonly readRequest: typeof readRequest
+  }
+  return module.readRequest
 }
+
+/** Release 0.4.0 sends no digests of the input. */
+const readers = { '0.4.0': await readerOf(firstRelease), [oldestPeer]: await readerOf(previous) }
 const [owner] = (await meshOf(['one'], stack)) as [TestHost]
 const images = new ImageStore(join(owner.dir, 'images'))
 const anyImage = await images.seal(writeFiles(await images.staging(), { 'root/motd': 'welcome' }))
@@ -88,24 +96,25 @@ topology:
 
 async function assertUnchanged(source: string, imageNames: readonly string[]): Promise<void> {
   const service = serviceOf(owner, imageNames)
-  for (const driver of ['netns', 'uml'] as const) {
-    const options = { name: 'net', driver }
-    await applyRequest(owner, await released.readRequest(service, source, options))
-    try {
-      for (const round of ['without digests', 'with digests']) {
-        const plan = await applyRequest(owner, await readRequest(service, source, options))
-        assert.deepEqual(restartsOf(plan), [], `${driver}, ${round}`)
+  for (const [version, readReleased] of Object.entries(readers))
+    for (const driver of ['netns', 'uml'] as const) {
+      const options = { name: 'net', driver }
+      await applyRequest(owner, await readReleased(service, source, options))
+      try {
+        for (const round of ['first', 'second']) {
+          const plan = await applyRequest(owner, await readRequest(service, source, options))
+          assert.deepEqual(restartsOf(plan), [], `${version}, ${driver}, ${round} time`)
+        }
+      } finally {
+        await collect(owner.topologies.delete('net', 20_000))
       }
-    } finally {
-      await collect(owner.topologies.delete('net', 20_000))
     }
-  }
 }
 
 const folderOf = (name: string, files: Files): string => writeFiles(join(owner.dir, 'samples', name), files)
 
 for (const [name, files] of Object.entries(samples))
-  test(`${name}: the machines that release 0.4.0 read keep running`, () =>
+  test(`${name}: the machines that earlier releases read keep running`, () =>
     assertUnchanged(folderOf(name, files), ['router']))
 
 test('so do those of a scenario of CORE in XML', () =>
@@ -120,7 +129,7 @@ test('so do those of a lab that lacks the image `router`', async () => {
 test('a node with a start command restarts if it was edited since release 0.4.0 read it', async () => {
   const service = serviceOf(owner, ['router'])
   const source = folderOf('edited', startCommands)
-  await applyRequest(owner, await released.readRequest(service, source, {}))
+  await applyRequest(owner, await readers['0.4.0'](service, source, {}))
   const text = startCommands['net.clab.yml'] ?? ''
   folderOf('edited', { 'net.clab.yml': text.replace('/mark', '/other').replace('80M', '90M') })
   const plan = await applyRequest(owner, await readRequest(service, source, {}))
@@ -131,7 +140,7 @@ test('a node with a start command restarts if it was edited since release 0.4.0 
 test('the commands and daemons of both releases work together, and restart only edited machines', async () => {
   await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
   const home = lab.host('home')
-  home.program = release.program
+  home.program = previous.program
   await lab.foundMesh()
   const up = async (program: string, name: string, files: Files): Promise<string> => {
     home.program = program
@@ -140,17 +149,15 @@ test('the commands and daemons of both releases work together, and restart only 
       .stderr
   }
   const assertNoChange = async (program: string): Promise<void> => {
-    // Release 0.4.0 makes no hub of a collision domain with two interfaces.
-    const unchanged = /nothing to change|WHY\nchange +lan +wire .*\nwire switching: .*\n2 unchanged/
-    for (const name of Object.keys(small)) assert.match(await up(program, name, {}), unchanged)
+    for (const name of Object.keys(small)) assert.match(await up(program, name, {}), /nothing to change/)
   }
-  for (const [name, files] of Object.entries(small)) await up(release.program, name, files)
+  for (const [name, files] of Object.entries(small)) await up(previous.program, name, files)
   const machines = jails(home)
   await assertNoChange(violinProgram())
   await home.stopDaemon()
   await home.startDaemon()
   await assertNoChange(violinProgram())
-  await assertNoChange(release.program)
+  await assertNoChange(previous.program)
   assert.deepEqual(jails(home), machines)
   for (const [name, files] of Object.entries(small)) {
     const edited = Object.entries(files).map(([path, text]) => [path, text.replace('3.1', '3.10')] as const)

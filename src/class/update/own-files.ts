@@ -9,7 +9,7 @@ import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { startOf } from '../starts.ts'
 import { type Conflict, forecastConflicts } from './forecast.ts'
 import { type Correcting, isReadable, machineOf } from './machine.ts'
-import { workInTopology } from './release-0.4/updated-copies.ts'
+import { workInTopology } from './updated-copies.ts'
 import { formerFrrPath } from './shell-functions.ts'
 import { argumentsOf, ownPlace, stampOf, stepName, stepOf, type Steps, stepsIn } from './steps.ts'
 

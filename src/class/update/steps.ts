@@ -12,7 +12,7 @@ import { servicePaths } from '#core/routing/config-paths.ts'
 import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
 import { fileStamp } from '#process/file-stamp.ts'
-import { correctedMark, withLateCorrection } from './release-0.4/older-slices.ts'
+import { correctedMark, withLateCorrection } from './release-0.5/older-slices.ts'
 import { correctFunctions } from './shell-functions.ts'
 
 /** The place of a machine's own files. The place of a shared folder is its path. */

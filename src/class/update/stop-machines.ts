@@ -8,7 +8,7 @@ import { getCopy } from '../copies.ts'
 import { carryFolder, freezePrograms } from './carry-folders.ts'
 import { isRunning, machineOf } from './machine.ts'
 import type { CopyUpdate } from './plan.ts'
-import { protectEdits } from './release-0.4/older-slices.ts'
+import { protectEdits } from './release-0.5/older-slices.ts'
 
 interface Stopping {
   readonly service: Service

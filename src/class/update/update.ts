@@ -26,7 +26,7 @@ import { startOf } from '../starts.ts'
 import { isRunning, machineOf, runScript } from './machine.ts'
 import { type CopyUpdate, planUpdate, type UpdateParts } from './plan.ts'
 import { readSettings, returnSettings } from './return-settings.ts'
-import { returnLeftovers } from './release-0.4/updated-copies.ts'
+import { returnLeftovers } from './updated-copies.ts'
 import { restartStopped, stopMachines } from './stop-machines.ts'
 
 const maxNamed = 5

@@ -63,11 +63,9 @@ export async function readStatus(context: Context): Promise<Status> {
     service.list({}),
     service.networks({})
   ])
-  // The daemon of another release may reject the field.
-  const haste = about.version === version ? { brief: true } : {}
   // A VIOLIN can be deleted meanwhile.
   const shows = await Promise.all(
-    violins.map(({ id }) => service.show({ name: id, ...haste }).catch(() => null))
+    violins.map(({ id }) => service.show({ name: id, brief: true }).catch(() => null))
   )
   const paths = shows.flatMap((show) => show?.paths ?? [])
   const labs = shows.filter((_, index) => violins[index]?.isLab).filter((show) => show !== null)

@@ -34,8 +34,6 @@ export interface SessionRequest {
   readonly argv: readonly string[]
   /** Starts a terminal of this size, which combines stdout and stderr. */
   readonly terminal?: { readonly rows: number; readonly columns: number }
-  /** The program packs the changed files for an older host. Only a daemon of release 0.4.0 asks for that. */
-  readonly changedFiles?: true
 }
 
 /**

@@ -10,7 +10,7 @@ import { isDeepEqual } from '../spec/equality.ts'
 import type { ImageHash } from '../spec/image.ts'
 import type { SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
 import { type MachineValues, valuesOf } from './machine-values.ts'
-import { normalise } from './release-0.4/normalise.ts'
+import { normalise } from './normalise.ts'
 
 /** A machine that keeps values which a new machine with the same entry would not get. */
 export interface Inherited {

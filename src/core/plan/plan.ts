@@ -28,7 +28,7 @@ export interface Change {
   readonly keptFiles?: 'kept' | 'deleted'
 }
 
-/** `gone`: it is no longer a member. `older`: it is an older host, which may have no trash. */
+/** `gone`: it is no longer a member. `older`: it is an older host that has no trash. */
 export type Keeper = 'member' | 'older' | 'gone'
 
 /** Part of the reason of a change whose host has no trash. */

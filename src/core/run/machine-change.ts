@@ -69,10 +69,9 @@ const restartFields: readonly (keyof MachineSpec)[] = [
  * and `nics` for {@link restartsForNics}.
  */
 export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyof MachineSpec)[] {
-  const [a, b] = [comparable(running), comparable(desired)]
-  const changed = restartFields.filter((field) => !isDeepEqual(a[field], b[field]))
-  if (!isDeepEqual(ownFiles(a), ownFiles(b))) changed.push('files')
-  if (restartsForNics(a.nics, b)) changed.push('nics')
+  const changed = restartFields.filter((field) => !isDeepEqual(running[field], desired[field]))
+  if (!isDeepEqual(ownFiles(running), ownFiles(desired))) changed.push('files')
+  if (restartsForNics(running.nics, desired)) changed.push('nics')
   return changed
 }
 
@@ -107,12 +106,7 @@ export function hasNewMtu(before: readonly NicSettings[], after: readonly NicSet
  */
 export function restartValues(machine: MachineSpec): object {
   const fields = restartFields.toSorted().map((field) => [field, machine[field]])
-  return { ...Object.fromEntries(fields), services: servicesWithoutMtus(machine), files: ownFiles(machine) }
-}
-
-/** A daemon of release 0.4.0 also lists the MTU of each vNIC as a service. */
-function servicesWithoutMtus({ services = [] }: MachineSpec): string[] {
-  return services.filter((line) => !line.startsWith('mtu '))
+  return { ...Object.fromEntries(fields), services: machine.services ?? [], files: ownFiles(machine) }
 }
 
 /** Returns whether two specs of an entity need the same machine, so that the machine needs no change. */
@@ -127,11 +121,6 @@ export function isLiveChange(running: MachineSpec, desired: MachineSpec): boolea
 
 function hasSameLivePart(one: MachineSpec, other: MachineSpec): boolean {
   return isDeepEqual(livePart(one), livePart(other))
-}
-
-/** Leaves out the MTUs, because a running machine can gain and lose a vNIC with an MTU. */
-function comparable(machine: MachineSpec): MachineSpec {
-  return { ...machine, services: servicesWithoutMtus(machine) }
 }
 
 /** The live part: vNICs, routes, the limit of programs, and the generated files that services read again. */

@@ -8,7 +8,7 @@
 import type { HostId } from '../base/ids.ts'
 import { reserveOf } from '../layout/reserve.ts'
 
-/** The names of these groups above one VIOLIN. Empty: its slice started without them, as in release 0.4.0. */
+/** The names of these groups above one VIOLIN. Empty: its slice runs without them. */
 export type OwnerPath = readonly string[]
 
 export const ownGroup = 'own'

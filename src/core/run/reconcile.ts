@@ -58,8 +58,6 @@ export interface LocalPart {
   readonly threads?: number
   readonly mayRest?: true
   readonly slowdown?: number
-  /** The VIOLIN uses wires. This can change without a new record. */
-  readonly usesWires?: true
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
 }
@@ -95,7 +93,6 @@ export function reconcile(
 /** Returns whether two configurations are equal. Even for the same record, claims, revoked hosts and settings can differ. */
 function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
   if (applied?.hash !== part.hash || applied.relays !== part.relays) return false
-  if (applied.usesWires !== part.usesWires) return false
   const hasClaim = ({ name, claim }: LocalPart['entities'][number], index: number): boolean =>
     applied.entities[index]?.name === name && applied.entities[index].claim === claim
   if (part.entities.length !== applied.entities.length || !part.entities.every(hasClaim)) return false
@@ -113,8 +110,7 @@ export function localPart(
   { version, hash }: Pick<LocalPart, 'version' | 'hash'>,
   spec: Spec,
   claims: ReadonlyMap<string, number>,
-  macOf: MacOf,
-  usesWires = false
+  macOf: MacOf
 ): LocalPart | null {
   const entities = spec.entities.flatMap((entity) => {
     const claim = claims.get(entity.name)
@@ -123,7 +119,7 @@ export function localPart(
   const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
   const lans = lansOf(self, spec, membersOf)
   if (entities.length === 0 && lans.length === 0) return null
-  const wires = new Set(spec.lans.flatMap((lan) => (usesWires && canBeWire(spec, lan) ? lan.name : [])))
+  const wires = new Set(spec.lans.flatMap((lan) => (canBeWire(spec, lan) ? lan.name : [])))
   const slowdown = slowdownOf([...membersOf].filter(([lan]) => !wires.has(lan)).map(([, members]) => members))
   const peers = new Set<HostId>()
   for (const lan of lans)
@@ -154,8 +150,7 @@ export function localPart(
     peers: [...peers].toSorted(),
     ...(spec.threads === undefined ? {} : { threads: spec.threads }),
     ...(mayRest(spec) ? { mayRest: true } : {}),
-    ...(slowdown === 1 ? {} : { slowdown }),
-    ...(usesWires ? { usesWires } : {})
+    ...(slowdown === 1 ? {} : { slowdown })
   }
 }
 

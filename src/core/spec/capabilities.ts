@@ -5,7 +5,7 @@
 import { recordFormats } from './record-formats.ts'
 
 /** The oldest release whose hosts, slices and daemons work with this one. The stored data of every release opens. */
-export const oldestPeer = '0.4.0'
+export const oldestPeer = '0.5.0'
 
 /** The field `protocols` of a host's record. Every release accepts up to 32 names in it, each with eight versions. */
 export type Announcements = readonly { readonly name: string; readonly versions: readonly number[] }[]
@@ -21,7 +21,8 @@ export const protocolVersions: Readonly<Record<string, number>> = {
   admins: 3,
   probe: 2,
   election: 1,
-  trash: 1
+  trash: 1,
+  wires: 1
 }
 
 /**
@@ -41,8 +42,6 @@ export const hostCapabilities = {
   quiet: { name: 'quiet', version: 1 },
   /** As the router of a subnet, it answers probes (networks/routers.ts). */
   routerProbes: { name: 'router-probes', version: 1, since: '0.5.0' },
-  /** Its cables need no vSwitch (wires/wired-lans.ts). A host lacks this while a slice of release 0.4.0 has one. */
-  wires: { name: 'wires', version: 1, since: '0.5.0' },
   /** It has ids for machines with `users:`. */
   subordinateIds: { name: 'subordinate-ids', version: 1 },
   /** Its operator permits machines with `usr: host`. */
@@ -80,10 +79,10 @@ export function hasCapability(host: Announcer | undefined, capability: HostCapab
   return announces(host, name, version)
 }
 
-/** Returns whether the daemon of a host, or one of its slices, is older than {@link oldestPeer}. False without a record. */
+/** Returns whether the record of a host shows a daemon or a slice that is older than {@link oldestPeer}. False without a record. */
 export function isOlderHost(host: Announcer | undefined): boolean {
-  // A host of release 0.4.0 announces this protocol only while all its slices have that release, too.
-  return host !== undefined && !announces(host, 'election')
+  // A host of release 0.5.0 withholds this protocol while an older slice has cables. Its other older slices do not show.
+  return host !== undefined && !announces(host, 'wires')
 }
 
 /** Returns whether a host reads a version of the record format. All hosts read the first. */

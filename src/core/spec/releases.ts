@@ -20,8 +20,18 @@ export function isOlderRelease(version: string): boolean {
 /** The end of a sentence that begins with the name of an older host. */
 export const runsOlderRelease: string = `runs code of a release before ${oldestPeer}`
 
+/** Returns the newest release whose daemon adopts the slices of `version`. Release 0.4.0 adopts those of all before it. */
+export function adoptingRelease(version: string): string {
+  const minor = parseInt(version.split('.')[1] ?? '', 10) || 0
+  return `0.${Math.max(4, minor + 1)}.0`
+}
+
 /** Returns what to do on an older host whose daemon has `version`. VIOLINs keep the code that started them. */
 export function olderHostRemedy(name: string, version: string): string {
-  const steps = isOlderRelease(version) ? `upgrade ${name} to ${oldestPeer} and reboot it` : `reboot ${name}`
+  const next = adoptingRelease(version)
+  const further = isOlderRelease(next) ? `, and repeat that with each release up to ${oldestPeer}` : ''
+  const steps = isOlderRelease(version)
+    ? `upgrade ${name} to ${next} and reboot it${further}`
+    : `reboot ${name}`
   return `save the files of its machines, then ${steps} (docs/guides/upgrade.md)`
 }

@@ -171,7 +171,7 @@ export interface Topology extends ViolinWords {
   readonly entities: readonly TopologyEntity[]
   /** In a request: the input from which the entities were read. A program that edits them must omit it. */
   readonly inputs?: TopologyInputs
-  /** Clients of release 0.4.0 send it. It has no effect. */
+  /** Programs that were written for release 0.4.0 can send it. It has no effect. */
   readonly former?: Pick<Topology, 'lans' | 'entities'>
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string

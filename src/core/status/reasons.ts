@@ -1,7 +1,6 @@
 /**
  * Reads the sentences by which hosts and slices report a state. Their messages and the signed records of runs have no
- * field for its kind, so these texts are part of the protocol and must not change. Only this file and release-0.4
- * may match them.
+ * field for its kind, so these texts are part of the protocol and must not change. Only this file may match them.
  */
 
 /** Appended to the reason of a failure if the host will restart the entity. */

@@ -34,7 +34,6 @@ export interface Surroundings {
   readonly pathOf: (a: HostId, b: HostId) => PathRoundTrips | null
   /** Null or absent: the first candidate of a vLAN is its vSwitch. */
   readonly vswitchOf?: (lan: string) => HostId | null
-  readonly usesWires: boolean
 }
 
 interface End extends EndDelays {
@@ -92,10 +91,10 @@ export function describeLongLinks(links: readonly LongLink[]): string | null {
 function crossingsOf(
   spec: Spec,
   lan: SpecLan,
-  { hostOf, pathOf, vswitchOf, usesWires }: Surroundings
+  { hostOf, pathOf, vswitchOf }: Surroundings
 ): LongLink<HostId>[] {
   const ends = shortestEnds(spec, lan, hostOf)
-  const isWire = usesWires && canBeWire(spec, lan)
+  const isWire = canBeWire(spec, lan)
   const vswitch =
     isWire || lan.switching === undefined ? null : (vswitchOf?.(lan.name) ?? lan.hosts[0] ?? null)
   const delayed = ends.filter((end) => roundTripOf([end]) > 0)

@@ -10,7 +10,6 @@ import { canBeWire } from './wired-lans.ts'
 
 /** Returns the names of the cables whose paths have just become shorter by more than the tolerance. */
 export function findShortCables(spec: Spec, surroundings: Surroundings): string[] {
-  if (!surroundings.usesWires) return []
   return spec.lans
     .filter((lan) => lan.cable === true && canBeWire(spec, lan) && wasTooShort(spec, lan, surroundings))
     .map(({ name }) => name)

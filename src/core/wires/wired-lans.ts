@@ -28,7 +28,3 @@ export function endsOf(spec: Spec, { name, cable }: SpecLan): WireEnd[] {
       }))
   )
 }
-
-export function canHaveWires(spec: Spec): boolean {
-  return spec.lans.some((lan) => canBeWire(spec, lan))
-}

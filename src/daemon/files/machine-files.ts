@@ -22,7 +22,6 @@ import {
   type Room,
   serveMachineStream
 } from './machine-streams.ts'
-import { acceptsTreeUnasked } from './release-0.4/packed-requests.ts'
 import type { SentFiles } from './sent-files.ts'
 import type { Trash } from './trash.ts'
 
@@ -141,8 +140,7 @@ export class MachineFiles {
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    if (tree === undefined && !acceptsTreeUnasked(request, records.view.members.get(to)))
-      throw olderFormatError('the receiver')
+    if (tree === undefined) throw olderFormatError('the receiver')
     const room = diskRoomMiB === undefined ? {} : { diskRoomMiB }
     const move = { movesTo: to, ...room, ...(hasBindStore && { hasBindStore }) }
     return slice.session({ violin, copyOf: name, ...(tree === 'move' ? move : {}) })

@@ -37,17 +37,14 @@ export interface MachineRequest {
   readonly hasBindStore?: true
   /** The purpose of the copy; absent: the receiver asks for an archive of cpio, which this release does not write. */
   readonly tree?: 'move' | 'snapshot'
-  /** Release 0.4.0 sends this digest in every move. */
-  readonly startsWith?: string
 }
 
-export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
+export const machineRequest: z.ZodType<MachineRequest> = z.object({
   violin: z.string().regex(hex256),
   entity: z.string().max(128),
   diskRoomMiB: z.int().min(0).exactOptional(),
   hasBindStore: z.literal(true).exactOptional(),
-  tree: z.enum(['move', 'snapshot']).exactOptional(),
-  startsWith: z.string().regex(hex256).exactOptional()
+  tree: z.enum(['move', 'snapshot']).exactOptional()
 })
 
 /** Returns the error for a transfer in which one side has only the archives of an older release. */

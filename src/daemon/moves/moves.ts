@@ -238,10 +238,10 @@ export class Moves {
     lan: string,
     to: string | undefined
   ): Promise<{ active: string; term: number; isWire?: true; warning?: string }> {
-    const { peers, violins, handoffs, records } = this.#parts
+    const { peers, violins, handoffs } = this.#parts
     const { spec } = violins.findOwned(name)
     const specLan = findByName(spec?.lans ?? [], lan)
-    if (spec !== null && specLan !== undefined && canBeWire(spec, specLan) && records.usesWires(spec))
+    if (spec !== null && specLan !== undefined && canBeWire(spec, specLan))
       return this.#leaveWire(name, lan, to)
     const { active, term } = await this.moveVswitch(name, lan, to)
     const moved = { active: peers.nameOf(active), term }
@@ -257,7 +257,7 @@ export class Moves {
     }
   }
 
-  /** Accepts the move of a wire's vSwitch, as release 0.4.0 did, and returns what `show` names in its place. */
+  /** Accepts the move of a wire's vSwitch, so that scripts for release 0.4.0 keep working. Returns what `show` names in its place. */
   async #leaveWire(name: string, lan: string, to: string | undefined): ReturnType<Moves['placeVswitch']> {
     const { violins, records, peers } = this.#parts
     if (to !== undefined) findMember(to, records)

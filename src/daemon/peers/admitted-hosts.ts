@@ -66,7 +66,6 @@ export class AdmittedHosts {
       .members()
       .toSorted((a, b) => rank(a) - rank(b))
       .slice(0, maxAsked)
-    // A release before 0.5.0 rejects the request.
     const answers = await Promise.all(
       asked.map((host) => protocol.ask(mesh, host, {}, answerTimeout(answerTimeoutMs)).catch(() => []))
     )

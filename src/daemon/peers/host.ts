@@ -131,8 +131,6 @@ export interface HostState {
   readonly left: boolean
   /** See core/records/quiet.ts. Default: as in the current record. */
   readonly isQuiet?: boolean
-  /** Default: as in the current record. */
-  readonly lacksWires?: boolean
 }
 
 /** Returns the body of this host's record. */
@@ -159,7 +157,6 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
         ...(host.runsWithoutJail() ? [] : (['withoutJail'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
-        ...((state.lacksWires ?? records.lacksWires(identity.id)) ? (['wires'] as const) : []),
         ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const))
       ]),
       announceArchitecture(hostArchitecture),

@@ -48,7 +48,7 @@ export interface Load {
   readonly load: number
   /** Memory that machines of the requesting owner may still use. */
   readonly ownerFreeMiB: number
-  /** Its settings exclude that owner. Hosts of release 0.4.0 do not say so. */
+  /** Its settings exclude that owner. */
   readonly excludesOwner?: true
 }
 
@@ -258,13 +258,7 @@ export class Loads {
     body: HostBody
   ): Pick<
     PlacementHost,
-    | 'drivers'
-    | 'missingDrivers'
-    | 'hasSubordinateIds'
-    | 'sharesUsr'
-    | 'isUnjailed'
-    | 'lacksWires'
-    | 'jailRemedy'
+    'drivers' | 'missingDrivers' | 'hasSubordinateIds' | 'sharesUsr' | 'isUnjailed' | 'jailRemedy'
   > {
     if (body.host !== this.#host.identity.id)
       return {
@@ -272,7 +266,6 @@ export class Loads {
         missingDrivers: missingDriversOf(body),
         hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds'),
         sharesUsr: this.#records.hasCapability(body.host, 'sharedUsr'),
-        lacksWires: this.#records.lacksWires(body.host),
         isUnjailed: this.#records.hasCapability(body.host, 'withoutJail')
       }
     const missingDrivers = this.#host.missingDrivers()

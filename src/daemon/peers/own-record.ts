@@ -3,10 +3,8 @@ import { absenceOf, leaseFor } from '#core/admission/ephemeral.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
 import { mayBeQuiet } from '#core/records/quiet.ts'
-import { canHaveWires } from '#core/wires/wired-lans.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Records } from '../records/records.ts'
-import type { Slice } from '../slices/slice.ts'
 import { type Host, type HostState, publishHostRecord } from './host.ts'
 
 /** A new host does not become quiet sooner. Most get their first VIOLIN in this time, which would undo it. */
@@ -16,7 +14,6 @@ interface Parts {
   readonly host: Host
   readonly records: Records
   readonly mesh: Mesh
-  readonly slices: { all(): readonly Pick<Slice, 'violin' | 'lacksWires'>[] }
   readonly departure: Pick<HostState, 'draining' | 'left'>
   readonly log: Log
 }
@@ -38,8 +35,7 @@ export class OwnRecord {
     // The watchers of this host must know at once that it runs something which can fail over.
     this.#unlisten = records.onChange((changed) => {
       if (!changed.some(({ kind }) => kind === 'violin')) return
-      const wakesUp = records.isQuiet && !mayBeQuiet(records.view, host.identity.id)
-      if (wakesUp || this.#lacksWires() !== records.lacksWires(host.identity.id)) publish()
+      if (records.isQuiet && !mayBeQuiet(records.view, host.identity.id)) publish()
     })
     const absenceMs = absenceOf(host.chain)
     if (absenceMs !== null) this.#leaseTimer = setInterval(publish, leaseFor(absenceMs).checkEveryMs)
@@ -58,17 +54,7 @@ export class OwnRecord {
       addresses: mesh.addresses(),
       draining: departure.draining,
       left: departure.left,
-      isQuiet: (isSettled || records.isQuiet) && mayBeQuiet(records.view, host.identity.id),
-      lacksWires: this.#lacksWires()
-    })
-  }
-
-  /** Returns whether a slice of release 0.4.0 runs a VIOLIN that could have wires. */
-  #lacksWires(): boolean {
-    const { slices, records } = this.#parts
-    return slices.all().some((slice) => {
-      const spec = records.view.violins.get(slice.violin)?.spec ?? null
-      return slice.lacksWires && spec !== null && canHaveWires(spec)
+      isQuiet: (isSettled || records.isQuiet) && mayBeQuiet(records.view, host.identity.id)
     })
   }
 }

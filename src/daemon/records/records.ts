@@ -33,8 +33,6 @@ import { expiringBy } from '#core/records/tree.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { announces, hasCapability, type HostCapability, isOlderHost } from '#core/spec/capabilities.ts'
-import type { Spec } from '#core/spec/spec.ts'
-import { usesWires } from '#core/run/release-0.4/uses-wires.ts'
 import type { Store } from '#store/contract.ts'
 import { isQuiet, QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
@@ -479,16 +477,6 @@ export class Records {
   /** Returns whether the record of a member announces a capability. */
   hasCapability(host: HostId, capability: HostCapability): boolean {
     return hasCapability(this.view.members.get(host)?.body, capability)
-  }
-
-  /** Returns whether the record of a member says that its cables need a vSwitch. */
-  lacksWires(host: HostId): boolean {
-    const body = this.view.members.get(host)?.body
-    return body !== undefined && !body.left && !hasCapability(body, 'wires')
-  }
-
-  usesWires(spec: Spec): boolean {
-    return usesWires(spec, (host) => this.lacksWires(host))
   }
 
   /**

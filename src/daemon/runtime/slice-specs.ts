@@ -14,7 +14,6 @@ import type { Claims } from './claims.ts'
 interface GeneratedPart {
   readonly hash: string
   readonly claims: ReadonlyMap<string, number>
-  readonly usesWires: boolean
   readonly part: LocalPart | null
 }
 
@@ -45,15 +44,10 @@ export class SliceSpecs {
     const self = this.#self
     if (spec === null) return null
     let cached = this.#parts.get(spec)
-    const usesWires = this.#records.usesWires(spec)
-    if (
-      cached?.hash !== violin.hash ||
-      cached.usesWires !== usesWires ||
-      !areSameClaims(cached.claims, claims)
-    ) {
+    if (cached?.hash !== violin.hash || !areSameClaims(cached.claims, claims)) {
       const hash = violin.spec === violin.signedSpec ? violin.hash : effectiveHash(violin.hash, spec)
-      const part = localPart(self, { version, hash }, spec, claims, macs, usesWires)
-      cached = { hash: violin.hash, claims, usesWires, part }
+      const part = localPart(self, { version, hash }, spec, claims, macs)
+      cached = { hash: violin.hash, claims, part }
       this.#parts.set(spec, cached)
     }
     const { part } = cached

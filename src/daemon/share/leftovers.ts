@@ -127,7 +127,7 @@ export class Leftovers {
     }
     if (silent.length > 0)
       warnings.push(
-        `shared VIOLINs that only ${listFirst(silent.map(nameOf), maxNamed)} can report are not covered; repeat this when they are on, and have release 0.4.0`
+        `shared VIOLINs that only ${listFirst(silent.map(nameOf), maxNamed)} can report are not covered; repeat this when they are on`
       )
     return { leftBehind, warnings }
   }

@@ -92,7 +92,7 @@ export class Slice {
     })
     this.#watchdog = new Watchdog({
       pid: jail.pid,
-      // No machine has this freeze, so the request does nothing. Slices of release 0.4.0 know it, too.
+      // No machine has this freeze, so the request does nothing.
       probe: () => void this.#request('thaw', { entity: '', freeze: '' }).catch(() => undefined),
       onChange: () => this.#listener?.silence(this.#watchdog.evidence),
       onHung: () => {
@@ -134,11 +134,6 @@ export class Slice {
 
   get hasMachines(): boolean {
     return this.#spec?.entities.some(isMachine) === true
-  }
-
-  /** Whether the slice has answered as one of release 0.4.0. */
-  get lacksWires(): boolean {
-    return this.#hello !== null && this.#hello.hasWires !== true
   }
 
   /** The slice's answer to this daemon's hello. */
@@ -254,7 +249,7 @@ export class Slice {
     await this.#request('configure', spec)
   }
 
-  /** Sends a rule if it has changed. It is part of the desired state, because a slice of release 0.4.0 disconnects at an unknown request. */
+  /** Sends a rule if it has changed. It is part of the desired state. */
   setDiskRule(diskRule: DiskRule): void {
     if (this.#spec === null || !this.hasMachines || isDeepEqual(diskRule, this.#diskRule)) return
     this.#diskRule = diskRule

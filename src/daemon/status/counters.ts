@@ -62,7 +62,6 @@ export function mergeCounters(
 export function linksWithWrongDelay(
   reports: ReadonlyMap<HostId, readonly SliceCounters[]>,
   spec: Spec,
-  usesWires: boolean,
   nameOf: (host: HostId) => string
 ): Pick<Stats, 'longLinks' | 'shortCables'> {
   const hosts = new Map(
@@ -81,7 +80,7 @@ export function linksWithWrongDelay(
       rttMs = null,
       delay
     } = reports.get(host)?.[0]?.trunks.find((one) => one.peer === peer) ?? {}
-    // A host of release 0.4.0 reports only the mean.
+    // A host of release 0.5.0 can run a slice of 0.4.0, which reports only the mean.
     return up && rttMs !== null ? [delay ?? { baseMs: rttMs, recentMs: rttMs }] : []
   }
   const pathOf = (a: HostId, b: HostId): PathRoundTrips | null => {
@@ -95,8 +94,7 @@ export function linksWithWrongDelay(
   const surroundings: Surroundings = {
     hostOf: ({ name }) => hosts.get(name) ?? null,
     pathOf,
-    vswitchOf: (lan) => vswitches.get(lan) ?? null,
-    usesWires
+    vswitchOf: (lan) => vswitches.get(lan) ?? null
   }
   const longLinks = findLongLinks(spec, surroundings, nameOf)
   const shortCables = findShortCables(spec, surroundings)

@@ -5,7 +5,6 @@ import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { namesExitedSlice } from '#core/status/release-0.4/start-failure.ts'
 import { type EntityState, entityState, jetwayRemedy, type StatusMap } from './show.ts'
 
 interface SliceFailure {
@@ -55,10 +54,8 @@ export function switchError(
 function sliceFailureOn(violin: ViolinView, host: HostId, statuses: StatusMap): SliceFailure | null {
   const status = statuses.get(host)
   if (status == null || status.holds < violin.version) return null
-  const { startFailure, trouble } = status
-  if (startFailure === undefined)
-    return namesExitedSlice(trouble) ? { host, message: trouble, remedy: 'run `violin doctor`' } : null
-  return startFailure !== null && startFailure.version >= violin.version ? { host, ...startFailure } : null
+  const { startFailure } = status
+  return startFailure != null && startFailure.version >= violin.version ? { host, ...startFailure } : null
 }
 
 /** Returns an entity in a new generation if its start has failed. Its hosts then try again at once, from the first one. */

@@ -28,9 +28,9 @@ export interface HostStatus {
   /** Version with which the host configured its slice; 0: not configured yet, null: no slice runs. */
   readonly runs: number | null
   readonly trouble: string
-  /** Absent: a daemon before release 0.5.0. */
+  /** Absent or null: no start of its slice has failed. */
   readonly startFailure?: StartFailure | null
-  /** Why its settings exclude the owners of the VIOLIN; absent: a daemon before release 0.5.0. */
+  /** Why its settings exclude the owners of the VIOLIN; absent or null: they do not. */
   readonly ownerRefusal?: string | null
   /** Why its slice does not answer, so that `entities` is outdated; absent or null: it answers. */
   readonly silence?: string | null
@@ -191,9 +191,7 @@ export class Statuses {
       ownerRefusal: this.#reconciler.ownerRefusalOf(violin),
       silence,
       entities: this.#reconciler.violins.entities(violin),
-      switches: silence !== null ? [] : [...(running?.switches.values() ?? [])],
-      // Without this field, release 0.4.0 plans a restart for each new vNIC with an MTU.
-      hotplugsMtu: true
+      switches: silence !== null ? [] : [...(running?.switches.values() ?? [])]
     }
     return { ...content, digest: hex(crypto.sha256(encodeJson(content)).subarray(0, 8)) }
   }

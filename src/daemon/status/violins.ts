@@ -1,8 +1,6 @@
 /** Finds, lists and shows the VIOLINs that this host knows. */
 import { setTimeout } from 'node:timers/promises'
 import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
-import { switchedCablesProblem } from '#core/status/release-0.4/switched-cables.ts'
-import { canHaveWires } from '#core/wires/wired-lans.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ownerRefusal } from '#core/layout/limits.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -359,10 +357,6 @@ export class Violins {
   restrictionsOf({ spec }: ViolinView): string[] {
     const hosts = spec === null ? [] : [...new Set(namedHosts(spec))]
     const problems = hosts.flatMap((host) => olderHostProblem(this.#parts.records, host) ?? [])
-    const withoutWires =
-      spec !== null && canHaveWires(spec) ? hosts.filter((host) => this.#parts.records.lacksWires(host)) : []
-    if (withoutWires.length > 0)
-      problems.push(switchedCablesProblem(withoutWires.map((host) => this.#parts.peers.nameOf(host))))
     return problems.map(({ what, remedy }) => `${what}; ${remedy}`)
   }
 
@@ -406,7 +400,7 @@ export class Violins {
     const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
     const stats = mergeCounters(reports, nameOf, new Date().toISOString())
     if (spec === null) return stats
-    return { ...stats, ...linksWithWrongDelay(reports, spec, this.#parts.records.usesWires(spec), nameOf) }
+    return { ...stats, ...linksWithWrongDelay(reports, spec, nameOf) }
   }
 
   /** Returns the state of a VIOLIN from the answers of its hosts, without the counters. */

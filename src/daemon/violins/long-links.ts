@@ -10,12 +10,12 @@ import type { HostParts } from '../peers/host-parts.ts'
 import { switchOf } from '../status/show.ts'
 import type { Violins } from '../status/violins.ts'
 
-interface Parts extends HostParts<'records' | 'peers'> {
+interface Parts extends HostParts<'peers'> {
   readonly violins: Pick<Violins, 'statusesOf'>
 }
 
 export async function longLinkWarnings(
-  { records, peers, violins }: Parts,
+  { peers, violins }: Parts,
   existing: ViolinView | null,
   spec: Spec,
   hosts: readonly PlacementHost[],
@@ -35,8 +35,7 @@ export async function longLinkWarnings(
     const { active } = switchOf(name, statuses)
     return active !== null && findByName(spec.lans, name)?.hosts.includes(active) === true ? active : null
   }
-  const surroundings = { hostOf, pathOf, vswitchOf, usesWires: records.usesWires(spec) }
-  const links = findLongLinks(spec, surroundings, (host) => peers.nameOf(host))
+  const links = findLongLinks(spec, { hostOf, pathOf, vswitchOf }, (host) => peers.nameOf(host))
   const warning = describeLongLinks(links)
   return warning === null ? [] : [warning]
 }

@@ -21,6 +21,7 @@ import type { Quality } from '#core/layout/placement/best-places.ts'
 import type { Placement } from '#core/layout/resolve.ts'
 import { describeExposure } from '#core/status/exposure.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import { announces } from '#core/spec/capabilities.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { hostAddressOf, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '#core/spec/spec.ts'
@@ -298,7 +299,8 @@ export class Planner {
       const keeper = expectedKeeper(entity, runs)
       if (keeper === undefined) return 'member'
       if (peers.isFormerMember(keeper)) return 'gone'
-      return records.isOlderHost(keeper) ? 'older' : 'member'
+      const body = records.view.members.get(keeper)?.body
+      return records.isOlderHost(keeper) && !announces(body, 'trash') ? 'older' : 'member'
     }
     return {
       gone: new Set([...runs.keys(), ...(spec === null ? [] : namedHosts(spec))].filter(isLost)),

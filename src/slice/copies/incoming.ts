@@ -20,7 +20,6 @@ export function filesAtStart(
     identity: {
       id: randomBytes(8).toString('hex'),
       origin: archive === null ? null : readHistory(archive),
-      ...(copy === undefined ? {} : { isFromTree: true }),
       ...(keptSince === undefined ? {} : { keptSince })
     },
     copy,

@@ -16,13 +16,12 @@ const fastCostMs = 100
 
 /**
  * Returns the cables with a delay or a high rate, by their names. `exact`: the round trips of the hosts; `bySite`: the same,
- * but 0 within a site. Without `usesWires`, no cable hides a path.
+ * but 0 within a site.
  */
 export function cableCosts(
   { lans, entities }: Topology,
   exact: RoundTrip,
-  bySite: RoundTrip,
-  usesWires: boolean
+  bySite: RoundTrip
 ): Map<string, CostlyPair> {
   const cables = new Map<string, CostlyPair>()
   for (const { name } of lans.filter(({ cable }) => cable === true)) {
@@ -36,10 +35,7 @@ export function cableCosts(
     if (statedMs === 0 && rateCostMs === 0) continue
     const delayCostMs = (a: HostId, b: HostId): number => {
       if (statedMs === 0) return bySite(a, b)
-      const realMs = cableRoundTripMs(...delays, {
-        baseMs: usesWires ? exact(a, b) : 0,
-        recentMs: exact(a, b)
-      })
+      const realMs = cableRoundTripMs(...delays, { baseMs: exact(a, b), recentMs: exact(a, b) })
       return Math.max(0, realMs - statedMs) + (isTooLong(statedMs, realMs) ? tooLongCostMs : 0)
     }
     cables.set(name, {

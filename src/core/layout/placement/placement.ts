@@ -56,8 +56,6 @@ export interface PlacementHost extends Located, NamedHost {
   readonly hasSubordinateIds?: boolean
   /** It runs machines with `usr: host`; absent: it does not. */
   readonly sharesUsr?: boolean
-  /** Its cables need a vSwitch; absent: they do not. */
-  readonly lacksWires?: boolean
   /** It runs machines without a jail; absent: it does not. */
   readonly isUnjailed?: boolean
   /** How it gets the jails that it lacks. Only the host itself knows that. */
@@ -136,9 +134,7 @@ export function placeEntities(
   for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
     entities.set(entity.name, placeEntity(entity, rooms, formerHosts.get(entity.name) ?? [], rank))
   const { exact, bySite: roundTrip } = distancesBetween(hosts)
-  // A host of release 0.4.0 can become the spare of any machine, and then affects all cables.
-  const usesWires = !hosts.some(({ available, lacksWires }) => available && lacksWires === true)
-  const cables = cableCosts(topology, exact, roundTrip ?? (() => 0), usesWires)
+  const cables = cableCosts(topology, exact, roundTrip ?? (() => 0))
   const quality = moveCloser(all, entities, rooms, new Set(formerHosts.keys()), { roundTrip, cables })
   for (const entity of all) {
     const placed = entities.get(entity.name) as EntityPlace

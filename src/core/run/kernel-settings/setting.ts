@@ -8,7 +8,7 @@ export type KernelSetting = readonly [name: string, value: string | number]
 
 /**
  * Returns a command that writes settings. It skips those that the kernel lacks or refuses, and its status has no meaning. Imported
- * labs contain this text, so a change of it needs a step in layout/release-0.4/normalise.ts.
+ * labs contain this text, so a change of it needs a step in layout/normalise.ts.
  */
 export function settingsCommand(settings: readonly KernelSetting[]): string {
   return `(cd ${settingsFolder}; ${settings.map(writeCommand).join('; ')}) 2>/dev/null`

@@ -4,13 +4,11 @@
  */
 import type { Duplex } from 'node:stream'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { errorData } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import { toolsFolder } from '#images/layout.ts'
-import { failSession } from '#process/sessions/fail-session.ts'
 import { stallTimer } from '#process/stall.ts'
 import type { Layer, MachineSetup } from '../contract.ts'
 import { guestPath } from '../guest-setup.ts'
@@ -95,12 +93,7 @@ export class DiskGuest implements Guest {
 
   session(request: SessionRequest, stream: Duplex): void {
     if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
-    if (request.changedFiles !== true)
-      return this.sessions.serve(this.#hasAgent ? request : withoutTerminal(request), stream)
-    // The packing script would find no changes, and the machine would move without its disk.
-    stream.on('error', () => stream.destroy()).resume()
-    const problem = `the disk of ${request.entity} cannot be copied for a release before ${oldestPeer}`
-    failSession(stream, new ViolinError('refused', problem, 'see `violin upgrade --check`'))
+    this.sessions.serve(this.#hasAgent ? request : withoutTerminal(request), stream)
   }
 
   saved(): GuestState {

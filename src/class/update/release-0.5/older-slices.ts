@@ -1,4 +1,7 @@
-/** A slice of release 0.4.0 runs no steps, and replaces each corrected file. A machine can also move to such a slice. */
+/**
+ * A host of release 0.5.0 can run a slice of 0.4.0 without announcing it. Such a slice runs no steps, and replaces each
+ * corrected file. A machine can also move to such a slice.
+ */
 import { busyboxFirst } from '#client/lab-folder/guest-folder.ts'
 import { correctorPath } from '#core/files/corrections.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
@@ -9,7 +12,10 @@ import { examineFunctions, formerFrrPath, takeOverFunction } from '../shell-func
 /** Exists when the steps have run since the start. */
 export const correctedMark = '/run/violin/corrected'
 
-/** Runs the steps at the beginning of `run:`, whose lines keep their numbers. */
+/**
+ * Runs the steps at the beginning of `run:`, whose lines keep their numbers. Stored copies have this command, so without it
+ * their next update would restart unchanged machines.
+ */
 export function withLateCorrection(entity: TopologyEntity): TopologyEntity {
   const command = `[ -e ${correctedMark} ] || (${busyboxFirst}; sh ${correctorPath} all)`
   return { ...entity, run: `${command}; ${entity.run ?? ''}` }

@@ -1,8 +1,8 @@
 /** Release 0.4.0 stored no digests of inputs. So its machines are compared with their entries by their values. */
-import type { DriverName } from '../../spec/drivers.ts'
-import { tinyImage } from '../../spec/image.ts'
-import { standardMemory } from '../../spec/memory.ts'
-import type { MachineValues } from '../machine-values.ts'
+import type { DriverName } from '../spec/drivers.ts'
+import { tinyImage } from '../spec/image.ts'
+import { standardMemory } from '../spec/memory.ts'
+import type { MachineValues } from './machine-values.ts'
 
 /** Matches the lines of importer/services/start-command.ts. */
 const startCommand = /^# The start command of the container\.\n[^]*?^\[ -e \/proc\/\$!\/exe \] \|\| sed .*\n/m

@@ -2,7 +2,7 @@
 import { hashOf } from '#client/lab-folder/entries.ts'
 import { correctedFiles } from '#core/class/corrected-files.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
-import { type Machine, runScript } from '../machine.ts'
+import { type Machine, runScript } from './machine.ts'
 
 const archive = '/var/lib/violin/shared.tar'
 const folderList = '/var/lib/violin/shared.folders'
