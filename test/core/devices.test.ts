@@ -4,6 +4,7 @@ import { udpEndpoint } from '#core/admission/endpoint.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { devicesOf, exitOfDevice, withChangedDevice, withDevice } from '#core/networks/devices.ts'
+import { exitsOf } from '#core/networks/exits.ts'
 import { withEntity, withoutEntity } from '#core/layout/doors.ts'
 import { entryOf, networkTopology, withoutAttachedHosts } from '#core/layout/networks.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
@@ -70,11 +71,13 @@ test('a device keeps its key and its address when its portals or its exit change
   assert.throws(() => withChangedDevice(home, 'laptop', { portals: [] }), /1 to 16 portals/)
 })
 
-test('a device uses only its own exit, or with `any` the first that works', () => {
-  const exitOf = (exit: HostId | 'any' | undefined, failed?: HostId): string | undefined =>
-    exitOfDevice(home, { key: '', ...(exit === undefined ? {} : { exit }) }, (host) => host === failed)?.name
+test('a device uses only its own exit, or with `any` the one that its portal has chosen', () => {
+  const exitOf = (exit: HostId | 'any' | undefined, chosen?: HostId): string | undefined => {
+    const address = exitsOf(home).find(({ host }) => host === chosen)?.ipv4
+    return exitOfDevice(home, { key: '', ...(exit === undefined ? {} : { exit }) }, address)?.name
+  }
   assert.deepEqual(
-    [exitOf('any'), exitOf('any', b), exitOf(c, c), exitOf(a), exitOf(undefined)],
+    [exitOf('any'), exitOf('any', c), exitOf(c, b), exitOf(a), exitOf(undefined, b)],
     ['b', 'c', 'c', undefined, undefined]
   )
 })

@@ -40,21 +40,10 @@ test('an exit is a member, and their number is limited', () => {
   )
 })
 
-test('a host keeps its exit while it works, and never takes one that it did not choose', () => {
+test('a host begins with its first exit, keeps another, and never takes one that it did not choose', () => {
   const exits = wantedExits(exitsOf(home), [hostOf(3), hostOf(0), hostOf(1)])
-  const choose = (current: string | null, ...working: string[]): string | undefined =>
-    chooseExit(exits, current, ({ name }) => working.includes(name))?.name
-  const h1 = '10.84.3.2'
-  assert.deepEqual(
-    [
-      choose(null, 'h1', 'h3'),
-      choose(h1, 'h1', 'h3'),
-      choose(h1, 'h3'),
-      choose(h1, 'h2'),
-      choose(null, 'h2')
-    ],
-    ['h3', 'h1', 'h3', 'h1', undefined]
-  )
+  const after = (current: string | null) => chooseExit(exits, current, () => null).exit?.name
+  assert.deepEqual([after(null), after('10.84.3.2'), after('10.84.3.3')], ['h3', 'h1', 'h3'])
 })
 
 test('a member can use an exit if the rules allow it some public address', () => {

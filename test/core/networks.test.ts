@@ -14,7 +14,7 @@ import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { withEntity } from '#core/layout/doors.ts'
 import { formatOwnRoutes, parseOwnRoutes } from '#core/networks/mapped-routes.ts'
-import { acceptableRoutes, besideOwnRoutes, chooseRoutes } from '#core/networks/routers.ts'
+import { acceptableRoutes, besideOwnRoutes, chooseRoutes, hasDeadRouter } from '#core/networks/routers.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
 const empty = (): Spec =>
@@ -120,21 +120,27 @@ test('a mapped route has two private subnets of one size, which no other route o
     assert.throws(() => parseOwnRoutes([`192.168.1.0/24=${other}`]), /is not the subnet of a site/)
 })
 
-test('a route leaves its router only when that fails and another one is better', () => {
+test('each subnet keeps its own router while that offers it', () => {
+  const [kept, moved] = ['192.168.7.0/24', '192.168.8.0/24']
+  const routes = [
+    { to: kept, via: 'b' },
+    { to: moved, via: 'a' }
+  ]
+  const current = [kept, moved].map((to) => ({ to, via: 'b' }))
+  assert.deepEqual(chooseRoutes([{ to: kept, via: 'a' }, ...routes], current), {
+    routes,
+    moves: [{ subnet: moved, from: 'b', to: 'a', reason: 'offer-ended' }]
+  })
+})
+
+test('a dead router in use is a reason for probes only while another one lives', () => {
   const to = '192.168.7.0/24'
-  const afterB = (probes: Record<string, boolean>, dead = '') =>
-    chooseRoutes(
-      ['a', 'b'].map((via) => ({ to, via, isDead: via === dead })),
-      [{ to, via: 'b' }],
-      (via) => probes[via] ?? null
-    )[0]?.via
-  for (const probes of [{}, { a: true }, { a: true, b: true }, { a: false, b: false }])
-    assert.equal(afterB(probes), 'b')
-  assert.equal(afterB({ a: true, b: true }, 'b'), 'b')
-  assert.equal(afterB({ b: false }, 'a'), 'b')
-  assert.equal(afterB({ a: true, b: false }), 'a')
-  assert.equal(afterB({ b: false }), 'a')
-  assert.equal(afterB({}, 'b'), 'a')
+  const withDead = (...dead: string[]) =>
+    hasDeadRouter(
+      [{ to, via: 'a' }],
+      ['a', 'b'].map((via) => ({ to, via, isDead: dead.includes(via) }))
+    )
+  assert.deepEqual([withDead('a'), withDead('b'), withDead('a', 'b')], [true, false, false])
 })
 
 test('local subnets and narrower routes of other networks keep their traffic', () => {

@@ -80,19 +80,17 @@ test('a device leaves a router that does not forward, and stays with the other a
   await matches(() => sh(lap, 'ip route show table 4800'), /^$/)
 })
 
-test('a device leaves a lossy router for the host of its own portal', async () => {
+test('a device leaves a router that does not forward for the host of its own portal', async () => {
   const phone = new Device(lab.host('phone'))
   await using cleanup = new AsyncDisposableStack()
   await sh(r2, 'sysctl -qw net.ipv4.ip_forward=0')
-  await sh(r1, `ip route add default via ${atTill}; nft add table ip loss`)
-  cleanup.defer(async () => void (await sh(r1, 'ip route flush exact 0/0; nft delete table ip loss')))
   await r2.violin('network', 'portal', 'open', 'net')
   await phone.up(await lap.violin('network', 'device', 'add', 'net', 'phone', '--portal', 'r2'))
   cleanup.defer(() => phone.down())
   await appears(phone.host, atTill, '192.168.5.1').finally(() => sh(r2, 'sysctl -qw net.ipv4.ip_forward=1'))
-  const rule = 'ip protocol udp numgen random mod 100 < 15 drop'
-  await sh(r1, `nft 'table ip loss { chain in { type filter hook input priority 0; ${rule}; }; }'`)
-  await appears(phone.host, atTill, '192.168.5.2')
+  await sh(r1, 'sysctl -qw net.ipv4.ip_forward=0')
+  await appears(phone.host, atTill, '192.168.5.2').finally(() => sh(r1, 'sysctl -qw net.ipv4.ip_forward=1'))
+  assert.match(await r2.violin('events'), /the route of devices to \S+ moved from r1 to r2/)
   await lap.violin('network', 'device', 'remove', 'net', 'phone')
   await r2.violin('network', 'portal', 'close', 'net')
 })

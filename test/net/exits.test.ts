@@ -71,6 +71,11 @@ test('a device uses an exit and fails over, at a portal that uses an exit itself
     await resolvesAt(() => device.run(...dig), wan.office.ipv4)
     await sh(home, 'sysctl -qw net.ipv4.ip_forward=1')
   })
+  assert.match(await laptop.violin('events'), /the exit of devices moved from home to office/)
+  await laptop.killDaemon()
+  await laptop.startDaemon()
+  const seen = await until('an exit', () => seenAs(phone, server.ipv4), Boolean)
+  assert.equal(seen, wan.office.ipv4, 'the device stays when its first exit returns')
   await home.violin('network', 'device', 'remove', 'net', 'phone')
 })
 

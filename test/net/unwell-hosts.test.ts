@@ -113,7 +113,9 @@ test('`status` names no healthy host while all pairs send', async () => {
 })
 
 for (const [duty, holder] of Object.entries(duties))
-  for (const [state, begin] of Object.entries(states))
+  for (const [state, begin] of Object.entries(states)) {
+    // A route stays on a router that forwards, because a move ends connections.
+    if (duty === 'subnet router' && state !== 'hung') continue
     test(`a ${state} ${duty} harms no other pair`, async (context) => {
       const unwell = lab.host((await holder()) ?? '')
       const others = pairs.filter((pair) => !pair.includes(unwell))
@@ -138,6 +140,7 @@ for (const [duty, holder] of Object.entries(duties))
         assert.equal((await vswitch())?.term, term + 1, 'the vSwitch moves once')
       }
     })
+  }
 
 function withShortQueue(host: LabHost) {
   sites.limitUplink(host, 2, 'burst 4k latency 50ms')

@@ -31,9 +31,8 @@ export interface ForwardSide {
   readonly hasLostLan?: boolean
 }
 
-/** Count the packets to and from the subnets of {@link ForwardSide.probed}. */
-export const usageChains = { sent: 'usage', received: 'received' } as const
-export type UsageDirection = keyof typeof usageChains
+/** Counts the packets to the subnets of {@link ForwardSide.probed}. */
+export const usageChain = 'usage'
 
 const routerProbe = `ip daddr ${routerProbeNetwork} tcp dport ${exitProbe.port}`
 const pass = `meta mark set ${carriedMark} accept`
@@ -73,15 +72,9 @@ export function forwardRules(side: ForwardSide): string[] {
     ...chain(table, 'forward', 'filter hook forward priority -30', markingRules(side)),
     ...chain(
       table,
-      usageChains.sent,
+      usageChain,
       'filter hook postrouting priority 0',
       all(to, matching('daddr', side.probed), 'counter')
-    ),
-    ...chain(
-      table,
-      usageChains.received,
-      'filter hook prerouting priority 0',
-      all(from, matching('saddr', side.probed), 'counter')
     ),
     ...chain(table, 'postrouting', 'nat hook postrouting priority 90', [
       ...outwards,

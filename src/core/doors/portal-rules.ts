@@ -12,7 +12,7 @@ import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
 import type { Exit } from '../networks/exits.ts'
 import type { SpecEntity, SpecLan, SpecRoute } from '../spec/spec.ts'
 import { chain, matching } from './exit-rules.ts'
-import { usageChains } from './forward-rules.ts'
+import { usageChain } from './forward-rules.ts'
 
 /** Address of every portal inside its tunnel (RFC 2544). It answers DNS queries, and no vLAN sees it. */
 export const portalAddress = '198.19.254.53'
@@ -77,21 +77,11 @@ export function portalRules(tunnel: string): string[] {
 
 export const portalUsageTable = 'usage'
 
-/** Returns a table that counts the packets of devices to and from these subnets. */
+/** Returns a table that counts the packets of devices to these subnets. */
 export function portalUsageRules(subnets: readonly string[]): string[] {
   const table = `inet ${portalUsageTable}`
-  const counter = (name: string, field: 'saddr' | 'daddr'): string[] =>
-    chain(
-      table,
-      name,
-      'filter hook forward priority 10',
-      matching(field, subnets).map((match) => `${match} counter`)
-    )
-  return [
-    `add table ${table}`,
-    ...counter(usageChains.sent, 'daddr'),
-    ...counter(usageChains.received, 'saddr')
-  ]
+  const counters = matching('daddr', subnets).map((match) => `${match} counter`)
+  return [`add table ${table}`, ...chain(table, usageChain, 'filter hook forward priority 10', counters)]
 }
 
 /** Returns the command that marks packets from a port, so that ICMPv6 errors about them find its routing table. */

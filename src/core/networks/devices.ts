@@ -100,13 +100,13 @@ export function withChangedDevice(
   return { ...spec, lans, entities: spec.entities.map((one) => (one === former ? entity : one)) }
 }
 
-/** Returns the exit to which a portal sends the other traffic of a device; null: it drops that traffic. */
-export function exitOfDevice(
-  spec: Spec,
-  { exit }: Device,
-  hasFailed: (host: HostId) => boolean
-): Exit | null {
-  return exitsOf(spec, hasFailed).find(({ host }) => exit === anyExit || host === exit) ?? null
+/**
+ * Returns the exit to which a portal sends the other traffic of a device; null: it drops that traffic. `chosen` is the
+ * address of the portal's exit for devices that accept any.
+ */
+export function exitOfDevice(spec: Spec, { exit }: Device, chosen?: string): Exit | null {
+  const exits = exitsOf(spec).filter(({ host }) => exit === anyExit || host === exit)
+  return exits.find(({ ipv4 }) => ipv4 === chosen) ?? exits[0] ?? null
 }
 
 function checkPortals(portals: readonly HostId[]): readonly HostId[] {
@@ -137,7 +137,7 @@ export function devicesOnlyAt(spec: Spec | null, portal: HostId): readonly Devic
 /** Returns a line for each device whose exit the network no longer has. */
 export function exitWarnings(spec: Spec): string[] {
   return devicesOf(spec)
-    .filter(({ device }) => device.exit !== undefined && exitOfDevice(spec, device, () => false) === null)
+    .filter(({ device }) => device.exit !== undefined && exitOfDevice(spec, device) === null)
     .map(
       ({ name }) =>
         `the exit of ${name} is gone; choose another: violin network device set ${spec.name} ${name} --exit MEMBER`

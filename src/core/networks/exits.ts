@@ -4,6 +4,7 @@ import type { HostId } from '../base/ids.ts'
 import type { Spec } from '../spec/spec.ts'
 import { addressOf } from '../layout/addresses.ts'
 import { isAttached } from '../layout/doors.ts'
+import { chooseNextHop, type Move, type ProbeHistory } from './next-hop.ts'
 
 /** Exits of one private network. */
 export const maxExits = 16
@@ -47,18 +48,15 @@ export interface Exit {
   readonly ipv6: string | null
 }
 
-/** Returns the exits that the owner allows, in order of preference: as in the record, and failed ones last. */
-export function exitsOf(
-  { entities }: Pick<Spec, 'entities'>,
-  hasFailed: (host: HostId) => boolean = () => false
-): readonly Exit[] {
+/** Returns the exits that the owner allows, in the order of the record. */
+export function exitsOf({ entities }: Pick<Spec, 'entities'>): readonly Exit[] {
   const exits = entities.flatMap((entity) => {
     const [[nic], [host]] = [entity.nics, entity.hosts]
     if (entity.exit !== true || !isAttached(entity) || nic === undefined || host === undefined) return []
     const ipv4 = addressOf(nic, false)
     return ipv4 === undefined ? [] : [{ name: entity.name, host, ipv4, ipv6: addressOf(nic, true) ?? null }]
   })
-  return exits.slice(0, maxExits).toSorted((a, b) => Number(hasFailed(a.host)) - Number(hasFailed(b.host)))
+  return exits.slice(0, maxExits)
 }
 
 /**
@@ -77,17 +75,15 @@ export function wantedExits(exits: readonly Exit[], wanted: readonly HostId[]): 
   return wanted.length === 0 ? exits : wanted.flatMap((one) => exits.filter(({ host }) => host === one))
 }
 
-/**
- * Returns the exit to use; undefined: there is none. The current one stays while it works, or while no other one does,
- * because a change ends all connections.
- */
+/** Returns the exit to use, and the move that leads there from the address `current` (next-hop.ts). */
 export function chooseExit(
   exits: readonly Exit[],
   current: string | null,
-  works: (exit: Exit) => boolean
-): Exit | undefined {
-  const kept = exits.find(({ ipv4 }) => ipv4 === current)
-  return kept !== undefined && works(kept) ? kept : (exits.find(works) ?? kept)
+  historyOf: (exit: Exit) => ProbeHistory | null
+): { readonly exit: Exit | undefined; readonly move: Move | null } {
+  const offered = exits.map((exit) => ({ exit, via: exit.ipv4, history: historyOf(exit) }))
+  const { hop, move } = chooseNextHop(offered, current)
+  return { exit: hop?.exit, move }
 }
 
 /** Returns a spec in which a member is an exit, or is none. Throws ViolinError `unknown-entity`, `too-large`. */

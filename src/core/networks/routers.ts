@@ -1,8 +1,8 @@
 /** Decides which of the offered routes a member installs, and through which router. */
-import type { HostId } from '../base/ids.ts'
 import { containsText } from '../ip/networks.ts'
 import { routeOffers } from '../layout/networks.ts'
 import type { Spec, SpecRoute } from '../spec/spec.ts'
+import { chooseNextHop, type Move, type ProbeHistory } from './next-hop.ts'
 
 /**
  * Members test routers as they test exits, with the last addresses of `exitProbe`. No exit has one of these, so a router
@@ -14,78 +14,61 @@ const probeAddresses = Array.from({ length: 16 }, (_, index) => `198.19.255.${24
 export interface RouteCandidate extends SpecRoute {
   /** Whether the daemon of the router is dead. Its kernel may still forward. */
   readonly isDead?: boolean
-  readonly answersProbes?: boolean
+  /** False: probes cannot reach the router, as when it is this host itself. */
+  readonly canBeProbed?: boolean
 }
 
-const health = { forwards: 0, untested: 1, failed: 2, dead: 3 } as const
+export interface RouteMove extends Move {
+  readonly subnet: string
+}
 
-/**
- * Returns one route for each subnet. The current router stays until it fails and another one is better, because a change
- * ends translated connections. `forwards` returns the result of a router's last probe; null: there is none.
- */
+/** Returns one route for each subnet, and the moves that lead there from the `current` routes (next-hop.ts). */
 export function chooseRoutes(
   candidates: readonly RouteCandidate[],
-  current: readonly SpecRoute[] = [],
-  forwards: (via: string) => boolean | null = () => null
-): SpecRoute[] {
-  const healthOf = ({ via, isDead }: RouteCandidate): number => {
-    if (forwards(via) === true) return health.forwards
-    if (isDead === true) return health.dead
-    return forwards(via) === null ? health.untested : health.failed
+  current: readonly SpecRoute[],
+  historyOf: (via: string) => ProbeHistory | null = () => null
+): { routes: SpecRoute[]; moves: RouteMove[] } {
+  const routes: SpecRoute[] = []
+  const moves: RouteMove[] = []
+  for (const [subnet, routers] of Map.groupBy(candidates, ({ to }) => to)) {
+    const offered = routers.map((router) => ({ ...router, history: historyOf(router.via) }))
+    const { hop, move } = chooseNextHop(offered, current.find(({ to }) => to === subnet)?.via ?? null)
+    if (hop !== undefined) routes.push({ to: subnet, via: hop.via })
+    if (move !== null) moves.push({ ...move, subnet })
   }
-  return Array.from(
-    Map.groupBy(candidates, ({ to }) => to),
-    ([to, routers]) => {
-      const best = routers.reduce((first, next) => (healthOf(next) < healthOf(first) ? next : first))
-      const used = routers.find(({ via }) => current.some((route) => route.to === to && route.via === via))
-      const stays = used !== undefined && healthOf(used) <= Math.max(health.untested, healthOf(best))
-      return { to, via: stays ? used.via : best.via }
-    }
-  )
+  return { routes, moves }
 }
 
-/** Returns the routes that a member can accept, each through its `current` router, or else the first living one. */
-export function acceptableRoutes(
-  spec: Spec,
-  self: string,
-  isDead: (host: HostId) => boolean = () => false,
-  current: readonly SpecRoute[] = []
-): readonly SpecRoute[] {
-  return chooseRoutes(
-    routeOffers(spec, self).map((offer) => ({ ...offer, isDead: isDead(offer.host) })),
-    current
-  )
+/** Returns the routes that a member can accept, each through its first router. */
+export function acceptableRoutes(spec: Spec, self: string): readonly SpecRoute[] {
+  return chooseRoutes(routeOffers(spec, self), []).routes
 }
 
-/** A route in use, and the other routers of its subnet. */
-export interface Contest extends SpecRoute {
-  readonly spares: readonly string[]
+/** Returns the candidates whose subnet has several routers. */
+export function contestedRoutes(candidates: readonly RouteCandidate[]): RouteCandidate[] {
+  return [...Map.groupBy(candidates, ({ to }) => to).values()].filter(({ length }) => length > 1).flat()
 }
 
-export function contestsOf(chosen: readonly SpecRoute[], candidates: readonly SpecRoute[]): Contest[] {
-  return chosen.map((route) => ({
-    ...route,
-    spares: candidates.filter(({ to, via }) => to === route.to && via !== route.via).map(({ via }) => via)
-  }))
-}
-
-/** Returns the subnets that have several routers, of which one at least answers probes. */
+/** Returns the subnets that have several routers. */
 export function contestedSubnets(candidates: readonly RouteCandidate[]): string[] {
-  return [...new Set(probedAmong(candidates).map(({ to }) => to))]
+  return [...new Set(contestedRoutes(candidates).map(({ to }) => to))]
 }
 
-/** Returns a route for the probes of each router that has a rival in one of the lists. */
-export function probeRoutes(...lists: readonly (readonly RouteCandidate[])[]): SpecRoute[] {
-  const routers = [...new Set(lists.flatMap(probedAmong).map(({ via }) => via))]
-  return routers
+/** Returns a route for the probes of each router, as far as the addresses suffice. */
+export function probeRoutes(contested: readonly RouteCandidate[]): SpecRoute[] {
+  const routers = new Set(contested.filter(({ canBeProbed }) => canBeProbed !== false).map(({ via }) => via))
+  return [...routers]
     .slice(0, probeAddresses.length)
     .map((via, index) => ({ to: `${probeAddresses[index]}/32`, via }))
 }
 
-function probedAmong(candidates: readonly RouteCandidate[]): RouteCandidate[] {
-  return [...Map.groupBy(candidates, ({ to }) => to).values()]
-    .flatMap((routers) => (routers.length > 1 ? routers : []))
-    .filter(({ answersProbes }) => answersProbes === true)
+/** Returns whether the daemon of a router in use is dead, while that of another host with the same offer lives. */
+export function hasDeadRouter(routes: readonly SpecRoute[], candidates: readonly RouteCandidate[]): boolean {
+  return routes.some((route) => {
+    const routers = candidates.filter(({ to, canBeProbed }) => to === route.to && canBeProbed !== false)
+    const isDead = routers.find(({ via }) => via === route.via)?.isDead === true
+    return isDead && routers.some((router) => router.isDead !== true)
+  })
 }
 
 /**

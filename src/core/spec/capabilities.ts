@@ -19,6 +19,8 @@ export const protocolVersions: Readonly<Record<string, number>> = {
   snapshots: 1,
   networks: 5,
   admins: 3,
+  /** Members of release 0.5.0 probe only the subnet routers that announce this. */
+  'router-probes': 1,
   probe: 2,
   election: 1,
   trash: 1,
@@ -40,8 +42,6 @@ export const hostCapabilities = {
   ipv6Off: { name: 'ipv6-off', version: 1 },
   /** Rare signs of life are enough for it at present (records/quiet.ts). */
   quiet: { name: 'quiet', version: 1 },
-  /** As the router of a subnet, it answers probes (networks/routers.ts). */
-  routerProbes: { name: 'router-probes', version: 1, since: '0.5.0' },
   /** It has ids for machines with `users:`. */
   subordinateIds: { name: 'subordinate-ids', version: 1 },
   /** Its operator permits machines with `usr: host`. */

@@ -19,12 +19,15 @@ export interface PortalPermission {
   readonly endpoints: Readonly<Record<string, string>>
   /** The last routes of the devices. Another router after a restart would end their translated connections. */
   readonly routes?: readonly SpecRoute[]
+  /** The address of the last exit of the devices that accept any, for the same reason. */
+  readonly exit?: string
 }
 const stored = z.object({
   port: z.int().min(1).max(65_535),
   announce: z.string().nullable(),
   endpoints: z.record(z.string(), z.string()),
-  routes: z.array(z.object({ to: z.string(), via: z.string() })).exactOptional()
+  routes: z.array(z.object({ to: z.string(), via: z.string() })).exactOptional(),
+  exit: z.string().exactOptional()
 })
 
 export class PortalPermissions {

@@ -19,7 +19,7 @@ import {
   siteRouteCommands,
   tunnelCommands
 } from '#core/doors/portal-rules.ts'
-import { usageChains, type UsageDirection } from '#core/doors/forward-rules.ts'
+import { usageChain } from '#core/doors/forward-rules.ts'
 import { overlapsText } from '#core/ip/networks.ts'
 import type { Exit } from '#core/networks/exits.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
@@ -150,8 +150,8 @@ export class Portal {
   }
 
   /** Never rejects. */
-  bytes(direction: UsageDirection): Promise<number> {
-    return countedBytes(portalUsageTable, usageChains[direction], this.#namespace)
+  bytes(): Promise<number> {
+    return countedBytes(portalUsageTable, usageChain, this.#namespace)
   }
 
   /** Clears the neighbour caches if an address has passed to another name, from which its MAC is derived. Throws ViolinError. */

@@ -9,10 +9,11 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { type Zone, zoneOf } from '#core/doors/zone.ts'
 import { namesOf } from '#core/layout/addresses.ts'
 import { type DeviceEntity, devicesOf, exitOfDevice } from '#core/networks/devices.ts'
-import type { Exit } from '#core/networks/exits.ts'
+import { anyExit, type Exit, exitsOf } from '#core/networks/exits.ts'
 import { reachableNames } from '#core/networks/network-ipv6.ts'
-import { acceptableRoutes } from '#core/networks/routers.ts'
-import { entryOf } from '#core/layout/networks.ts'
+import { describeMove, type ProbeHistory } from '#core/networks/next-hop.ts'
+import { chooseRoutes } from '#core/networks/routers.ts'
+import { entryOf, routeOffers } from '#core/layout/networks.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
@@ -27,13 +28,14 @@ import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import { base64Key, portalKeys } from './keys.ts'
+import { DeviceExit } from './device-exit.ts'
 import { Portal } from './portal.ts'
 import { isFree, type PortalPermission, PortalPermissions } from './portal-permissions.ts'
 import type { PeerState } from './wireguard.ts'
 
 /** Interval at which a portal looks for devices whose port is elsewhere, and for failed exits. */
 export const arrivalCheckMs = 1_000
-/** Interval at which it stores the endpoints and routes of devices, and retries what has failed. */
+/** Interval at which it stores the endpoints of devices, and retries what has failed. */
 const upkeepMs = 10_000
 
 export interface PortalsParts extends HostParts<
@@ -45,13 +47,14 @@ export interface PortalsParts extends HostParts<
     withOwnerNames(violin: ViolinId, client: string, sources: Sources): Sources
     setPortal(
       violin: ViolinId,
-      portal: { bytes: Portal['bytes']; formerRoutes: readonly SpecRoute[] } | null
+      portal: { bytes: Portal['bytes']; lastRoutes: () => readonly SpecRoute[] } | null
     ): void
     portalRoutes(violin: ViolinId): { routes: readonly SpecRoute[]; probed: readonly string[] } | undefined
   }
   readonly firewalls: FirewallCheck
   readonly exits: () => {
-    hasFailed(violin: ViolinId, exit: HostId): boolean
+    isExit(violin: ViolinId): boolean
+    historyOf(violin: ViolinId, exit: Exit): ProbeHistory | null
     forwardAt(violin: ViolinId, exit: HostId, client: string): Forward
   }
 }
@@ -62,7 +65,8 @@ interface Running {
   /** The spec of the last update. */
   spec?: Spec
   /** The routes to sites of the last update. */
-  routes?: readonly SpecRoute[]
+  routes: readonly SpecRoute[]
+  readonly exit: DeviceExit
   /** Bytes from each device at the last check; infinite if it had its port here. */
   receivedBytes: Map<string, number>
   /** Devices without a port here that have sent since then. */
@@ -169,7 +173,7 @@ export class Portals implements DevicePorts {
     await this.#loop.queue.run(async () => {
       for (const [violin, { portal }] of this.#running) {
         // Without the endpoints, devices only reconnect later.
-        await this.#storeState(violin, portal).catch(() => undefined)
+        await this.#storeEndpoints(violin, portal).catch(() => undefined)
         await this.#stop(violin)
       }
     })
@@ -221,10 +225,11 @@ export class Portals implements DevicePorts {
     running.spec = spec
     await this.#findArrivals(running, spec)
     this.#loop.setFailure(violin, null)
+    await this.#storeNextHops(violin, running)
     if (!isUpkeep) return
     for (const { name } of this.#devicesIn(spec))
       if (reconciler.failureOf(violin, name) !== null) reconciler.retry(violin, name)
-    await this.#storeState(violin, running.portal)
+    await this.#storeEndpoints(violin, running.portal)
   }
 
   /** Returns a portal that matches its permission and the record. Throws ViolinError, SyscallError. */
@@ -239,9 +244,10 @@ export class Portals implements DevicePorts {
     const peers = new Map(devices.map((entity) => [base64Key(entity.device.key), addressesOf(entity)]))
     try {
       await running.portal.setPeers(peers, permission.endpoints)
-      if (spec !== null) await this.#setSiteRoutes(violin, spec, running)
-      for (const entity of devices)
-        await running.portal.setExit(entity.name, this.#exitOf(violin, spec as Spec, entity))
+      if (spec !== null) {
+        await this.#setSiteRoutes(violin, spec, running)
+        await this.#setExits(violin, spec, running)
+      }
     } catch (error: unknown) {
       // It might still admit a device that was removed.
       await this.#stop(violin)
@@ -251,13 +257,26 @@ export class Portals implements DevicePorts {
   }
 
   async #setSiteRoutes(violin: ViolinId, spec: Spec, running: Running): Promise<void> {
-    const { member, peers } = this.#parts
-    const chosen = member().portalRoutes(violin)
-    const isDead = (host: HostId): boolean => peers.stateOf(host) === 'dead'
-    const former = this.permissions.get(violin)?.routes
-    running.routes = chosen?.routes ?? acceptableRoutes(withPermittedRoutes(spec), '', isDead, former)
+    const chosen = this.#parts.member().portalRoutes(violin)
+    // Without an interface this host cannot probe, so only the end of an offer moves a route.
+    const unprobed = chooseRoutes(
+      chosen === undefined ? routeOffers(withPermittedRoutes(spec), '') : [],
+      running.routes
+    )
+    running.routes = chosen?.routes ?? unprobed.routes
     await running.portal.setSiteRoutes(running.routes)
     await running.portal.countTraffic(chosen?.probed ?? [])
+    for (const move of unprobed.moves)
+      this.#log(violin, 'route-moved', describeMove(`the route of devices to ${move.subnet}`, move, spec))
+  }
+
+  async #setExits(violin: ViolinId, spec: Spec, { portal, exit }: Running): Promise<void> {
+    const devices = this.#devicesIn(spec)
+    const isNeeded = devices.some(({ device }) => device.exit === anyExit)
+    const move = await exit.update(isNeeded ? exitsOf(spec) : [])
+    for (const { name, device } of devices)
+      await portal.setExit(name, exitOfDevice(spec, device, exit.address))
+    if (move !== null) this.#log(violin, 'route-moved', describeMove('the exit of devices', move, spec))
   }
 
   async #start(violin: ViolinId, port: number): Promise<Running> {
@@ -269,12 +288,23 @@ export class Portals implements DevicePorts {
       privateKey: portalKeys(identity.hostSeed, violin).privateKey,
       sourcesFor: (client) => this.#sourcesFor(violin, client)
     })
-    const running = { portal, port, receivedBytes: new Map<string, number>(), arrived: new Set<string>() }
-    this.#running.set(violin, running)
-    this.#parts.member().setPortal(violin, {
-      bytes: (direction) => portal.bytes(direction),
-      formerRoutes: this.permissions.get(violin)?.routes ?? []
+    const last = this.permissions.get(violin)
+    const exit = new DeviceExit(last?.exit, {
+      self: identity.id,
+      wireguard: portal.wireguard,
+      isExit: () => this.#parts.exits().isExit(violin),
+      historyOf: (other) => this.#parts.exits().historyOf(violin, other)
     })
+    const running: Running = {
+      portal,
+      port,
+      routes: last?.routes ?? [],
+      exit,
+      receivedBytes: new Map(),
+      arrived: new Set()
+    }
+    this.#running.set(violin, running)
+    this.#parts.member().setPortal(violin, { bytes: () => portal.bytes(), lastRoutes: () => running.routes })
     void portal.wireguard.broken.then((why) =>
       this.#loop.queue.run(async () => {
         if (this.#running.get(violin) !== running) return
@@ -312,19 +342,23 @@ export class Portals implements DevicePorts {
     if (running.arrived.size > 0) this.#parts.reconciler.reconcile()
   }
 
-  async #storeState(violin: ViolinId, portal: Portal): Promise<void> {
+  async #storeEndpoints(violin: ViolinId, portal: Portal): Promise<void> {
     const known = [...(await portal.wireguard.peers())].flatMap(([key, { endpoint }]) =>
       endpoint === null ? [] : [[key, endpoint] as const]
     )
     const permission = this.permissions.get(violin)
     if (permission === undefined) return
-    const routes = this.#running.get(violin)?.routes ?? []
-    const next = { ...permission, endpoints: Object.fromEntries(known), ...(routes.length > 0 && { routes }) }
+    const next = { ...permission, endpoints: Object.fromEntries(known) }
     if (!isDeepEqual(permission, next)) await this.permissions.set(violin, next)
   }
 
-  #exitOf(violin: ViolinId, spec: Spec, { device }: DeviceEntity): Exit | null {
-    return exitOfDevice(spec, device, (host) => this.#parts.exits().hasFailed(violin, host))
+  async #storeNextHops(violin: ViolinId, { routes, exit }: Running): Promise<void> {
+    const permission = this.permissions.get(violin)
+    if (permission === undefined) return
+    const { exit: _, ...others } = permission
+    const next = { ...others, routes, ...(exit.address !== undefined && { exit: exit.address }) }
+    // A full disk must not stop the upkeep. The next update tries again.
+    if (!isDeepEqual(permission, next)) await this.permissions.set(violin, next).catch(() => undefined)
   }
 
   /** A device with an exit has its other names resolved there, so that no query leaves this host. */
@@ -332,7 +366,7 @@ export class Portals implements DevicePorts {
     const spec = this.#specOf(violin)
     const entity = this.#devicesIn(spec).find((one) => addressesOf(one).includes(client))
     if (spec === null || entity === undefined) return null
-    const exit = this.#exitOf(violin, spec, entity)
+    const exit = exitOfDevice(spec, entity.device, this.#running.get(violin)?.exit.address)
     const viaExit: Forward =
       exit === null ? () => Promise.resolve(null) : this.#parts.exits().forwardAt(violin, exit.host, client)
     const via = entity.device.exit === undefined ? undefined : viaExit

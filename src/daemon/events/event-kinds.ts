@@ -52,6 +52,8 @@ export const eventKinds = {
     'Two hosts took one name or address in a private network without an owner, and this host has chosen another.',
   'network-failed':
     'The names or routes of a private network could not be set on this host; correct the cause in the text. The daemon tries again.',
+  'route-moved':
+    'A route of this host or its devices moved to another router or exit; the text names both, and the reason.',
   'exit-changed': 'This host uses another exit or none, or it has begun or ceased to be an exit.',
   'exit-blocked':
     'No chosen exit works, so traffic to the Internet is blocked; `violin network exit off` ends the block.',

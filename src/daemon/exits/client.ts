@@ -2,6 +2,8 @@
 import type { ExitUse } from '#api/results.ts'
 import type { GuardedHost } from '#core/doors/exit-guard.ts'
 import { chooseExit, type Exit, wantedExits } from '#core/networks/exits.ts'
+import { describeMove, type ProbeHistory } from '#core/networks/next-hop.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { currentGateway, type ExitChoice, installGuard, resumeGuard, routeThrough } from './guard.ts'
 import type { Attachment, ExitMonitor } from './probes.ts'
@@ -9,6 +11,9 @@ import type { Attachment, ExitMonitor } from './probes.ts'
 /** The private network of the user's choice. */
 export interface ChosenNetwork extends GuardedHost {
   readonly name: string
+  readonly spec: Spec
+  /** The address of the exit that this host has used last. The route to it ends with the interface. */
+  readonly lastExit: string | null
   /** Why this host is not attached, in place of its attachment. */
   readonly attachment: Attachment | string
   /** The exits that the owner allows, without this host. */
@@ -21,6 +26,10 @@ export class ExitClient {
   readonly #dir: string
   readonly #monitor: ExitMonitor
   readonly #eventLog: EventLog
+  /** Whether no exit has answered since the user's choice. A move then ends no connection. */
+  #isNew = false
+  /** The address of the exit in use; null: none has been settled. */
+  address: string | null = null
   /** Null: this host uses no exit. */
   use: ExitUse | null = null
 
@@ -35,6 +44,8 @@ export class ExitClient {
    * exit. Throws as {@link installGuard}.
    */
   async apply(choice: ExitChoice | null, network: ChosenNetwork | null, isNew = false): Promise<void> {
+    this.#isNew ||= isNew
+    this.address = null
     const name = network?.name ?? choice?.name ?? 'its private network'
     if (choice === null || network === null) {
       await resumeGuard(this.#dir)
@@ -52,14 +63,24 @@ export class ExitClient {
       await routeThrough(null)
       return this.#report(name, noRuleIn(name))
     }
-    const exits = wantedExits(network.exits, choice.hosts)
-    const resultOf = (exit: Exit): boolean | null => this.#monitor.works(attachment, exit)
-    // An exit that has not been tested yet keeps its place, so that a restart of the daemon changes nothing.
-    const exit = chooseExit(exits, isNew ? null : await currentGateway(), (one) => resultOf(one) !== false)
+    await this.#choose(wantedExits(network.exits, choice.hosts), network, attachment)
+  }
+
+  async #choose(exits: readonly Exit[], network: ChosenNetwork, attachment: Attachment): Promise<void> {
+    const { name, spec, lastExit } = network
+    const historyOf = (exit: Exit): ProbeHistory | null => this.#monitor.historyOf(attachment, exit)
+    const current = this.#isNew ? null : ((await currentGateway()) ?? lastExit)
+    const { exit, move } = chooseExit(exits, current, historyOf)
     await routeThrough(exit === undefined ? null : { exit, device: attachment.device })
-    if (exit !== undefined && resultOf(exit) === null)
-      this.use = { network: name, through: null, blocked: `${exit.name} has not answered yet` }
-    else this.#report(name, exit !== undefined && resultOf(exit) === true ? exit : silenceOf(name, exits))
+    const forwards = exit === undefined ? false : historyOf(exit)?.forwards
+    if (forwards === true) this.#isNew = false
+    this.address = this.#isNew ? null : (exit?.ipv4 ?? null)
+    if (move !== null)
+      this.#eventLog.add('route-moved', null, describeMove(`the exit of this host in ${name}`, move, spec))
+    const silent = exits.filter((one) => historyOf(one)?.forwards !== true)
+    if (exit === undefined || forwards === false) this.#report(name, silenceOf(name, silent))
+    else if (forwards === true) this.#report(name, exit)
+    else this.use = { network: name, through: null, blocked: `${exit.name} has not answered yet` }
   }
 
   /** Notes the exit that carries the traffic, or the reason for which none does. */

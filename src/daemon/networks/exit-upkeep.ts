@@ -8,8 +8,8 @@ import { zoneOf } from '#core/doors/zone.ts'
 import { entryOf, withoutAttachedHosts } from '#core/layout/networks.ts'
 import { anyExit, type Exit, exitsOf, probeAddressOf, wantedExits } from '#core/networks/exits.ts'
 import { isWithin, joinedSubnets, lanOfMember, withJoinedAddresses } from '#core/networks/joined-subnets.ts'
+import type { ProbeHistory } from '#core/networks/next-hop.ts'
 import { addressesOf } from '#core/networks/stated-entries.ts'
-import type { Spec } from '#core/spec/spec.ts'
 import type { ExitUse } from '#api/results.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
 import type { Forward, Sources } from '../dns/answers.ts'
@@ -38,7 +38,6 @@ export interface ExitParts extends Pick<
 /** A private network of which this host is a member. */
 export interface ExitNetwork extends ChosenNetwork {
   readonly id: ViolinId
-  readonly spec: Spec
   readonly row: NetworkMembership
   /** Name of this host in it. */
   readonly member: string
@@ -101,6 +100,7 @@ export class ExitUpkeep {
     const device = doors.deviceOf(id, row.entity) ?? ''
     return {
       ...{ id, spec: listed, row, subnets, addresses, name: listed.name, member: entry.name },
+      lastExit: row.lastExit ?? null,
       ownPorts: portRanges(host.identity),
       attachment: joined.detachedReason(id, row.entity) ?? {
         violin: id,
@@ -138,7 +138,8 @@ export class ExitUpkeep {
   }
 
   /** Returns whether this host has the rules of an exit in a network. */
-  isExit({ attachment }: ExitNetwork): boolean {
+  isExit(id: ViolinId): boolean {
+    const attachment = this.network(id)?.attachment ?? ''
     return typeof attachment !== 'string' && this.#forwarding.has(attachment.device)
   }
 
@@ -147,14 +148,10 @@ export class ExitUpkeep {
     return this.#loop.failureOf(id)
   }
 
-  /** Returns whether an exit that a device of this portal can use has failed its last test. */
-  hasFailed(id: ViolinId, host: HostId): boolean {
-    const network = this.network(id)
-    if (network === null || typeof network.attachment === 'string')
-      return this.#parts.peers.stateOf(host) === 'dead'
-    if (host === this.#parts.host.identity.id) return !this.#forwarding.has(network.attachment.device)
-    const exit = network.exits.find((one) => one.host === host)
-    return exit === undefined || this.#monitor.works(network.attachment, exit) === false
+  /** Returns the tests of another host's exit, which a device of this portal can use. */
+  historyOf(id: ViolinId, exit: Exit): ProbeHistory | null {
+    const attachment = this.network(id)?.attachment ?? ''
+    return typeof attachment === 'string' ? null : this.#monitor.historyOf(attachment, exit)
   }
 
   /** Returns how an exit resolves the names of a device of this portal. */
@@ -238,6 +235,8 @@ export class ExitUpkeep {
       else if (isGuarded(dir) || this.#client.use !== null || this.#loop.failureOf('use') !== null)
         await this.#stopNow()
     })
+    const lastExit = this.#client.address
+    if (chosen !== null && lastExit !== null) await memberships.remember(chosen.id, { lastExit })
   }
 
   /** Returns the exits of a network that this host must test: for itself, and for the devices whose portal it is. */

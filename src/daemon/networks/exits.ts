@@ -5,6 +5,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { anyExit, type Exit, wantedExits, withExit } from '#core/networks/exits.ts'
+import { probeTimeoutMs } from '#core/networks/next-hop.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { exitNamePassage } from '#core/doors/firewalls/network-passages.ts'
 import { withUfw } from '#core/doors/firewalls/remedies.ts'
@@ -13,7 +14,7 @@ import { domainOf } from '#core/doors/zone.ts'
 import { noRuleIn, silenceOf } from '../exits/client.ts'
 import { isForwarding } from '../exits/forwarding.ts'
 import { readChoice } from '../exits/guard.ts'
-import { type Attachment, probe, probeEveryMs, probeNames, probeTimeoutMs } from '../exits/probes.ts'
+import { type Attachment, probe, probeEveryMs, probeNames } from '../exits/probes.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { AttachmentsParts } from '../attach/attachments.ts'
 import { type ExitNetwork, type ExitParts, ExitUpkeep } from './exit-upkeep.ts'
@@ -150,7 +151,7 @@ export class Exits {
       if (network === null || typeof from === 'string')
         return { name: exit.name, self: false, problem: 'not tested' }
       if (!network.mayUseExit) return { name: exit.name, self: false, problem: noRuleIn(name) }
-      const answers = !silent.has(exit.host) && (await probe(from, exit))
+      const answers = !silent.has(exit.host) && (await probe(from, exit)).forwards
       return {
         name: exit.name,
         self: false,
@@ -243,7 +244,7 @@ function approvalHint({ name, member }: ExitNetwork): string {
 
 async function anyAnswers(from: Attachment, exits: readonly Exit[]): Promise<boolean> {
   const test = async (exit: Exit): Promise<void> => {
-    if (!(await probe(from, exit))) throw new Error('no answer')
+    if (!(await probe(from, exit)).forwards) throw new Error('no answer')
   }
   for (let attempt = 0; attempt < maxAttempts; attempt++)
     if (

@@ -17,7 +17,8 @@ import {
   subnetsOfLan,
   withJoinedAddresses
 } from '#core/networks/joined-subnets.ts'
-import { acceptableRoutes, type RouteCandidate } from '#core/networks/routers.ts'
+import { describeMove } from '#core/networks/next-hop.ts'
+import { acceptableRoutes, type RouteCandidate, type RouteMove } from '#core/networks/routers.ts'
 import {
   entryOf,
   offeredRoutes,
@@ -52,7 +53,7 @@ import type { NetworkNames } from './network-names.ts'
 import type { OwnEntries } from './own-entries.ts'
 import { type Joined, NetworkRepair } from './network-repair.ts'
 
-/** Interval at which a failed update of the names and routes is repeated, and routes leave a dead member. */
+/** Interval at which a failed update of the names and routes is repeated, and probes start or pause. */
 export const updateAgainMs = 5_000
 
 interface Parts extends Pick<
@@ -432,11 +433,29 @@ export class JoinedNetworks {
         addresses: addressesOf(withJoinedAddresses(entry, subnets)),
         site: routes.flatMap(({ local, offered }) => (isOpen(offered) ? local : [])),
         acceptable: this.#routesOf(member),
+        lastRoutes: row.lastRoutes ?? [],
+        onRoutes: this.#routeRecorder(violin),
         portal: this.#portalOf(member),
         ownPorts: portRanges(host.identity)
       }
     })
     await this.#forwarding.apply(plans)
+  }
+
+  /** Returns a function that logs the moves of a network's routes, and stores the routes of this host. */
+  #routeRecorder(violin: ViolinView): ForwardPlan['onRoutes'] {
+    const { eventLog, memberships } = this.#parts
+    const log = (subject: string, move: RouteMove): void =>
+      eventLog.add(
+        'route-moved',
+        violin,
+        describeMove(`${subject} to ${move.subnet}`, move, violin.spec as Spec)
+      )
+    return (lastRoutes, moves) => {
+      for (const move of moves.host) log('the route', move)
+      for (const move of moves.devices) log('the route of devices', move)
+      return memberships.remember(violin.id, { lastRoutes })
+    }
   }
 
   #routesOf({ violin, entity, row, subnets }: Member): readonly RouteCandidate[] {
@@ -459,8 +478,8 @@ export class JoinedNetworks {
     const side = this.forwardSideOf(this.#parts.doors.deviceOf(violin.id, entity) ?? '')
     const offers = this.#offersIn(violin, '').map((offer) => {
       if (offer.via === this.#ownAddress(member))
-        return { ...offer, answersProbes: false, isDead: !isForwarding('ipv4') || side?.hasLostLan === true }
-      return isWithin(subnets)(offer.via) ? offer : { ...offer, answersProbes: false }
+        return { ...offer, canBeProbed: false, isDead: !isForwarding('ipv4') || side?.hasLostLan === true }
+      return isWithin(subnets)(offer.via) ? offer : { ...offer, canBeProbed: false }
     })
     return { ...portal, offers }
   }
@@ -471,14 +490,9 @@ export class JoinedNetworks {
 
   /** Returns the permitted routes of all members but one. */
   #offersIn(violin: ViolinView, except: string): RouteCandidate[] {
-    const { peers, records } = this.#parts
+    const { peers } = this.#parts
     return routeOffers(withPermittedRoutes(this.#withoutFormerMembers(violin)), except).map(
-      ({ to, via, host }) => ({
-        to,
-        via,
-        isDead: peers.stateOf(host) === 'dead',
-        answersProbes: records.hasCapability(host, 'routerProbes')
-      })
+      ({ to, via, host }) => ({ to, via, isDead: peers.stateOf(host) === 'dead' })
     )
   }
 

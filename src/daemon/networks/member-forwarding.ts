@@ -1,21 +1,18 @@
 /** Installs the accepted routes of this host's private networks, and the packet filters for its containers and its site. */
-import {
-  forwardRules,
-  type ForwardSide,
-  forwardTableOf,
-  usageChains,
-  type UsageDirection
-} from '#core/doors/forward-rules.ts'
+import { forwardRules, type ForwardSide, forwardTableOf, usageChain } from '#core/doors/forward-rules.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
+import type { ProbeHistory } from '#core/networks/next-hop.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 import {
   besideOwnRoutes,
   chooseRoutes,
-  contestsOf,
+  contestedRoutes,
   contestedSubnets,
+  hasDeadRouter,
   probeRoutes,
-  type RouteCandidate
+  type RouteCandidate,
+  type RouteMove
 } from '#core/networks/routers.ts'
 import { readRoutes, setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { defaultGateway, ownRoutes } from '../doors/attached.ts'
@@ -36,6 +33,13 @@ export interface ForwardPlan extends Omit<ForwardSide, keyof Routed | 'bridges'>
   /** The IPv4 address of the member. */
   readonly address: string
   readonly acceptable: readonly RouteCandidate[]
+  /** The routes that this host has installed last, also on an interface that is gone. */
+  readonly lastRoutes: readonly SpecRoute[]
+  /** Gets the routes after they are installed, with their moves and those of the portal. Never rejects. */
+  readonly onRoutes: (
+    routes: readonly SpecRoute[],
+    moves: Record<'host' | 'devices', readonly RouteMove[]>
+  ) => Promise<void>
   readonly ownPorts: readonly string[]
   /** The portal of this host in the network. Its packets take the trunks of this member, and so share its probes. */
   readonly portal: (OpenPortal & { readonly offers: readonly RouteCandidate[] }) | null
@@ -43,8 +47,8 @@ export interface ForwardPlan extends Omit<ForwardSide, keyof Routed | 'bridges'>
 
 export interface OpenPortal {
   readonly bytes: CountBytes
-  /** The routes of its devices when it was last open. */
-  readonly formerRoutes: readonly SpecRoute[]
+  /** Returns the routes that its devices have had last, also before a restart. */
+  readonly lastRoutes: () => readonly SpecRoute[]
 }
 
 /** The routes for the devices of a portal, and the subnets whose traffic the portal must count. */
@@ -86,7 +90,7 @@ export class MemberForwarding {
 
   /** Returns whether the router with this address has failed its last probe. */
   hasFailed(device: string, router: string): boolean {
-    return this.#probes.get(device)?.forwards(router) === false
+    return this.#probes.get(device)?.historyOf(router)?.forwards === false
   }
 
   /** Notices traffic to probed routers, the first bridge of containers, a lost LAN, and a table that `nft flush ruleset` has removed. */
@@ -135,39 +139,48 @@ export class MemberForwarding {
 
   async #setRoutes(plan: ForwardPlan): Promise<Routed> {
     const { device, address, addresses, site, acceptable, portal } = plan
-    const probes =
-      this.#probes.get(device) ??
-      new RouterProbes((direction) => this.#bytes(device, direction), this.#onChange)
+    const probes = this.#probes.get(device) ?? new RouterProbes(() => this.#bytes(device), this.#onChange)
     this.#probes.set(device, probes)
     const containers = acceptable.length === 0 ? [] : await subnetsOn(this.#bridges)
     const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
     const { present, local, elsewhere } = await readRoutes(device)
     const { usable, excepted } = besideOwnRoutes(acceptable, local, elsewhere)
-    const moves = probes.takeMoves()
-    const choose = (candidates: readonly RouteCandidate[], current: readonly SpecRoute[]): SpecRoute[] => {
-      const moved = current.map(({ to, via }) => ({ to, via: moves.get(to) ?? via }))
-      return chooseRoutes(candidates, moved, (router) => probes.forwards(router))
-    }
     const offers = portal?.offers ?? []
-    probes.ownRouter = offers.some(({ via, isDead }) => via === address && isDead !== true) ? address : null
-    const chosen = choose(usable, present)
-    const ofDevices = choose(offers, this.portals.get(device)?.routes ?? portal?.formerRoutes ?? [])
+    const historyOf = (router: string): ProbeHistory | null => probes.historyOf(router)
+    const { routes: chosen, moves } = chooseRoutes(usable, [...present, ...plan.lastRoutes], historyOf)
+    const ofDevices = chooseRoutes(
+      offers,
+      this.portals.get(device)?.routes ?? portal?.lastRoutes() ?? [],
+      historyOf
+    )
+    const contested = [...contestedRoutes(usable), ...contestedRoutes(offers)]
+    const forProbes = probeRoutes(contested)
+    await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...forProbes])
     if (portal === null) this.portals.delete(device)
     else
-      this.portals.set(device, { routes: ofDevices, probed: contestedSubnets(offers), bytes: portal.bytes })
-    const forProbes = probeRoutes(usable, offers)
-    await setAcceptedRoutes({ ...plan, sources, excepted }, present, [...chosen, ...forProbes])
-    const contests = [...contestsOf(chosen, usable), ...contestsOf(ofDevices, offers)]
-    if (!this.#isClosed) probes.setRoutes(address, forProbes, contests)
+      this.portals.set(device, {
+        routes: ofDevices.routes,
+        probed: contestedSubnets(offers),
+        bytes: portal.bytes
+      })
+    if (!this.#isClosed)
+      probes.setPlan({
+        source: address,
+        contested,
+        probeRoutes: forProbes,
+        used: [...chosen, ...ofDevices.routes],
+        hasDeadRouter: hasDeadRouter(chosen, usable) || hasDeadRouter(ofDevices.routes, offers)
+      })
+    await plan.onRoutes(chosen, { host: moves, devices: ofDevices.moves })
     const gateway = chosen.length === 0 ? null : await defaultGateway()
     if (gateway === null) this.diverted.delete(device)
     else this.diverted.set(device, { routes: chosen, gateway })
     return { accepted: chosen.map(({ to }) => to), excepted, probed: contestedSubnets(usable) }
   }
 
-  async #bytes(device: string, direction: UsageDirection): Promise<number> {
-    const ofDevices = (await this.portals.get(device)?.bytes(direction)) ?? 0
-    return ofDevices + (await countedBytes(forwardTableOf(device), usageChains[direction]))
+  async #bytes(device: string): Promise<number> {
+    const ofDevices = (await this.portals.get(device)?.bytes()) ?? 0
+    return ofDevices + (await countedBytes(forwardTableOf(device), usageChain))
   }
 
   #load(device: string, rules: readonly string[]): Promise<void> {

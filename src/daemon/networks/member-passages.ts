@@ -35,7 +35,7 @@ export function memberPassages({ self, memberships, joined, exits }: Parts): Doo
       namePassage(`DNS queries from ${name}`, { device, network: subnet }, address, memberDnsPort),
       ...containerPassages(),
       ...(side === undefined ? [] : routePassages(name, subnet, side)),
-      ...(exits.isExit(network) ? passagesAsExit(network, self) : [])
+      ...(exits.isExit(violin) ? passagesAsExit(network, self) : [])
     ].map((passage) => ({ ...passage, violin }))
   })
 }

@@ -5,7 +5,8 @@ import { isAtSite } from '#core/access/sites.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { localSubnets, type OwnRoutes } from '#core/networks/mapped-routes.ts'
-import type { Spec } from '#core/spec/spec.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import { asJson } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import { Table } from '#store/table.ts'
@@ -23,7 +24,9 @@ const stored = z.object({
   subnets: z.array(z.string()).exactOptional(),
   ip: z.string().exactOptional(),
   domains: z.array(z.string()).exactOptional(),
-  offersExit: z.boolean().exactOptional()
+  offersExit: z.boolean().exactOptional(),
+  lastRoutes: z.array(z.object({ to: z.string(), via: z.string() })).exactOptional(),
+  lastExit: z.string().exactOptional()
 })
 
 export interface NetworkMembership extends OwnRoutes {
@@ -47,6 +50,10 @@ export interface NetworkMembership extends OwnRoutes {
   readonly domains?: readonly string[]
   /** Whether this host offers to be an exit; absent: it does not. */
   readonly offersExit?: boolean
+  /** The accepted routes that this host has installed last. The kernel forgets them with the interface. */
+  readonly lastRoutes?: readonly SpecRoute[]
+  /** The address of the exit that this host has used last. */
+  readonly lastExit?: string
 }
 
 /** Returns what a membership permits its door. */
@@ -103,6 +110,14 @@ export class NetworkMemberships {
   async set(violin: ViolinId, row: NetworkMembership): Promise<void> {
     this.#rows.set(violin, row)
     await this.#table.set(violin, row)
+  }
+
+  /** Stores the next hops in use. Never rejects: a full disk must stop no route, and this daemon still knows them. */
+  async remember(violin: ViolinId, last: Pick<NetworkMembership, 'lastRoutes' | 'lastExit'>): Promise<void> {
+    const former = this.get(violin)
+    if (former?.entity == null) return
+    const row = { ...former, ...last }
+    if (!isDeepEqual(former, row)) await this.set(violin, row).catch(() => undefined)
   }
 
   async delete(violin: ViolinId): Promise<void> {
