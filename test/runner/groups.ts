@@ -95,6 +95,7 @@ export const groups: Readonly<Record<string, Group>> = {
       network-invites network-routes network-subnets network-trust network-without-owner offer private-network quiet container-names`
       ),
       'e2e/firewalls.test.ts',
+      'net/router-moves.test.ts',
       'e2e/small-host.test.ts',
       'daemon/wireguard.test.ts'
     ]
@@ -189,7 +190,7 @@ export const runAlone: readonly string[] = [
     'test/e2e',
     'absences cable-delays equal-paths join-storm rights-own sites small-host timed-examples'
   ),
-  ...tests('test/net', 'attacks nat unwell-hosts'),
+  ...tests('test/net', 'attacks nat router-moves unwell-hosts'),
   ...tests('test/slice/forwarder', 'failover'),
   ...tests('test/upgrade', 'ten-hosts'),
   ...Object.keys(emulatedSystems)

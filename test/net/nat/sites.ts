@@ -125,7 +125,7 @@ export class Sites implements AsyncDisposable {
     const router = `${this.#name}-${internet}`
     const link = `to${this.outsideAddress(host).split('.')[2]}`
     const table = `table inet lossy-${link}`
-    const drop = `numgen random mod 100 < ${percent} drop`
+    const drop = percent === 100 ? 'drop' : `numgen random mod 100 < ${percent} drop`
     const rules = percent === 0 ? '' : `iifname ${link} ${drop}; oifname ${link} ${drop};`
     this.#nft(router, `add ${table}; delete ${table}`)
     this.#nft(router, `${table} { chain forward { type filter hook forward priority 0; ${rules} }; }`)
