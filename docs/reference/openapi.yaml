@@ -2036,6 +2036,8 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                filesOf:
+                  $ref: "#/components/schemas/Topology"
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -8757,6 +8759,10 @@ components:
         canEnter:
           description: Its script has failed, but its machine accepts `exec`, `console` and `cp`.
           const: true
+        waitsForMirrorOn:
+          description: Id of the host on which its start waits for the files of the lab's folder. During a move, that is
+            the new host.
+          type: string
         bootMs:
           anyOf:
             - type: number

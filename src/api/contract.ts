@@ -259,6 +259,8 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly violin: string
     readonly entity: string
     readonly to: string
+    /** If it is stopped, or the host with its bound folders is lost, it gets its files from this topology. */
+    readonly filesOf?: Topology
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
   /** Opens or closes a jetway. */

@@ -276,7 +276,13 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   migrate: z.strictObject({ violin: name, lan: name, to: name.exactOptional() } satisfies Shape<
     Request<'migrate'>
   >),
-  move: z.strictObject({ violin: name, entity: name, to: name, timeoutMs } satisfies Shape<Request<'move'>>),
+  move: z.strictObject({
+    violin: name,
+    entity: name,
+    to: name,
+    filesOf: topology.exactOptional(),
+    timeoutMs
+  } satisfies Shape<Request<'move'>>),
   addNic: z.strictObject({
     violin: name,
     entity: name,
@@ -448,6 +454,7 @@ export const sessionRequest: z.ZodType<SessionRequest | CaptureRequest> = z.unio
   z.strictObject({
     violin: name,
     entity: name,
+    host: name.exactOptional(),
     argv: z.array(z.string().max(65_536)).max(4_096),
     terminal: z
       .strictObject({ rows: z.int().min(1).max(65_535), columns: z.int().min(1).max(65_535) })

@@ -407,6 +407,8 @@ export interface ShowEntity {
   readonly reason: string
   /** Its script has failed, but its machine accepts `exec`, `console` and `cp`. */
   readonly canEnter?: true
+  /** Id of the host on which its start waits for the files of the lab's folder. During a move, that is the new host. */
+  readonly waitsForMirrorOn?: string
   readonly bootMs: number | null
   /** Problems of a running machine; absent: none. */
   readonly warnings?: readonly string[]

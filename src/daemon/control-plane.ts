@@ -79,6 +79,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
     images,
     reconciler,
     handoffs,
+    isLost,
     sentFiles,
     checkpointSteps,
     violins,

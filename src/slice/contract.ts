@@ -137,6 +137,8 @@ export interface SliceSpec {
   readonly slowdown?: number
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
+  /** The programs of a machine with the folders of a lab wait for a pass of the mirror. Absent: its owners make none at a start. */
+  readonly waitsForMirror?: true
   /** Most space for the files of a machine with `keep:` that starts from now on, MiB. */
   readonly keptMiB?: number
   /** Absent: unchanged. */

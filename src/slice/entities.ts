@@ -18,10 +18,12 @@ import {
   heldNotice,
   retryNotice,
   scriptNotice,
+  mirrorNotice,
   waitKind
 } from '#core/status/reasons.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
+import { mirroredFoldersOf } from '#core/files/mirrored-folders.ts'
 import { freezeProgram } from '#core/files/freeze-session.ts'
 import { type DriverName, isMachine } from '#core/spec/drivers.ts'
 import { keptName, type SharedFolder } from '#core/spec/spec.ts'
@@ -38,6 +40,7 @@ import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
 import { filesAtStart, hasMovedHere } from './copies/incoming.ts'
 import { OutgoingCopies } from './copies/outgoing.ts'
 import { Hold } from './machines/hold.ts'
+import { MirrorWait } from './machines/binds/mirror-wait.ts'
 import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
 import { sharedName } from './shared-name.ts'
 import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
@@ -82,6 +85,7 @@ export class Entities {
   #version = 0
   #keptMiB = defaultKeptMiB
   #diskRule = defaultDiskRule
+  #waitsForMirror = false
   /**
    * Without a daemon, entities of the driver `tap` stop unless they have a lease: nothing else could close these
    * connections to the real network.
@@ -119,8 +123,10 @@ export class Entities {
     names,
     version,
     keptMiB,
-    diskRule
-  }: Pick<SliceSpec, 'entities' | 'names' | 'version' | 'keptMiB' | 'diskRule'>): void {
+    diskRule,
+    waitsForMirror
+  }: Pick<SliceSpec, 'entities' | 'names' | 'version' | 'keptMiB' | 'diskRule' | 'waitsForMirror'>): void {
+    this.#waitsForMirror = waitsForMirror === true
     this.#diskRule = diskRule ?? this.#diskRule
     this.#options.shared.diskRule = this.#diskRule
     this.#keptMiB = keptMiB ?? this.#keptMiB
@@ -371,8 +377,10 @@ export class Entities {
     const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
     const saved = await this.hold.takeSaved(spec)
     const binds = lacksIds ? null : await openBindStore(options.kept, spec, this.#keptMiB, saved)
-    const run = this.#launch(entry, spec, saved, (setup) =>
-      start({ ...setup, ...places, bindStore: binds?.path, keptMiB: this.#keptMiB })
+    const hasMirror = this.#waitsForMirror && saved === undefined && mirroredFoldersOf(spec).length > 0
+    const beforePrograms = hasMirror ? () => this.#waitForMirror(entry, run) : undefined
+    const run: MachineRun = this.#launch(entry, spec, saved, (setup) =>
+      start({ ...setup, ...places, bindStore: binds?.path, keptMiB: this.#keptMiB, beforePrograms })
     )
     run.hasBindStore = binds !== null
     const stop = (problem: string | null): void => {
@@ -396,6 +404,20 @@ export class Entities {
         () => entry.run === run,
         (work) => this.hold.whilePaused((one) => one === run, work)
       ).then(stop)
+  }
+
+  async #waitForMirror(entry: EntityEntry, run: MachineRun): Promise<string[]> {
+    if (entry.run !== run || entry.state !== 'booting') throw new Error('it was stopped')
+    run.mirrorWait = new MirrorWait(run.spec, run.machine)
+    this.#handleState(entry, run, 'booting', mirrorNotice)
+    this.#reconcilePending(entry)
+    try {
+      return await run.mirrorWait.finish()
+    } finally {
+      delete run.mirrorWait
+      this.#handleState(entry, run, 'booting', '')
+      this.#watchScript(entry, run)
+    }
   }
 
   #openShared(folder: SharedFolder, contents: string): Promise<OpenFolder> {
@@ -514,6 +536,7 @@ export class Entities {
     this.#refuseSessions(entry)
     this.#options.cancelTaps(entry.name)
     run.freeze?.cancel()
+    run.mirrorWait?.cancel()
     run.copy?.stream.destroy()
     await run.machine.stop(run.freeze !== null)
     this.#ports.remove(run)
@@ -528,7 +551,7 @@ export class Entities {
   #watchScript(entry: EntityEntry, run: MachineRun): void {
     if (run.spec.run === '') return
     setTimeout(() => {
-      if (entry.state !== 'booting') return
+      if (entry.state !== 'booting' || run.mirrorWait !== undefined) return
       this.#handleState(entry, run, 'booting', scriptNotice)
       this.#reconcilePending(entry)
     }, slowScriptMs).unref()
@@ -625,11 +648,11 @@ export class Entities {
     })
   }
 
-  /** Leaves out machines with a slow script, which may wait for a machine that has not booted yet. */
+  /** Leaves out machines that wait for the mirror, and those with a slow script, which may wait for a machine that has not booted yet. */
   #countBooting(): number {
     let count = 0
     for (const { state, reason } of this.#entries.values())
-      if (state === 'booting' && waitKind(reason) !== 'script') count++
+      if (state === 'booting' && !isWaiting(reason)) count++
     return count
   }
 
@@ -662,8 +685,7 @@ export class Entities {
     entry.reason = reason
     if (state === 'booting') entry.bootMs = null
     if (state === 'running' || state === 'failed') entry.isChanging = false
-    if (state === 'running' || state === 'failed' || waitKind(reason) === 'script')
-      this.#endSessionWait(entry)
+    if (state === 'running' || state === 'failed' || isWaiting(reason)) this.#endSessionWait(entry)
     this.#options.onChange(this.#status(entry))
   }
 
@@ -673,4 +695,8 @@ export class Entities {
       isUp: (port) => this.#ports.isUp.get(port) === true
     })
   }
+}
+
+function isWaiting(reason: string): boolean {
+  return waitKind(reason) === 'script' || waitKind(reason) === 'mirror'
 }

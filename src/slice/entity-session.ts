@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import { whileFrozenProgram } from '#core/files/freeze-session.ts'
+import { holdStartProgram, whileFrozenProgram } from '#core/files/freeze-session.ts'
 import { waitKind } from '#core/status/reasons.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { scriptRemedy } from './contract.ts'
@@ -13,6 +13,7 @@ import type { Hold } from './machines/hold.ts'
 export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionRequest): (stream: Duplex) => void {
   if (request.argv[0] === whileFrozenProgram) return sessionWhileFrozen(entry, request)
   const { run, nextStart } = entry
+  if (request.argv[0] === holdStartProgram) return holdStart(entry)
   if (nextStart !== null)
     return (stream) => serveAfter(nextStart.promise, stream, () => sessionOf(entry, hold, request)(stream))
   if (run === null || !isAlive(entry))
@@ -38,9 +39,15 @@ export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionReques
   return serve
 }
 
+function holdStart({ name, run }: EntityEntry): (stream: Duplex) => void {
+  if (run?.mirrorWait === undefined) throw new ViolinError('refused', `${name} does not wait`, 'try again')
+  return run.mirrorWait.openHold()
+}
+
 function sessionWhileFrozen({ name, run }: EntityEntry, request: SessionRequest): (stream: Duplex) => void {
   const [, id, ...argv] = request.argv
-  if (run?.freeze == null || run.freeze.id !== id || run.freeze.movesTo !== undefined)
+  const freeze = run?.freeze?.movesTo === undefined ? (run?.freeze ?? run?.mirrorWait) : undefined
+  if (run === null || freeze === undefined || freeze.id !== id)
     throw new ViolinError('refused', `${name} is no longer frozen`, 'try again')
   return (stream) => run.machine.session({ ...request, argv }, stream)
 }

@@ -3,6 +3,7 @@ import type { HostId, Mac } from '#core/base/ids.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
 import type { SliceEntity } from './contract.ts'
 import type { EntityRun, EntityState, EntityStatus } from './status.ts'
+import type { MirrorWait } from './machines/binds/mirror-wait.ts'
 import type { IncomingCopy, Machine } from './machines/contract.ts'
 import { bindStoreName } from './shared-name.ts'
 
@@ -23,6 +24,8 @@ export interface MachineRun {
   readonly identity: EntityRun
   readonly copy: IncomingCopy | undefined
   freeze: Freeze | null
+  /** Absent: its programs do not wait for the mirror now. */
+  mirrorWait?: MirrorWait
   readonly startedAt: number
   /** Whether it started from the memory of a checkpoint. */
   readonly isRestored: boolean

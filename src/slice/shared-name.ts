@@ -20,7 +20,7 @@ export function sharedName(folder: SharedFolder): string {
   return name
 }
 
-export const bindStorePrefix = '_binds-'
+const bindStorePrefix = '_binds-'
 
 const storeNames = new WeakMap<SpecEntity, string | null>()
 

@@ -225,7 +225,7 @@ export const sliceCounters = z.object({
 export type SliceStatus = Infer<typeof sliceStatus>
 export const sliceStatus = z.object({
   contract: count,
-  /** Its machines can have bind stores. Absent in release 0.4.0. */
+  /** Its machines can have bind stores. Absent: they cannot. */
   keepsBinds: z.boolean().exactOptional(),
   /** Process id in the slice's own PID namespace. */
   pid: count,

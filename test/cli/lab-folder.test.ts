@@ -25,7 +25,9 @@ import { dirname, join, relative } from 'node:path'
 import { Duplex, PassThrough } from 'node:stream'
 import { test, type TestContext } from 'node:test'
 import type { Service } from '#api/contract.ts'
-import { FolderSync } from '#client/lab-folder/folder-sync.ts'
+import { CopyStateFile } from '#client/lab-folder/copy-state.ts'
+import { formerBasePath, versionOf } from '#client/lab-folder/entries.ts'
+import { type Copy, FolderSync } from '#client/lab-folder/folder-sync.ts'
 import { LocalFolder } from '#client/lab-folder/local-folder.ts'
 import {
   encodeSessionFrame,
@@ -44,9 +46,12 @@ await fileNeeds('the guest system')
 type Texts = Readonly<Record<string, string>>
 
 const asRoot = needs('root')
+const labMark = '.violin-lab-0123abcd'
 
-function session({ argv }: SessionRequest): Promise<Duplex> {
-  const child = spawn(busyboxPath, argv, { stdio: ['pipe', 'pipe', 'ignore'] })
+/** `run` stands for the machine's /run. */
+function session(run: string, { argv }: SessionRequest): Promise<Duplex> {
+  const words = argv.map((word) => word.replace(/^\/run\/violin\//, `${run}/`))
+  const child = spawn(busyboxPath, words, { stdio: ['pipe', 'pipe', 'ignore'] })
   const [readable, writable, decoder] = [new PassThrough(), new PassThrough(), new SessionDecoder()]
   child.stdin.on('error', () => undefined)
   writable.on('data', (chunk: Buffer) => {
@@ -87,21 +92,33 @@ function labOf(t: TestContext, first: Texts, owner?: number) {
   const [lab, ours, theirs] = [join(root, 'lab'), join(root, 'lab/shared'), join(root, 'copy')]
   for (const folder of [ours, theirs]) write(folder, first)
   if (owner !== undefined) chownSync(lab, owner, owner)
-  const files = Object.entries(first).map(([name, text]) => ({
+  write(theirs, { [labMark]: '' })
+  const files = Object.entries({ ...first, [labMark]: '' }).map(([name, text]) => ({
     path: `/${name}`,
     mode: 0o644,
     data: Buffer.from(text)
   }))
-  const sync = new FolderSync({ session } as unknown as Service, lab, true)
-  const pass = (path = theirs) =>
-    sync.pass({ violin: 'lab', entity: 'pc', path, source: 'shared', first: files })
+  const service = { session: (request: SessionRequest) => session(root, request) } as unknown as Service
+  const sync = new FolderSync(service, lab, true)
+  const copy = {
+    id: 'lab/copy',
+    violin: 'lab',
+    entity: 'pc',
+    host: '',
+    path: theirs,
+    source: 'shared',
+    first: files
+  }
+  const pass = (changes: Partial<Copy> = {}) => sync.pass({ ...copy, ...changes })
+  const passOfNewProcess = () => new FolderSync(service, lab, true).pass(copy)
   const aside = (): Texts => textsOf(...globSync(join(lab, '.violin-replaced/*/shared')))
   const rejected = (): Texts => textsOf(...globSync(join(lab, '.violin-replaced/rejected/*/shared')))
   const folders = [{ entity: 'pc', source: 'shared', folder: { path: theirs, source: 'shared', files } }]
-  const machines = () => Promise.resolve(new Map([['pc', { state: 'running' } as ShowEntity]]))
+  const entities = [{ name: 'pc', state: 'running' } as ShowEntity]
+  const show = () => Promise.resolve({ id: 'lab', name: 'lab', entities })
   const save = () =>
-    saveFolders({ violin: 'lab', lab, folders, machines }, { sync, exactFor: ['pc'], stopping: [] })
-  return { root, lab, ours, theirs, pass, save, aside, rejected }
+    saveFolders({ violin: 'lab', lab, folders, show }, { sync, exactFor: ['pc'], stopping: [] })
+  return { root, lab, ours, theirs, pass, passOfNewProcess, save, aside, rejected }
 }
 
 test('changes travel in both directions, the machine wins a conflict, and no version of the user is lost', async (t) => {
@@ -120,7 +137,7 @@ test('changes travel in both directions, the machine wins a conflict, and no ver
     empty: '',
     [`n/${odd}`]: 'u'.repeat(70_000)
   })
-  for (const file of [join(ours, 'older'), join(theirs, 'both')]) utimesSync(file, 2_000, 2_000)
+  for (const file of [join(ours, 'older'), join(theirs, 'both')]) utimesSync(file, 2_000.5, 2_000.5)
   for (const file of [join(theirs, 'gone'), join(theirs, 'kept'), join(ours, 'd')])
     rmSync(file, { recursive: true })
   chmodSync(join(ours, 'user'), 0o755)
@@ -250,36 +267,94 @@ test('a capture grows in place, and the files of machines leave no versions behi
   assert.equal(statSync(join(ours, 'capture')).ino, ino)
 })
 
-test('a pass that ends before it stores its base does not shorten a capture', async (t) => {
-  const { ours, theirs, pass } = labOf(t, {})
-  const grow = (text: string, seconds: number): void => {
-    appendFileSync(join(theirs, 'capture'), text)
-    utimesSync(join(theirs, 'capture'), seconds, seconds)
-  }
-  grow('a', 1_000)
+test('a pass that is killed while it writes the mirror leaves no edits', async (t) => {
+  const { ours, theirs, pass, passOfNewProcess, rejected } = labOf(t, {})
+  write(theirs, { capture: 'a' })
   await pass()
-  const baseFile = globSync(join(theirs, '.violin-*'))[0] as string
-  const base = readFileSync(baseFile)
-  grow('b', 2_000)
-  await pass()
-  writeFileSync(baseFile, base)
-  grow('c', 3_000)
-  await pass()
-  assert.deepEqual([textsOf(ours), textsOf(theirs)], [{ capture: 'abc' }, { capture: 'abc' }])
+  write(theirs, { capture: 'ab', 'db-journal': 'hot' })
+  const kill = t.mock.method(CopyStateFile.prototype, 'write')
+  kill.mock.mockImplementationOnce(() => assert.fail('killed'), 1)
+  await assert.rejects(pass(), /killed/)
+  assert.deepEqual(textsOf(ours), { capture: 'ab', 'db-journal': 'hot' })
+  write(theirs, { capture: 'abc' })
+  rmSync(join(theirs, 'db-journal'))
+  await passOfNewProcess()
+  assert.deepEqual([textsOf(ours), textsOf(theirs), rejected()], [{ capture: 'abc' }, { capture: 'abc' }, {}])
 })
 
 test('a copy that begins again, and that of another host, get the files of the lab and remove none', async (t) => {
-  const { root, ours, theirs, pass, aside } = labOf(t, { script: 'first' })
+  const { root, ours, theirs, pass, aside } = labOf(t, { script: 'first', old: 'first' })
   write(theirs, { script: 'second', capture: 'guest' })
+  rmSync(join(theirs, 'old'))
   await pass()
   rmSync(theirs, { recursive: true })
-  for (const copy of [theirs, join(root, 'other')]) {
-    write(copy, { script: 'first' })
-    await pass(copy)
-    for (const folder of [ours, copy])
+  for (const copy of [{ path: theirs }, { path: join(root, 'other'), id: 'lab/other' }]) {
+    write(copy.path, { script: 'first', old: 'first', [labMark]: '' })
+    await pass({ ...copy, isStarting: true })
+    for (const folder of [ours, copy.path])
       assert.deepEqual(textsOf(folder), { script: 'second', capture: 'guest' })
+    assert.deepEqual(readdirSync(copy.path).toSorted(), ['capture', 'script'])
   }
-  assert.deepEqual(aside(), { script: 'first' })
+  assert.deepEqual(aside(), { script: 'first', old: 'first' })
+})
+
+test('a copy that started unfilled gets only edits while it runs, and the files of the mirror at its next start', async (t) => {
+  const { ours, theirs, pass, aside, rejected } = labOf(t, { log: '' })
+  const results = { log: 'result', capture: 'packets' }
+  write(theirs, results)
+  await pass()
+  rmSync(theirs, { recursive: true })
+  write(theirs, { log: 'again', added: 'guest', [labMark]: '' })
+  write(ours, { edit: 'user' })
+  await pass({ startedUnfilled: true })
+  await pass({ startedUnfilled: true })
+  const later = { added: 'guest', edit: 'user' }
+  assert.deepEqual(
+    [textsOf(ours), textsOf(theirs)],
+    [
+      { ...results, ...later },
+      { log: 'again', ...later }
+    ]
+  )
+  await pass({ isStarting: true })
+  for (const folder of [ours, theirs]) assert.deepEqual(textsOf(folder), { ...results, ...later })
+  assert.deepEqual([rejected(), Object.keys(aside())], [{}, ['log']])
+})
+
+test('a folder of release 0.5.0 loses its bookkeeping, and its base decides the first pass', async (t) => {
+  const { lab, ours, theirs, pass, rejected } = labOf(t, { db: 'first', conf: 'first' })
+  const version = versionOf({ data: Buffer.from('saved'), mode: 0o644 })
+  const base = ['db', 'conf', 'journal'].map((name) => `${version} /${name}\n`).join('')
+  const bookkeeping = { '.violin-first': '', '.violin-edits-0123abcd-89abcdef': '', 'sub/.violin-folder': '' }
+  write(theirs, { db: 'later', conf: 'saved', [formerBasePath(lab)]: base, ...bookkeeping })
+  write(ours, { db: 'saved', conf: 'user', journal: 'saved' })
+  await pass()
+  for (const folder of [ours, theirs]) assert.deepEqual(textsOf(folder), { db: 'later', conf: 'user' })
+  assert.deepEqual(
+    [readdirSync(theirs, { recursive: true, encoding: 'utf8' }).toSorted(), rejected()],
+    [['conf', 'db', 'sub'], {}]
+  )
+})
+
+test("without its stored state, a pass deletes nothing and takes no machine's file for an edit", async (t) => {
+  const { lab, ours, theirs, pass, passOfNewProcess, rejected } = labOf(t, { db: 'first' })
+  write(theirs, { db: 'second', capture: 'guest' })
+  await pass()
+  rmSync(join(lab, '.violin-mirror'), { recursive: true })
+  rmSync(join(ours, 'capture'))
+  write(theirs, { db: 'third' })
+  await passOfNewProcess()
+  for (const folder of [ours, theirs]) assert.deepEqual(textsOf(folder), { db: 'third', capture: 'guest' })
+  assert.deepEqual(rejected(), {})
+})
+
+test('the machine of another lab changes nothing in the mirror, although its mark is gone', async (t) => {
+  const { ours, theirs, pass } = labOf(t, { file: 'first' })
+  await pass()
+  write(theirs, { file: 'guest' })
+  const first = [{ path: '/.violin-lab-ffffffff', mode: 0o644, data: new Uint8Array() }]
+  await assert.rejects(pass({ id: 'lab/new', first }), /pc has the files of another lab/)
+  assert.deepEqual(textsOf(ours), { file: 'first' })
 })
 
 test('a file and a folder replace each other, and a removed folder keeps the new files of the other side', async (t) => {
@@ -299,6 +374,7 @@ test('a file and a folder replace each other, and a removed folder keeps the new
 
 test('a lab that was moved, and a copy that is being removed or unmounted, remove nothing', async (t) => {
   const { lab, ours, theirs, pass } = labOf(t, { file: 'first' })
+  await pass()
   for (const folder of [lab, theirs]) {
     renameSync(folder, `${folder}.moved`)
     await assert.rejects(pass())
@@ -324,10 +400,10 @@ test('links are neither followed nor copied, and a forged base leads nowhere', a
   assert.deepEqual(readdirSync(ours).toSorted(), ['added', 'file', 'folder', 'leak', 'mine'])
   assert.deepEqual(aside(), { 'folder/new': 'guest', file: 'guest' })
   assert.ok(!existsSync(join(theirs, 'leak')))
-  appendFileSync(
-    globSync(join(theirs, '.violin-*'))[0] as string,
-    'folder /../../outside\nfolder /folder/file\n'
-  )
+  write(theirs, {
+    [formerBasePath(lab)]:
+      `folder /../../outside\nfolder /folder/file\n${versionOf({ data: Buffer.from('user'), mode: 0o644 })} /mine\n`
+  })
   rmSync(join(lab, '.violin-replaced'), { recursive: true })
   symlinkSync(outside, join(lab, '.violin-replaced'))
   write(theirs, { mine: 'guest' })

@@ -30,7 +30,9 @@ test('an entity moves on request, from a draining host, and from a lost one', as
   assert.equal(shown.entities[0]?.hosts.length, 3)
 
   const target = ['b', 'c'].find((name) => name !== first) as string
-  const rows = await collect(a.moves.moveEntity('net', 'vhost1', target, 20_000))
+  const rows = await collect(
+    a.moves.moveEntity({ violin: 'net', entity: 'vhost1', to: target, timeoutMs: 20_000 })
+  )
   const last = rows.at(-1)
   assert.ok(last?.kind === 'done' && last.text.startsWith(`vhost1 runs on ${target} `))
   assert.deepEqual(runners(hosts), [target])

@@ -17,7 +17,7 @@ const timeoutMs = 20_000
 async function meshWithVhost(stack: AsyncDisposableStack): Promise<Four> {
   const hosts = (await meshOf(names, stack)) as Four
   await collect(hosts[0].topologies.apply(unpinned('net'), true, timeoutMs))
-  await collect(hosts[0].moves.moveEntity('net', 'vhost1', 'purdue', timeoutMs))
+  await collect(hosts[0].moves.moveEntity({ violin: 'net', entity: 'vhost1', to: 'purdue', timeoutMs }))
   return hosts
 }
 
@@ -53,11 +53,11 @@ test('a waiting move ends at once when the entity is moved, stopped or deleted m
   // A change that waited for this would exceed the time limit of the test.
   const neverMs = 3_600_000
   const moving = (): ReturnType<typeof untilSigned> =>
-    untilSigned(moves.moveEntity('net', 'vhost1', 'washington', neverMs))
+    untilSigned(moves.moveEntity({ violin: 'net', entity: 'vhost1', to: 'washington', timeoutMs: neverMs }))
   const changed = refusal('refused', /^net was changed again \(version \d+\)$/)
 
   const first = await moving()
-  await collect(moves.moveEntity('net', 'vhost1', 'purdue', timeoutMs))
+  await collect(moves.moveEntity({ violin: 'net', entity: 'vhost1', to: 'purdue', timeoutMs }))
   await assert.rejects(first.ended, changed)
 
   const second = await moving()
@@ -92,13 +92,15 @@ test('a move names hosts that still run the former copy or do not answer', async
   const { moves } = owner
   makeUnresponsive(purdue)
   await assert.rejects(
-    collect(moves.moveEntity('net', 'vhost1', 'washington', 5_000)),
+    collect(moves.moveEntity({ violin: 'net', entity: 'vhost1', to: 'washington', timeoutMs: 5_000 })),
     refusal('timeout', /^vhost1 runs on washington, and after 5 s still on purdue$/)
   )
   assert.equal(washington.slices.specs.size, 1)
   // The former host is unreachable now.
   await purdue.close()
-  const rows = await collect(moves.moveEntity('net', 'vhost1', 'washington', timeoutMs))
+  const rows = await collect(
+    moves.moveEntity({ violin: 'net', entity: 'vhost1', to: 'washington', timeoutMs })
+  )
   const last = rows.at(-1)
   assert.ok(last?.kind === 'done')
   assert.match(
@@ -173,7 +175,9 @@ test('a new host of a machine learns where it runs before claiming it, and signs
   })
   // Stands for a busy host, which publishes late.
   t.mock.method(RunStatePublisher.prototype, 'publishNow', () => undefined)
-  await collect(owner.moves.moveEntity('net', 'vhost1', stranger.host.identity.name, timeoutMs))
+  await collect(
+    owner.moves.moveEntity({ violin: 'net', entity: 'vhost1', to: stranger.host.identity.name, timeoutMs })
+  )
   assert.deepEqual({ claimedBlindly, usedUnsigned }, { claimedBlindly: false, usedUnsigned: false })
 })
 
@@ -202,7 +206,9 @@ test('a waiting move ends when its target is revoked', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, , washington] = await meshWithVhost(stack)
   makeUnresponsive(washington)
-  const { ended } = await untilSigned(owner.moves.moveEntity('net', 'vhost1', 'washington', timeoutMs))
+  const { ended } = await untilSigned(
+    owner.moves.moveEntity({ violin: 'net', entity: 'vhost1', to: 'washington', timeoutMs })
+  )
   await owner.revocations.revoke('washington')
   await assert.rejects(ended, refusal('refused', /^washington is no longer a member/))
 })

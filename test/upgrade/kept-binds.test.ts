@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import {
   chownSync,
+  existsSync,
   globSync,
   mkdirSync,
   readFileSync,
@@ -12,6 +13,8 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, afterEach, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import type { TrashList } from '#api/trash.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
@@ -244,7 +247,7 @@ test('a start rejects the edits of a directory with a conflict, and applies one 
   )
 })
 
-test('qemu: binds survive a restart and a move, and a rollback does not rewind the mirror', async () => {
+test('qemu: binds survive a restart and a move, and the mirror follows a rollback', async () => {
   const node = new Node('qemu', 'qemu')
   await node.begin()
   await node.command('restart')
@@ -253,8 +256,8 @@ test('qemu: binds survive a restart and a move, and a rollback does not rewind t
   await node.sh('echo later >conf; echo later >added')
   await home.violin('rollback', node.name, 'first', '--yes')
   await home.violin('save', node.name)
-  assert.equal(node.read('app/conf') + node.read('app/added'), 'later\nlater\n')
-  assert.equal(await node.sh('sync; echo 3 >/proc/sys/vm/drop_caches; cat conf added'), 'later\nlater')
+  assert.deepEqual([node.read('app/conf'), existsSync(node.path('app/added'))], ['1', false])
+  assert.equal(await node.sh('sync; echo 3 >/proc/sys/vm/drop_caches; cat conf; [ ! -e added ]'), '1')
   await home.violin('checkpoint', node.name, 'first', '--delete')
   await node.moveTo(user)
   await node.assertWhole()
@@ -275,33 +278,55 @@ test('a virtual machine with an image keeps its binds, also on a host of release
   await node.down()
 })
 
-test('a failover refills the binds from the mirror and says so, even where an earlier store exists', async () => {
+test('a node starts from the mirror on a host of release 0.5.0, before its programs start', async () => {
   const node = new Node('failover', 'netns')
   await node.begin()
   await node.moveTo(user)
-  await node.sh('echo 2 >conf; : >/tmp/mark')
+  await node.sh('echo 2 >conf; echo 2 >/out/file')
   await home.violin('save', node.name)
   await user.killAll()
-  await node.untilRunning()
+  await sleep(2 * hostLossTimeoutMs)
+  await node.moveTo(old)
+  assert.match(await node.atStart(), /^conf:2 /)
   await home.violin('save', node.name)
-  assert.equal(await node.sh('cat conf; [ ! -L link ]'), '2')
-  assert.match(
-    await home.violin('events', node.name),
-    /a starts with \/var\/lib\/app.* refilled from the lab's folder/
-  )
+  assert.equal(await node.sh('cat conf /out/file; [ ! -L link ]'), '2\n2')
   await asUser('daemon', '--detach')
   await node.down()
 })
 
-test('a lab that release 0.5.0 started keeps running after the upgrade', async () => {
+test('a lab of release 0.5.0 starts at once on a newer host', async () => {
+  const node = new Node('older', 'netns', old)
+  await node.begin()
+  await node.moveTo(home)
+  await node.command('restart')
+  await node.assertWhole()
+  assert.deepEqual((await show(home, node.name)).entities[0]?.warnings, [])
+  await node.down()
+})
+
+test('a lab that release 0.5.0 started keeps running, loses its bookkeeping, and then waits for its host', async () => {
   const node = new Node('upgraded', 'netns', old)
   await node.begin()
-  await node.sh(': >/tmp/mark')
+  const append = 'while sleep 0.1; do echo row >>db/x.db; echo row >>/out/rows; done'
+  await node.sh(`: >/tmp/mark; setsid sh -c '${append}' </dev/null >/dev/null 2>&1 &`)
+  await old.violin('save', node.name)
+  const bookkeeping = () => node.sh("find . /out -name '.violin-*'")
+  assert.notEqual(await bookkeeping(), '')
   await old.stopDaemon()
   old.program = violinProgram()
   await old.startDaemon()
   await node.apply()
   await node.sh('ls /tmp/mark')
+  await old.violin('save', node.name)
+  assert.equal(await bookkeeping(), '')
+  assert.ok(!existsSync(node.path('.violin-replaced/rejected')))
+
+  old.disconnect()
+  await sleep(2.5 * hostLossTimeoutMs)
+  old.reconnect()
+  await mesh.waitUntilConverged()
+  await node.sh('ls /tmp/mark')
+  assert.equal(await bookkeeping(), '')
   await node.moveTo(home)
   await node.command('restart')
   await node.assertWhole()

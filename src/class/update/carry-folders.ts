@@ -3,7 +3,8 @@
  * folder get an archive, and unpack it when they start.
  */
 import { PassThrough } from 'node:stream'
-import { busyboxFirst, maxFetchMs } from '#client/lab-folder/guest-folder.ts'
+import { maxFetchMs } from '#client/lab-folder/guest-folder.ts'
+import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { runSession } from '#client/streams/session.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { quote } from '#core/base/shell.ts'

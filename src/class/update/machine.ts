@@ -1,7 +1,7 @@
 /** Runs the scripts of an update in a student's machine. */
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
-import { busyboxFirst } from '#client/lab-folder/guest-folder.ts'
+import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'

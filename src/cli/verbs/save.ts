@@ -146,8 +146,12 @@ function printSaved(violin: string, saved: Saved, json: boolean | undefined): vo
   if (saved.files.length === 0) printLine(`${violin}: nothing changed`)
 }
 
-function printLab({ isComplete, ...saved }: SavedFolders, violin: string, json: boolean | undefined): void {
-  printSaved(violin, saved, json)
+function printLab(
+  { isComplete, files, skipped }: SavedFolders,
+  violin: string,
+  json: boolean | undefined
+): void {
+  printSaved(violin, { files, skipped }, json)
   if (!isComplete)
     throw new ViolinError(
       'refused',

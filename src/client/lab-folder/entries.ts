@@ -48,9 +48,9 @@ export function isFileVersion(version: string | null | undefined): boolean {
   return version != null && version !== folderVersion
 }
 
-/** Returns the id by which a copy names the base of a lab's folder. Several owners can apply one VIOLIN. */
-export function labIdOf(lab: string): string {
-  return createHash('sha256').update(`${hostname()} ${lab}`).digest('hex').slice(0, 8)
+/** Returns the file in a copy in which releases before 0.6.0 stored its base for a lab's folder. */
+export function formerBasePath(lab: string): string {
+  return `/${ownPrefix}${createHash('sha256').update(`${hostname()} ${lab}`).digest('hex').slice(0, 8)}`
 }
 
 export function isOwnFile(path: string): boolean {

@@ -11,6 +11,12 @@ const renewEveryMs = freezeLeaseMs / 10
 /** Time for a slice to end a machine whose stop a command has reported. */
 const stopWithinMs = 5_000
 
+/** A machine, and the id of the host that must run it. */
+export interface Place {
+  readonly entity: string
+  readonly host: string
+}
+
 interface Freeze {
   readonly id: string
   readonly thaw: () => void
@@ -19,18 +25,22 @@ interface Freeze {
 }
 
 export class Freezes {
-  readonly #service: Service
+  readonly #service: Pick<Service, 'session'>
   readonly #frozen = new Map<string, Freeze>()
 
-  constructor(service: Service) {
+  constructor(service: Pick<Service, 'session'>) {
     this.#service = service
   }
 
-  /** Returns the machines that keep running, such as those in a slice of release 0.4.0. Never rejects. */
-  async freeze(violin: string, entities: readonly string[]): Promise<string[]> {
-    const running = [...new Set(entities)].filter((entity) => !this.#frozen.has(entity))
-    await inParallel(running, parallelFreezes, (entity) => this.#freezeOne(violin, entity))
-    return running.filter((entity) => !this.#frozen.has(entity))
+  /** Returns the machines that could not be frozen. Never rejects. */
+  async freeze(violin: string, places: readonly Place[], program: string = freezeProgram): Promise<string[]> {
+    const running = new Map(
+      places.flatMap((place) => (this.#frozen.has(place.entity) ? [] : [[place.entity, place]]))
+    )
+    await inParallel([...running.values()], parallelFreezes, (place) =>
+      this.#freezeOne(violin, place, program)
+    )
+    return [...running.keys()].filter((entity) => !this.#frozen.has(entity))
   }
 
   /** Returns a command that also runs in a frozen machine. It fails if the freeze has ended early. */
@@ -57,7 +67,7 @@ export class Freezes {
     this.thaw()
   }
 
-  async #freezeOne(violin: string, entity: string): Promise<void> {
+  async #freezeOne(violin: string, { entity, host }: Place, program: string): Promise<void> {
     const [input, output, end] = [new PassThrough(), new PassThrough(), new AbortController()]
     const thaw = (): void => end.abort()
     const renewal = setInterval(() => input.write('\n'), renewEveryMs)
@@ -65,7 +75,7 @@ export class Freezes {
       clearInterval(renewal)
       return null
     }
-    const request = { violin, entity, argv: [freezeProgram] }
+    const request = { violin, entity, host, argv: [program] }
     const ended = runSession(this.#service, request, { input, output, signal: end.signal }).then(
       finish,
       finish

@@ -9,7 +9,8 @@ import { bindMark, isInBind, type MachineBind, otherMark } from '#core/files/lab
 import { startedPath } from '#core/routing/config-paths.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
+import { labNotePath, unfilledWord } from '#core/files/mirrored-folders.ts'
+import { busyboxFirst, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import { firstVersionsPath } from '#core/files/kept-binds.ts'
 import { runSession } from '../streams/session.ts'
 import {
@@ -23,7 +24,7 @@ import {
   oversized,
   versionOf
 } from './entries.ts'
-import { Freezes } from './freezes.ts'
+import type { Freezes, Place } from './freezes.ts'
 import { listOpenFiles, parseOpenFiles } from './open-files.ts'
 
 /** Time for one transfer, and for a machine that sends or accepts nothing. */
@@ -33,8 +34,6 @@ const maxSilenceMs = 60_000
 const maxListBytes: number = 16 * 2 ** 20
 const maxArgumentBytes = 16_000
 
-/** Every machine has busybox there or in PATH. GNU tar would fail for a file that grows, such as a capture. */
-export const busyboxFirst = 'PATH=/usr/lib/violin/bin:/.tools:$PATH'
 const enter = `${busyboxFirst}; cd "$1" || exit; shift`
 const stampFormat = '%f %s %Y %z'
 /** A virtual machine cannot list a folder without these permissions, even as root. */
@@ -43,10 +42,26 @@ const listable = 0o500
 const listFolder = `find . -mindepth 1 -exec stat -c '${stampFormat} %n' {} + \\
   '(' -name .git -o ! -perm -${listable.toString(8)} ')' -prune &&
   : <. && [ $(stat -c %a .) != 0 ]`
-/** Fails in a machine that lacks the marks of a bind, as one does just before `up` restarts it. */
-const checkMarks = 'for mark; do [ -e "$mark" ] || exit; done'
+const otherLabStatus = 3
+/**
+ * Takes the lab's mark, the folder's note and the marks of a bind. Fails in a machine that lacks one of these marks, as one does
+ * just before `up` restarts it. Prints the rest of the note, and whether the folder is a mount point.
+ */
+const checkMarks = `lab=$1 note=$2 found= word=; shift 2
+for mark; do [ -e "$mark" ] || exit; done
+for mark in .${labMarkPrefix}*; do [ ! -e "$mark" ] || found=\${mark#.}; done
+[ ! -e "$note" ] || read -r found word <"$note"
+[ -z "$found" ] || [ "$found" = "$lab" ] || exit ${otherLabStatus}
+[ -e "$note" ] || [ -z "$lab" ] || echo "$lab" >"$note"
+echo "$word $(stat -c %d . .. | uniq | wc -l)"`
+/** The files that a folder has from the record or from its first start, and the temporary file of an interrupted update. */
+const bookkeeping = /^\/\.violin-(?:lab-.+|edits-.+|first|empty|new\d*)$|\/\.violin-folder$/
+/** The base that a release before 0.6.0 has stored for any lab's folder. */
+const formerBase = /^\/\.violin-[0-9a-f]{8}$/
 /** Begins the version of a file of the image in a stored base. Its time follows. */
 const imageVersion = 'image'
+/** The version of each file in a read-only folder, whose contents do not matter. */
+const unreadVersion = 'unread'
 const blocked: Entry = { version: null, stamp: '', mode: 0, size: 0, modified: 0 }
 const listedEntry = /^(([\da-f]+) (\d+) (-?\d+) \S+ \S+ \S+) \.(\/.*)$/s
 /** A `netns` machine sees this owner for ids outside its own, and cannot give a file to it. */
@@ -84,9 +99,8 @@ done
 [ ! -e /violin/env ] || sync`
 
 /** A machine with the folder, and the path of the folder in it. */
-export interface Mount {
+export interface Mount extends Place {
   readonly violin: string
-  readonly entity: string
   readonly path: string
   /** Absent: it is a shared folder. */
   readonly bind?: MachineBind | undefined
@@ -94,10 +108,15 @@ export interface Mount {
 
 export interface GuestState {
   readonly base: Base
-  /** False: this is the first pass of the copy. */
-  readonly hasBase: boolean
-  /** At the first pass of a bind: when it was filled, in seconds since 1970. Otherwise -Infinity. */
-  readonly filledAt: number
+  /** The entries of the image in a bound folder. A mount would hide them, so they do not reach the lab's folder. */
+  readonly ofImage: Base
+  /** `new`: no pass has filled the folder yet. `unknown`: the state of its passes is lost. In both cases, its base is its first files. */
+  readonly origin: 'known' | 'new' | 'unknown'
+  /** The files of VIOLIN in the folder, in the order for deleting them. */
+  readonly bookkeeping: readonly string[]
+  /** A release before 0.6.0 has made the last pass. */
+  readonly hasFormerBase: boolean
+  readonly isTooLarge: boolean
   readonly entries: Entries
   /** Also those that are no part of the copy. */
   readonly listed: Entries
@@ -116,55 +135,60 @@ export interface Update {
   readonly content: { readonly data: Uint8Array; readonly mode: number } | 'folder' | 'none'
 }
 
+export interface Reading {
+  /** These files are read even if they seem unchanged. */
+  readonly fresh?: readonly string[]
+  /** No other files are read. They count as unchanged, or as unreadable if the base lacks them. */
+  readonly isPartial?: boolean
+}
+
+interface Listing {
+  readonly listed: Map<string, Entry>
+  readonly isMounted: boolean
+  /** Its note stands for its mark. */
+  readonly isNotedUnfilled: boolean
+}
+
 /** All methods throw Error. */
 export class GuestFolder {
-  readonly #service: Service
+  readonly #service: Pick<Service, 'session'>
   readonly #freezes: Freezes
   readonly #mount: Mount
-  /** The base is stored in the copy, so a copy that begins again has none, and deletes no file of the lab. */
-  readonly #basePath: string
+  readonly #formerBasePath: string
   readonly #known = new KnownVersions()
-  /** The entries of the image in a bound folder. A mount would hide them, so they do not reach the lab's folder. */
-  #ofImage: Base = new Map()
-  #stored: { readonly stamp: string; readonly base: Base | null } = { stamp: '', base: null }
 
-  /** `labId` identifies the lab's folder, because several owners can apply one VIOLIN. */
-  constructor(service: Service, mount: Mount, labId: string, freezes: Freezes = new Freezes(service)) {
+  constructor(service: Pick<Service, 'session'>, mount: Mount, formerBasePath: string, freezes: Freezes) {
     this.#freezes = freezes
     this.#service = service
     this.#mount = mount
-    this.#basePath = `/${ownPrefix}${labId}`
+    this.#formerBasePath = formerBasePath
   }
 
-  /** `first`: the versions with which the copy began. The files of `fresh` are read even if they seem unchanged. */
-  async read(first: Base, fresh: readonly string[] = []): Promise<GuestState> {
+  /** `first`: the versions with which the copy begins. `stored`: the base of the last pass. */
+  async read(first: Base, stored: Base | null, { fresh = [], isPartial }: Reading = {}): Promise<GuestState> {
     this.#known.forget(fresh)
-    const listed = await this.#list()
-    const marks = [...listed.keys()].filter((path) => path.startsWith(labMarkPrefix))
-    // After a lab has replaced another one, a machine of that one runs for a moment.
-    if (marks.length > 0 && !marks.some((path) => first.has(path)))
-      throw new Error(`${this.#mount.entity} has the files of another lab`)
-    const stored = await this.#readBase(listed.get(this.#basePath)?.stamp ?? '')
-    // A folder without even a base may only be unmounted.
-    const whole = stored ?? (listed.size === 0 ? new Map<string, string>() : first)
-    const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
-    const filledAt =
-      stored === null && this.#mount.bind !== undefined ? await this.#fillTime(listed) : -Infinity
-    const filled =
-      stored === null && listed.has(firstVersionsPath) ? await this.#readVersions(firstVersionsPath) : null
-    this.#ofImage = this.#findImageEntries(listed, stored, first, { filledAt, filled })
-    const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !this.#ofImage.has(path)))
+    const listing = await this.#list(first)
+    const { listed } = listing
+    const history = await this.#findBase(listing, first, stored)
+    const { base, ofImage } = history
+    const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !ofImage.has(path)))
     const isFile = (path: string, { mode }: Entry): boolean =>
       isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFREG
     const [files, tooLarge] = [[...entries].filter((one) => isFile(...one)), oversized(entries)]
+    const wanted = new Set(isPartial === true ? fresh : files.map(([path]) => path))
+    const isReadOnly = this.#mount.bind?.isReadOnly === true
+    const read = files.filter(([path]) => !isReadOnly && wanted.has(path))
+    const assumed = files.filter(([path]) => isReadOnly || !wanted.has(path))
+    for (const [path, entry] of assumed)
+      entries.set(path, { ...entry, version: isReadOnly ? unreadVersion : (base.get(path) ?? null) })
     const isSame = (path: string, { stamp }: Entry): boolean =>
       base.has(path) && this.#known.get(path, stamp) === base.get(path)
     const readMs = performance.now()
     const contents = await this.#fetch(
-      files.flatMap(([path, entry]) => (tooLarge.has(path) || isSame(path, entry) ? [] : path))
+      read.flatMap(([path, entry]) => (tooLarge.has(path) || isSame(path, entry) ? [] : path))
     )
     const unread: string[] = []
-    for (const [path, entry] of files) {
+    for (const [path, entry] of read) {
       const data = contents.get(path)
       const version =
         data === undefined ? this.#known.get(path, entry.stamp) : versionOf({ data, mode: entry.mode })
@@ -178,16 +202,56 @@ export class GuestFolder {
       if (entry.version === null && !isFile(path, entry))
         (isFolder(path, entry.mode) ? unread : skipped).push(path)
     for (const path of this.#mount.bind?.others ?? []) entries.set(path, blocked)
-    return {
-      base,
-      listed,
-      hasBase: stored !== null,
-      filledAt,
-      entries,
-      contents,
-      skipped,
-      unread
-    }
+    return { ...history, listed, entries, contents, skipped, unread, isTooLarge: tooLarge.size > 0 }
+  }
+
+  async #findBase(
+    { listed, isMounted, isNotedUnfilled }: Listing,
+    first: Base,
+    stored: Base | null
+  ): Promise<Pick<GuestState, 'base' | 'ofImage' | 'origin' | 'bookkeeping' | 'hasFormerBase'>> {
+    const own = [...listed.keys()].filter(isOwnFile)
+    const marks = own.filter((path) => path.startsWith(labMarkPrefix) && first.has(path))
+    const formerBases = own.filter((path) => formerBase.test(path))
+    const hasFormerBase = listed.has(this.#formerBasePath)
+    const hasMark = marks.length > 0 || isNotedUnfilled
+    const last = hasFormerBase ? await this.#readVersions(this.#formerBasePath) : hasMark ? null : stored
+    const origin = last !== null ? 'known' : hasMark && formerBases.length === 0 ? 'new' : 'unknown'
+    const filled =
+      last === null && listed.has(firstVersionsPath) ? await this.#readVersions(firstVersionsPath) : null
+    // A shared folder that a user has unmounted must not look like one whose files were deleted.
+    const isUnmounted = listed.size === 0 && this.#mount.bind === undefined && !isMounted
+    const whole = isUnmounted ? new Map<string, string>() : (last ?? filled ?? first)
+    const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
+    const ofImage = await this.#findImageEntries(listed, last, base, filled)
+    // Another owner's process of an earlier release keeps storing its base.
+    const bases = formerBases.filter((path) => hasMark || path === this.#formerBasePath)
+    const others = own.filter((path) => bookkeeping.test(path) && !marks.includes(path))
+    // With the mark but without its former base, the folder would count as new.
+    return { base, ofImage, origin, hasFormerBase, bookkeeping: [...marks, ...bases, ...others] }
+  }
+
+  /** Deletes the files of VIOLIN. The folder then counts as filled. */
+  async settle({
+    bookkeeping,
+    listed,
+    origin
+  }: Pick<GuestState, 'bookkeeping' | 'listed' | 'origin'>): Promise<void> {
+    const updates = bookkeeping.map((path): Update => ({
+      path,
+      stamp: listed.get(path)?.stamp ?? '',
+      content: 'none'
+    }))
+    if (updates.length > 0 && (await this.update(updates)).size < updates.length)
+      throw new Error(`${this.#mount.entity} cannot write to ${this.#mount.path}`)
+    const hasOnlyNote = origin === 'new' && !bookkeeping.some((path) => path.startsWith(labMarkPrefix))
+    if (hasOnlyNote) await this.#run('rm "$1"', [labNotePath(this.#mount.path)], readText)
+  }
+
+  /** Deletes only the mark, without a list of the folder. Returns whether it was new. */
+  async removeMark(first: Base): Promise<boolean> {
+    const [, status] = await this.#run('rm ".$1"', [labMarkOf(first)], readText)
+    return status === 0
   }
 
   /** A folder in a bind store can be older than the machine's last start. */
@@ -200,16 +264,18 @@ export class GuestFolder {
   }
 
   /** The first pass finds them by their age, and by the list of a bind store. Later, they count until they change. */
-  #findImageEntries(
+  async #findImageEntries(
     listed: Entries,
     stored: Base | null,
     first: Base,
-    { filledAt, filled }: { readonly filledAt: number; readonly filled: Base | null }
-  ): Base {
-    if (this.#mount.bind === undefined) return new Map()
+    filled: Base | null
+  ): Promise<Base> {
+    if (this.#mount.bind === undefined || this.#mount.bind.isReadOnly) return new Map()
+    const filledAt = stored === null ? await this.#fillTime(listed) : -Infinity
     const found = [...listed].filter(([path, { modified, mode }]) =>
       stored === null
         ? !first.has(path) &&
+          !isOwnFile(path) &&
           modified < filledAt &&
           ((mode & constants.S_IFMT) !== constants.S_IFREG || filled?.has(path) !== false)
         : stored.get(path) === imageVersion + modified
@@ -250,23 +316,17 @@ export class GuestFolder {
     return new Set(output.split('\n').flatMap((line) => (line === '' ? [] : (paths[Number(line)] ?? []))))
   }
 
-  async writeBase(base: Base): Promise<void> {
-    const data = Buffer.from(
-      [...this.#ofImage, ...base].map(([path, version]) => `${version} ${path}\n`).join('')
-    )
-    const update = { path: this.#basePath, stamp: this.#stored.stamp, content: { data, mode: 0o644 } }
-    const done = await this.update([update])
-    this.#stored = { stamp: '', base: null }
-    if (done.size === 0) throw new Error(`${this.#mount.entity} cannot write to ${this.#mount.path}`)
-  }
-
-  async #list(): Promise<Map<string, Entry>> {
-    const { bind } = this.#mount
+  async #list(first: Base): Promise<Listing> {
+    const { bind, entity, path: folder } = this.#mount
     const marks =
       bind === undefined ? [] : [bindMark(bind), ...bind.others.map((one) => otherMark(bind.path + one))]
-    const [output, status] = await this.#run(`${checkMarks}; ${listFolder}`, marks, readText)
+    const args = [labMarkOf(first), labNotePath(folder), ...marks]
+    const [output, status] = await this.#run(`${checkMarks}; ${listFolder}`, args, readText)
+    // After a lab has replaced another one, a machine of that one runs for a moment.
+    if (status === otherLabStatus) throw new Error(`${entity} has the files of another lab`)
     // An incomplete list would look like deleted files.
-    if (status !== 0) throw new Error(`${this.#mount.entity} cannot list ${this.#mount.path}`)
+    if (status !== 0) throw new Error(`${entity} cannot list ${folder}`)
+    const [word, devices] = output.slice(0, output.indexOf('\n')).split(' ')
     const entries = new Map<string, Entry>()
     for (const line of output.split('\n')) {
       const [, stamp = '', type = '', size, modified, path] = listedEntry.exec(line) ?? []
@@ -276,14 +336,7 @@ export class GuestFolder {
       entries.set(path, { version, stamp, mode, size: Number(size), modified: Number(modified) })
       if (entries.size > maxLabEntries) throw new Error(`it has more than ${maxLabEntries} files`)
     }
-    return entries
-  }
-
-  async #readBase(stamp: string): Promise<Base | null> {
-    if (stamp === '') this.#stored = { stamp, base: null }
-    if (stamp === this.#stored.stamp) return this.#stored.base
-    this.#stored = { stamp, base: await this.#readVersions(this.#basePath) }
-    return this.#stored.base
+    return { listed: entries, isMounted: devices === '2', isNotedUnfilled: word === unfilledWord }
   }
 
   async #readVersions(file: string): Promise<Base> {
@@ -329,13 +382,13 @@ export class GuestFolder {
     read: (output: AsyncIterable<Uint8Array>) => Promise<T>,
     input: Readable | null = null
   ): Promise<[T, number]> {
-    const { violin, entity, path } = this.#mount
+    const { violin, entity, host, path } = this.#mount
     const output = new PassThrough()
     const ended = new AbortController()
     const timers = [maxSilenceMs, maxFetchMs].map((ms) => setTimeout(() => ended.abort(), ms))
     const argv = this.#freezes.commandFor(entity, ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args])
     const streams = { input, output, signal: ended.signal, onTransfer: () => void timers[0]?.refresh() }
-    const session = runSession(this.#service, { violin, entity, argv }, streams)
+    const session = runSession(this.#service, { violin, entity, host, argv }, streams)
     try {
       return await Promise.all([read(output), session.finally(() => output.end())])
     } finally {
@@ -343,6 +396,10 @@ export class GuestFolder {
       ended.abort()
     }
   }
+}
+
+function labMarkOf(first: Base): string {
+  return [...first.keys()].find((path) => path.startsWith(labMarkPrefix)) ?? ''
 }
 
 function isFolder(path: string, mode: number): boolean {

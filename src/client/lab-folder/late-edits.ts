@@ -2,10 +2,10 @@
 import { lstatSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
 import { printable } from '#core/base/printable.ts'
+import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { startedPath } from '#core/routing/config-paths.ts'
 import { readOutput } from '../streams/entity-output.ts'
 import { baseOf, isFileVersion } from './entries.ts'
-import { busyboxFirst } from './guest-folder.ts'
 import { LocalFolder } from './local-folder.ts'
 import type { LabFolder } from './save-folders.ts'
 
@@ -33,7 +33,7 @@ export async function* describeLateEdits(
 }
 
 /** Returns the files that the user has written since the folder began. Throws the system's errors. */
-export function editsIn(lab: string, { source, bind, folder }: LabFolder): { path: string; atMs: number }[] {
+function editsIn(lab: string, { source, bind, folder }: LabFolder): { path: string; atMs: number }[] {
   const local = new LocalFolder(lab, source, bind?.path)
   const first = baseOf(folder.files)
   return [...local.read().entries].flatMap(([path, { version }]) => {

@@ -207,9 +207,20 @@ export class LocalFolder {
     })
   }
 
+  /** Replaces one of VIOLIN's own files; null deletes it. */
+  store(path: string, data: Uint8Array | null): void {
+    this.#asOwner(() => {
+      using folder = this.#open(dirname(this.#source + path), data !== null)
+      if (folder === null) return
+      if (data === null) ignoring(['ENOENT'], () => unlinkSync(folder.pathOf(basename(path))))
+      else place(folder, basename(path), { data, mode: 0o644, modified: Infinity }, () => undefined)
+    })
+  }
+
   /** Returns whether a file may be a machine's, because those have times in whole seconds. */
   hasMachineTime(path: string): boolean {
-    return lstatSync(this.fileOf(path)).mtimeMs % 1_000 === 0
+    const info = lstatSync(this.fileOf(path), { throwIfNoEntry: false })
+    return info !== undefined && info.mtimeMs % 1_000 === 0
   }
 
   #bytesOf(path: string): Uint8Array {

@@ -1,6 +1,6 @@
 /** Compares both sides of a shared folder with their base, and writes the changes of machines to the lab's folder. */
 import { reasonOf } from '#core/base/errors.ts'
-import { databaseOf } from '#core/files/edit-conflicts.ts'
+import { databaseOf, type Verdict } from '#core/files/edit-conflicts.ts'
 import { type Entry, folderVersion, isBlocked, isCopied, isFileVersion } from './entries.ts'
 import type { GuestState } from './guest-folder.ts'
 import type { GuestFile, LocalFolder, LocalState } from './local-folder.ts'
@@ -12,16 +12,13 @@ export interface Merged {
   readonly changed: string[]
   /** The entries that the machines must get, in this order; undefined: the user removed it. */
   readonly outgoing: Map<string, Entry | undefined>
-  /** Entries that stay as they are, because they refill a folder or are no plain files, with the place of the machine's version. */
+  /** Entries that stay as they are, because the machine's folder was outdated or they are no plain files, with the place of the machine's version. */
   readonly conflicts: { readonly file: string; readonly aside: string }[]
   /** Reasons why files of the lab's folder were not read. */
   readonly skipped: readonly string[]
   /** Reasons why changes of machines were not written. */
   readonly failures: string[]
 }
-
-/** What happens to the user's edit of a file. A postponed one stays in the lab's folder. */
-export type Verdict = 'send' | 'reject' | 'postpone'
 
 type GuestSide = Pick<GuestState, 'base' | 'entries' | 'contents'>
 
@@ -60,7 +57,7 @@ export function mergeFolder(
       if (typeof content === 'object') merged.conflicts.push({ file, aside: local.setAside(path, content) })
     }
     if (verdict === 'postpone') return
-    if (isBlocked(entries, path) || (isConflict && isOtherKind(ours, theirs))) {
+    if (verdict === 'withhold' || isBlocked(entries, path) || (isConflict && isOtherKind(ours, theirs))) {
       if (isFinal && (isRejected || theirs?.version !== last)) setAside()
       return
     }
@@ -97,6 +94,18 @@ export function mergeFolder(
         merged.failures.push(`${local.fileOf(path)}: ${reasonOf(error)}`)
     }
   return merged
+}
+
+/** Returns the versions of one side that differ from the base; null: it has deleted the entry. */
+export function changesOf({
+  base,
+  entries
+}: Pick<GuestSide, 'base' | 'entries'>): Map<string, string | null> {
+  const changes = new Map<string, string | null>()
+  for (const path of base.keys()) if (isCopied(path) && !entries.has(path)) changes.set(path, null)
+  for (const [path, { version }] of entries)
+    if (version !== null && version !== base.get(path)) changes.set(path, version)
+  return changes
 }
 
 /** Returns the user's changes in a read-only folder. Nothing is written to the lab's folder. */

@@ -28,22 +28,32 @@ export function waitForPass(dir: string, violin: string): Promise<void> {
   })
 }
 
-/** Returns whether a process follows the VIOLIN. The process of a command that has just ended gets time to start. */
-export async function isFollowed(dir: string, violin: string): Promise<boolean> {
+/**
+ * Returns why the process that follows the VIOLIN cannot keep folders in sync; null: there is no such process. The process of a
+ * command that has just ended gets time to start.
+ */
+export async function readTroubles(dir: string, violin: string): Promise<string[] | null> {
   for (const endMs = performance.now() + startWithinMs; performance.now() < endMs; await sleep(pollMs)) {
     const socket = connect(addressOf(dir, violin))
-    const isConnected = (await once(socket, 'connect').catch(() => null)) !== null
+    if ((await once(socket, 'connect').catch(() => null)) === null) continue
+    const signal = AbortSignal.timeout(startWithinMs)
+    const [answer = ''] = await once(socket, 'data', { signal }).catch(() => [])
     socket.destroy()
-    if (isConnected) return true
+    return String(answer)
+      .split('\n')
+      .filter((line) => line !== '')
   }
-  return false
+  return null
 }
 
-/** Each connection is a request, and its end is the answer. */
+/** Each connection is a request, and its end is the answer. It first gets the troubles. */
 export class PassRequests {
+  /** Any user of this computer can read these lines. */
+  troubles: readonly string[] = []
   readonly #address: string
   readonly #server = createServer((client) => {
     this.#waiting.push(client.on('error', () => undefined))
+    client.write(`${this.troubles.join('\n')}\n`)
     this.#wake()
   }).on('error', () => undefined)
   readonly #waiting: Socket[] = []

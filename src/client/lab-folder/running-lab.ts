@@ -6,12 +6,13 @@ import { createHash } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Service } from '#api/contract.ts'
-import type { Plan, ShowEntity } from '#api/results.ts'
+import type { Plan, Show, ShowEntity } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import { type MachineBind, permissionOf } from '#core/files/lab-binds.ts'
+import { isInBind, type MachineBind, permissionOf } from '#core/files/lab-binds.ts'
 import { printable } from '#core/base/printable.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
+import { waitsForLostHost } from '#core/status/reasons.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import type { ForeignLab } from '#importer/foreign.ts'
 import { withRunningKinds } from '#importer/network/running-kinds.ts'
@@ -19,23 +20,15 @@ import { withRunningNetwork } from '#importer/network/running-network.ts'
 import { spawn } from '#process/spawn.ts'
 import { appliedSourceOf, labBindsOf, labSourceOf } from '#core/files/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
-import {
-  areSameFiles,
-  currentFiles,
-  emptyFolders,
-  filesIn,
-  readAgain,
-  withBoundFiles,
-  withEditsMark,
-  withRunningFiles
-} from './bound-files.ts'
+import { emptyFolders, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
+import { removeStates } from './copy-state.ts'
 import { FolderSync } from './folder-sync.ts'
 import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
-import { editsIn } from './late-edits.ts'
 import { LocalFolder } from './local-folder.ts'
+import { currentFolder, withCurrentBinds } from './release-0.5/current-files.ts'
 
 /**
- * Adds an empty file to each folder that follows the lab's folder. Its name stays when that folder is moved. So a lab from
+ * Adds an empty file to each folder that follows the lab's folder (core/files/mirrored-folders.ts). Its name stays when that folder is moved. So a lab from
  * another folder begins with new copies, even if its files are the same, and gets nothing that the former lab wrote.
  */
 function withMark(topology: Topology, lab: string): Topology {
@@ -43,7 +36,9 @@ function withMark(topology: Topology, lab: string): Topology {
   const entities = topology.entities.map((entity) =>
     withBoundFiles(entity, labBindsOf(entity), (bind) => [
       file,
-      ...emptyFolders(lab, bind),
+      ...emptyFolders(new LocalFolder(lab, bind.source, bind.path).read().entries).filter(({ path }) =>
+        isInBind(bind, bind.path + path)
+      ),
       ...filesIn(entity, bind)
     ])
   )
@@ -58,9 +53,9 @@ function isDown(machine: ShowEntity | undefined): boolean {
   return machine?.state === 'stopped' || machine?.state === 'failed'
 }
 
-/** Only a new copy of a shared folder has the user's edits before the programs start. */
-function keepsCopy(folder: LabFolder, machine: ShowEntity | undefined, lab: string): boolean {
-  return machine?.state === 'stopped' ? editsIn(lab, folder).length === 0 : !isDown(machine)
+/** Returns whether a machine with a writable folder cannot start until a host returns. */
+export function waitsForHost({ state, reason, restart }: ShowEntity): boolean {
+  return restart !== 'failover' && (state === 'unreachable' || waitsForLostHost(reason))
 }
 
 /** A machine's own folders begin again when this changes. */
@@ -153,19 +148,20 @@ export class RunningLab {
 
   /** See {@link withRunningLab}. */
   async withFoldersInUse(next: Topology, plan: (topology: Topology) => Promise<Plan>): Promise<Topology> {
-    const live = await this.foldersInUse()
-    if (next.labFolder !== this.folder && !this.#hasMoved(next, live)) return next
+    if (next.labFolder !== this.folder && !this.#hasMoved(next, await this.foldersInUse())) return next
     const machines = this.hasFolders ? await this.#machines() : new Map<string, ShowEntity>()
-    // After a reboot, the machines that still have to start keep their copies, too.
-    const mounted = this.#folders().filter(
-      (one) => one.bind === undefined && keepsCopy(one, machines.get(one.entity), next.labFolder as string)
-    )
+    const mounted = this.#folders().filter(({ bind }) => bind === undefined)
     const bySource = new Map(mounted.map(({ source, folder }) => [source, folder]))
-    const fresh = withFolders(await this.#withEdits(next, machines), (folder, source) => ({
+    const fresh = withFolders(next, (folder, source) => ({
       ...(bySource.get(source) ?? folder),
       path: folder.path
     }))
-    const staying = new Set(live.flatMap(({ entity, bind }) => (bind === undefined ? [] : entity)))
+    // A machine whose host does not answer may still run.
+    const staying = new Set(
+      this.#folders().flatMap(({ entity, bind }) =>
+        bind === undefined || isDown(machines.get(entity)) ? [] : entity
+      )
+    )
     if (staying.size === 0) return fresh
     const kept = (): Topology => ({
       ...fresh,
@@ -180,69 +176,60 @@ export class RunningLab {
     return kept()
   }
 
-  /** Lets the machines that do not run begin with the user's edits. */
-  async #withEdits(next: Topology, machines: ReadonlyMap<string, ShowEntity>): Promise<Topology> {
-    if (machines.size === 0) return next
-    const mayChange = await this.#mayChangeFreely()
-    const entities = next.entities.map((entity) => {
-      const [machine, former] = [machines.get(entity.name), findByName(this.entities, entity.name)]
-      if (former === undefined || machine?.state === 'running') return entity
-      return withBoundFiles(entity, labBindsOf(entity), (bind) => {
-        const [files, before] = [filesIn(entity, bind), filesIn(former, bind)]
-        // A new mark would restart a machine that boots.
-        const needsMark = (mayChange && isDown(machine)) || !areSameFiles(files, before)
-        return needsMark ? withEditsMark(next.labFolder as string, bind, files) : before
-      })
-    })
-    return { ...next, entities }
-  }
-
-  /** Files that equal those of the record can still undo a machine's change. But a rollback needs the record of its checkpoint. */
-  async #mayChangeFreely(): Promise<boolean> {
-    return (await this.#service.checkpoints({ violin: this.#violin })).length === 0
-  }
-
-  /** Returns the topology with the current files in the bound folders of these machines; null: they have none. Throws Error. */
-  async withCurrentFiles(names: readonly string[]): Promise<Topology | null> {
+  /**
+   * Returns the topology with the current files in the binds of these machines, and in the shared folders of `sources`; null: it
+   * has no such folders. Throws Error.
+   */
+  withCurrentFiles(names: readonly string[], sources: readonly string[] = []): Topology | null {
     const [topology, lab] = [this.#topology, this.folder]
-    if (topology === null || lab === undefined || !this.hasFolders) return null
-    const mayChange = await this.#mayChangeFreely()
+    if (topology === null || lab === undefined) return null
+    const isRenewed = ({ entity, source, bind }: LabFolder): boolean =>
+      bind === undefined ? sources.includes(source) : names.includes(entity)
+    if (!this.#folders().some(isRenewed)) return null
     const entities = topology.entities.map((entity) =>
-      names.includes(entity.name)
-        ? withBoundFiles(entity, this.#bindsOf(entity), (bind) => {
-            const files = currentFiles(lab, entity, bind)
-            return mayChange || !areSameFiles(files, filesIn(entity, bind))
-              ? withEditsMark(lab, bind, files)
-              : files
-          })
-        : entity
+      names.includes(entity.name) ? withCurrentBinds(lab, entity, this.#bindsOf(entity)) : entity
     )
-    return entities.every((one, index) => one === topology.entities[index]) ? null : { ...topology, entities }
+    return withFolders({ ...topology, entities }, (folder, source) =>
+      sources.includes(source) ? currentFolder(lab, source, folder) : folder
+    )
   }
 
-  /** Returns the running machines whose folders `next` may fill again from the mirror. Throws ViolinError. */
-  async refilledBy(next: Topology, plan: () => Promise<Plan>): Promise<string[]> {
-    const changed = this.writers.filter((name) => {
-      const [before, after] = [findByName(this.entities, name), findByName(next.entities, name)]
-      return before !== undefined && after !== undefined && layoutOf(before) !== layoutOf(after)
-    })
-    if (changed.length === 0 || next.labFolder !== this.folder) return []
-    const [{ steps, refused }, machines] = await Promise.all([plan(), this.#machines()])
-    if (refused !== undefined) return []
-    const restarted = steps.flatMap(({ kind, name }) => (kind === 'restart' ? name : []))
-    return changed.filter((name) => restarted.includes(name) && machines.get(name)?.state === 'running')
-  }
-
-  /** Returns `next` with the current files in each shared folder that was a bind of one of these machines. Throws Error. */
-  withFormerBinds(next: Topology, names: readonly string[]): Topology {
+  /** Returns the folders of the lab that are writable binds of these machines. */
+  bindSourcesOf(names: readonly string[]): string[] {
     const binds = this.#folders().filter(
       ({ entity, bind }) => bind?.isReadOnly === false && names.includes(entity)
     )
-    return withFolders(next, (folder, source) =>
-      binds.some((one) => one.source === source)
-        ? { ...folder, files: readAgain(new LocalFolder(this.folder ?? '', source), folder.files) }
-        : folder
-    )
+    return binds.map(({ source }) => source)
+  }
+
+  /** Returns the shared folders of the lab that only this machine has. */
+  ownSourcesOf(name: string): string[] {
+    const shared = this.#folders().filter(({ bind }) => bind === undefined)
+    return shared
+      .filter(({ source }) => shared.every((other) => other.source !== source || other.entity === name))
+      .map(({ source }) => source)
+  }
+
+  /** Returns whether a move leaves the folders of a machine behind, because it is stopped or its host is lost. Throws ViolinError. */
+  async movesWithoutFolders(name: string, to: string): Promise<boolean> {
+    const machine = this.writers.includes(name) ? (await this.#machines()).get(name) : undefined
+    if (machine === undefined) return false
+    return waitsForHost(machine) || (machine.state === 'stopped' && machine.host !== to)
+  }
+
+  /** Returns the running machines that `next` starts with new folders: other ones, or on another host. Throws ViolinError. */
+  async renewedBy(next: Topology, plan: () => Promise<Plan>): Promise<string[]> {
+    if (this.writers.length === 0 || next.labFolder !== this.folder) return []
+    const [{ steps, refused }, machines] = await Promise.all([plan(), this.#machines()])
+    if (refused !== undefined) return []
+    const restarts = steps.filter(({ kind }) => kind === 'restart')
+    return this.writers.filter((name) => {
+      const [before, after] = [findByName(this.entities, name), findByName(next.entities, name)]
+      const [step, machine] = [findByName(restarts, name), machines.get(name)]
+      if (before === undefined || after === undefined || step === undefined || machine?.state !== 'running')
+        return false
+      return layoutOf(before) !== layoutOf(after) || !step.hosts.includes(machine.host ?? '')
+    })
   }
 
   /** A moved lab keeps its copies, and its former folder is gone. */
@@ -276,8 +263,8 @@ export class RunningLab {
     if (this.#topology === null || this.folder === undefined || !this.hasFolders) return
     const { program, args } = programCommand('lab-folder', [
       join(dir, 'api.sock'),
-      this.#topology.name,
-      this.folder
+      this.folder,
+      this.#topology.name
     ])
     spawn(program, args, { stdio: 'ignore', detached: true, cwd: '/' })
       .once('error', (error) => notify(`only \`violin save\` copies shared files: ${reasonOf(error)}`))
@@ -300,7 +287,8 @@ export class RunningLab {
   async save({
     sync = this.newSync(),
     exactFor = this.writers,
-    stopping = []
+    stopping = [],
+    starting
   }: Partial<SaveOptions> = {}): Promise<SavedFolders> {
     const [folders, lab] = [this.#folders(), this.folder ?? '']
     if (folders.length === 0) return { files: [], skipped: [], isComplete: true }
@@ -308,12 +296,20 @@ export class RunningLab {
       const remedy = `if you moved it: violin up NEW-PLACE --name ${this.#topology?.name} --yes`
       return { files: [], skipped: [printable(`${lab} is gone; ${remedy}`, 1_000)], isComplete: false }
     }
-    const machines = (): Promise<Map<string, ShowEntity>> => this.#machines()
+    const show = (): Promise<Show> => this.#service.show({ name: this.#violin })
     const saved = await saveFolders(
-      { violin: this.#violin, lab, folders, machines },
-      { sync, exactFor, stopping }
+      { violin: this.#violin, lab, folders, show },
+      { sync, exactFor, stopping, starting }
     )
     return { ...saved, skipped: saved.skipped.map((text) => printable(text, 1_000)) }
+  }
+
+  /** Returns the function that deletes the state of the mirror, for the time after the VIOLIN's deletion. */
+  async prepareRemoval(): Promise<() => void> {
+    const lab = this.folder
+    if (lab === undefined || !this.hasFolders) return () => undefined
+    const { id } = await this.#service.show({ name: this.#violin, here: true })
+    return () => removeStates(lab, id)
   }
 
   async #machines(): Promise<Map<string, ShowEntity>> {

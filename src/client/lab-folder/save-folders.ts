@@ -1,16 +1,25 @@
 /** Makes one pass for each copy of a lab's folders. Each host has its own copy of a shared folder. */
+import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import type { ShowEntity } from '#api/results.ts'
+import type { Show, ShowEntity } from '#api/results.ts'
+import { inParallel } from '#core/async/in-parallel.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import type { MachineBind } from '#core/files/lab-binds.ts'
+import { labMarkPrefix, sharedIdentity } from '#core/run/shared-folders.ts'
+import { hasUnfilledFolders } from '#core/status/reasons.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { syncFileSystem } from '#process/durable.ts'
-import { type Copy, type FolderSync, lockFolder, type Pass } from './folder-sync.ts'
+import { stateFolderName } from './copy-state.ts'
+import { lockFolder } from './folder-lock.ts'
+import type { Copy, FolderSync, Pass } from './folder-sync.ts'
+import type { Place } from './freezes.ts'
 import type { Mount } from './guest-folder.ts'
+import { endOlderProcess } from './release-0.5/older-process.ts'
 import { describeRejectedEdit, listRejectedEdits } from './rejected-edits.ts'
 
 /** Limit of the passes for one copy, while a program keeps opening a database in the mirror. */
 const maxPasses = 6
+const parallelStarts = 8
 
 export interface SavedFolders {
   /** Written or removed files, with the machine from which the change comes. */
@@ -19,6 +28,8 @@ export interface SavedFolders {
   readonly skipped: readonly string[]
   /** False: a folder could not be read or written. */
   readonly isComplete: boolean
+  /** Says of each folder whose mirror stays behind, why. It names no files. */
+  readonly troubles?: readonly string[]
 }
 
 /** A folder that comes from the lab's folder. */
@@ -37,88 +48,173 @@ export interface SaveOptions {
   readonly exactFor: readonly string[]
   /** These machines stay frozen afterwards, until the caller disposes of `sync.freezes`. */
   readonly stopping: readonly string[]
+  /** The machines whose start `sync.freezes` holds. Only their folders get a pass. Absent: those of all running machines do. */
+  readonly starting?: readonly Place[] | undefined
 }
 
 interface Lab {
   readonly violin: string
   readonly lab: string
   readonly folders: readonly LabFolder[]
-  readonly machines: () => Promise<ReadonlyMap<string, ShowEntity>>
+  readonly show: () => Promise<Pick<Show, 'id' | 'name' | 'entities'>>
+}
+
+/** A folder of a machine that runs or starts. */
+interface User extends LabFolder {
+  readonly host: string
+  readonly machine: ShowEntity
+  readonly isStarting: boolean
+}
+
+/** The folders that are one copy. */
+interface Group {
+  readonly id: string
+  readonly first: LabFolder
+  /** Those that start come first. */
+  readonly users: readonly User[]
+  readonly hasSiblings: boolean
 }
 
 /** Throws ViolinError if the daemon does not answer. */
 export async function saveFolders(lab: Lab, options: SaveOptions): Promise<SavedFolders> {
-  const { sync, stopping } = options
+  const { sync, stopping, starting } = options
   // One lock covers all copies. Another process must not hold it while it waits for a machine that is frozen here.
   const lock = await lockFolder(lab.lab).catch(reasonOf)
-  if (typeof lock === 'string') return { files: [], skipped: [`${lab.lab}: ${lock}`], isComplete: false }
+  if (typeof lock === 'string') return failure(lab.lab, lock, false)
   using _lock = lock
-  const machines = await lab.machines()
-  const copies = [
-    ...Map.groupBy(lab.folders, ({ entity, source, bind }) =>
-      bind === undefined ? `${machines.get(entity)?.host} ${source}` : `${entity} ${bind.path}`
-    ).values()
-  ]
-  const written = copies.flatMap(([one]) =>
-    one === undefined || one.bind?.isReadOnly === true ? [] : one.source
-  )
+  const show = await lab.show()
+  try {
+    if (sync.mayHaveRival) endOlderProcess(show.name, lab.lab)
+    sync.mayHaveRival = false
+  } catch (error: unknown) {
+    return failure(lab.lab, reasonOf(error), false)
+  }
+  const groups = groupsOf(lab.folders, show, starting ?? [])
   const results: SavedFolders[] = []
-  for (const users of copies) {
-    const first = users[0] as LabFolder
-    const running = users.filter(({ entity }) => machines.get(entity)?.state === 'running')
-    const hasSiblings = written.filter((source) => source === first.source).length > 1
-    results.push(
-      running.length === 0 ? stoppedCopy(lab, first) : await saveCopy(lab, running, hasSiblings, options)
+  if (starting === undefined)
+    for (const group of groups) {
+      results.push(
+        group.users.length === 0 ? stoppedCopy(lab, group.first) : await saveCopy(lab, group, options)
+      )
+      sync.freezes.thaw(stopping)
+    }
+  else {
+    const waiting = groups.filter(({ users }) => users[0]?.isStarting === true)
+    // Only one pass at a time may write to a folder of the lab.
+    const turns = Map.groupBy(waiting, ({ id, first }) =>
+      first.bind?.isReadOnly === true ? id : first.source
     )
-    sync.freezes.thaw(stopping)
+    await inParallel([...turns.values()], parallelStarts, async (turn) => {
+      for (const group of turn) results.push(await saveCopy(lab, group, options))
+    })
   }
   if (sync.isFinal) results.push(await finish(lab.lab))
   return {
     files: results.flatMap(({ files }) => files),
     skipped: results.flatMap(({ skipped }) => skipped),
-    isComplete: results.every(({ isComplete }) => isComplete)
+    isComplete: results.every(({ isComplete }) => isComplete),
+    troubles: results.flatMap(({ troubles = [] }) => troubles)
   }
+}
+
+function groupsOf(
+  folders: readonly LabFolder[],
+  show: Pick<Show, 'id' | 'entities'>,
+  starting: readonly Place[]
+): Group[] {
+  const machines = new Map(show.entities.map((machine) => [machine.name, machine]))
+  const startsOn = new Map(starting.map(({ entity, host }) => [entity, host]))
+  const hostOf = ({ entity }: LabFolder): string => startsOn.get(entity) ?? machines.get(entity)?.hostId ?? ''
+  const userOf = (folder: LabFolder): User[] => {
+    const machine = machines.get(folder.entity)
+    const isStarting = startsOn.has(folder.entity)
+    // A machine that waits on its new host is frozen on its former one.
+    const isRunning = machine?.state === 'running' && machine.waitsForMirrorOn === undefined
+    return machine !== undefined && (isStarting || isRunning)
+      ? [{ ...folder, host: hostOf(folder), machine, isStarting }]
+      : []
+  }
+  const shared = Map.groupBy(
+    folders.filter(({ bind }) => bind === undefined),
+    ({ source }) => source
+  )
+  const keyOf = (one: LabFolder): string => {
+    const { entity, folder, source, bind } = one
+    const mark = folder.files.find(({ path }) => path.startsWith(labMarkPrefix))?.path
+    if (bind !== undefined) return JSON.stringify([entity, bind, mark])
+    // The shared folder of a single machine moves with it.
+    const isOwn = shared.get(source)?.every((other) => other.entity === entity) === true
+    return JSON.stringify([isOwn ? entity : hostOf(one), sharedIdentity(folder)])
+  }
+  const copies = [...Map.groupBy(folders, keyOf)]
+  const written = copies.flatMap(([, [one]]) =>
+    one === undefined || one.bind?.isReadOnly === true ? [] : one.source
+  )
+  return copies.map(([key, all]) => {
+    const first = all[0] as LabFolder
+    return {
+      id: `${stateFolderName(show.id)}/${digestOf(key)}`,
+      first,
+      users: all.flatMap(userOf).toSorted((a, b) => Number(b.isStarting) - Number(a.isStarting)),
+      hasSiblings: written.filter((source) => source === first.source).length > 1
+    }
+  })
+}
+
+function digestOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
 /** Never rejects. */
 async function saveCopy(
   { violin, lab }: Lab,
-  users: readonly LabFolder[],
-  hasSiblings: boolean,
+  { id, users, hasSiblings }: Group,
   { sync, exactFor }: SaveOptions
 ): Promise<SavedFolders> {
-  const { entity, folder, source, bind } = users[0] as LabFolder
-  const names = users.map((user) => user.entity)
-  const sharers = users
-    .slice(1)
-    .map((user): Mount => ({ violin, entity: user.entity, path: user.folder.path }))
+  const [user, ...others] = users as [User, ...User[]]
+  const { entity, host, folder, source, bind, isStarting } = user
+  const sharers = others
+    .filter((other) => !other.isStarting)
+    .map((other): Mount => ({ violin, entity: other.entity, host, path: other.folder.path }))
   const isReadOnly = bind?.isReadOnly === true
-  const isExact = !isReadOnly && names.some((name) => exactFor.includes(name))
-  const unfrozen = isExact ? await sync.freezes.freeze(violin, names) : []
+  const isExact = !isReadOnly && users.some((one) => exactFor.includes(one.entity))
+  const unfrozen = isExact ? await sync.freezes.freeze(violin, users) : []
   const warnings = unfrozen
     .slice(0, 1)
     .map((name) => `what ${name} wrote to ${join(lab, source)} during the copy: it could not be frozen`)
+  const copy: Copy = {
+    id,
+    violin,
+    entity,
+    host,
+    run: user.machine.bootMs,
+    path: folder.path,
+    source,
+    bind,
+    first: folder.files,
+    sharers,
+    hasSiblings,
+    isExact,
+    isStarting,
+    startedUnfilled: users.some(({ machine }) => hasUnfilledFolders(machine.warnings ?? []))
+  }
   try {
-    const copy = {
-      violin,
-      entity,
-      path: folder.path,
-      source,
-      bind,
-      first: folder.files,
-      sharers,
-      hasSiblings,
-      isExact
-    }
-    const { changed, skipped, isComplete } = await passUntilWhole(sync, copy)
+    const { changed, skipped, isComplete, trouble } = await passUntilWhole(sync, copy)
     return {
       files: changed.map((file) => ({ file, entities: [entity] })),
       skipped: [...skipped, ...warnings],
-      isComplete
+      isComplete,
+      troubles: trouble === undefined ? [] : [`${join(lab, source)}: ${trouble}`]
     }
   } catch (error: unknown) {
-    return { files: [], skipped: [`${join(lab, source)}: ${reasonOf(error)}`], isComplete: isReadOnly }
+    if (isStarting) await sync.skipFill(copy)
+    return failure(join(lab, source), reasonOf(error), isReadOnly)
   }
+}
+
+function failure(folder: string, reason: string, isComplete: boolean): SavedFolders {
+  const text = `${folder}: ${reason}`
+  return { files: [], skipped: [text], isComplete, troubles: [text] }
 }
 
 async function passUntilWhole(sync: FolderSync, copy: Copy): Promise<Pass> {
@@ -129,6 +225,7 @@ async function passUntilWhole(sync: FolderSync, copy: Copy): Promise<Pass> {
     if (torn.length > 0 && count < maxPasses) continue
     const reasons = torn.map((file) => `${file}: a program of this host uses it; end that, and save again`)
     return {
+      ...pass,
       changed: [...changed],
       skipped: [...pass.skipped, ...reasons],
       isComplete: pass.isComplete && torn.length === 0

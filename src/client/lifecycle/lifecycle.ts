@@ -6,8 +6,10 @@ import type { Service } from '#api/contract.ts'
 import { uploadFiles } from '#api/file-upload.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import type { TopologyEntity } from '#core/spec/spec.ts'
 import type { Freezes } from '../lab-folder/freezes.ts'
 import { describeLateEdits } from '../lab-folder/late-edits.ts'
+import { isOlderDaemon } from '../lab-folder/release-0.5/older-daemon.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
 import type { SaveOptions } from '../lab-folder/save-folders.ts'
 import { runShutdownScripts, stopPrograms } from './shutdown-scripts.ts'
@@ -46,13 +48,13 @@ export class Lifecycle {
     const next =
       topology.labFolder === undefined ? former : new RunningLab(this.#service, topology.name, topology)
     const { update } = request
-    const refilled = await former.refilledBy(topology, () =>
+    const renewed = await former.renewedBy(topology, () =>
       this.#service.plan({ topology, ...(update === true && { update }) })
     )
     const rows =
-      refilled.length === 0
+      renewed.length === 0
         ? this.#service.apply(request)
-        : this.#applyRefilling(request, [former, next], refilled)
+        : this.#applyRenewing(request, [former, next], renewed)
     return afterPlan(rows, async ({ steps }) => {
       this.keepInSync(next)
       const replaced = steps.flatMap(({ kind, name }) =>
@@ -64,7 +66,7 @@ export class Lifecycle {
   }
 
   /** The files of the request were read while these machines wrote. New folders must begin with an exact mirror instead. */
-  async *#applyRefilling(
+  async *#applyRenewing(
     request: Request<'apply'>,
     [former, next]: readonly [RunningLab, RunningLab],
     stopping: readonly string[]
@@ -84,8 +86,8 @@ export class Lifecycle {
     this.#notify(
       `the changed binds of ${stopping.join(', ')} begin again with the plain files of the lab's folder`
     )
-    const topology = (await next.withCurrentFiles(stopping)) ?? request.topology
-    yield* this.#service.apply({ ...request, topology: former.withFormerBinds(topology, stopping) })
+    const topology = next.withCurrentFiles(stopping, former.bindSourcesOf(stopping)) ?? request.topology
+    yield* this.#service.apply({ ...request, topology })
   }
 
   async #noteLateEdits(violin: string, lab: RunningLab, except: readonly string[]): Promise<void> {
@@ -102,12 +104,16 @@ export class Lifecycle {
     return this.#power({ ...request, on: true, ...files })
   }
 
-  async #boundFiles(lab: RunningLab, names: readonly string[]): Promise<Pick<Request<'power'>, 'filesOf'>> {
+  async #boundFiles(
+    lab: RunningLab,
+    names: readonly string[],
+    sources: readonly string[] = []
+  ): Promise<Pick<Request<'power'>, 'filesOf'>> {
     try {
-      const topology = await lab.withCurrentFiles(names)
+      const topology = lab.withCurrentFiles(names, sources)
       return topology === null ? {} : { filesOf: await uploadFiles(this.#service, topology) }
     } catch (error: unknown) {
-      this.#notify(`bound folders begin with their former files: ${reasonOf(error)}`)
+      this.#notify(`the lab's folder cannot be read: ${reasonOf(error)}`)
       return {}
     }
   }
@@ -138,9 +144,13 @@ export class Lifecycle {
   /** Saves first, because the machine leaves the shared folders of its host behind. */
   async move(request: Request<'move'>): Change {
     const lab = await this.labOf(request.violin)
-    if (lab.hasFolderIn(request.entity)) await this.#save(lab, { exactFor: [request.entity] })
+    const { entity } = request
+    const isRenewed = await lab.movesWithoutFolders(entity, request.to)
+    if (lab.hasFolderIn(entity) && !isRenewed) await this.#save(lab, { exactFor: [entity] })
     this.keepInSync(lab)
-    return this.#service.move(request)
+    const sendsFiles = isRenewed && !(await isOlderDaemon(this.#service))
+    const files = sendsFiles ? await this.#boundFiles(lab, [entity], lab.ownSourcesOf(entity)) : {}
+    return this.#service.move({ ...request, ...files })
   }
 
   /** Runs no shutdown scripts, because the state of the machines is discarded. A checkpoint has no shared folders. */
@@ -148,7 +158,11 @@ export class Lifecycle {
     const lab = await this.labOf(request.violin)
     const folders = await lab.foldersInUse()
     if (folders.length > 0) await this.#save(lab)
-    if (folders.some(({ bind }) => bind !== undefined))
+    const hasMemory = ({ name, driver }: TopologyEntity): boolean =>
+      driver === 'qemu' && folders.some(({ entity }) => entity === name)
+    if (lab.entities.some(hasMemory))
+      this.#notify('the bound folders of qemu machines are rolled back, also in the folder of the lab')
+    else if (folders.some(({ bind }) => bind !== undefined))
       this.#notify('bound folders are not rolled back: they follow the folder of the lab')
     this.keepInSync(lab)
     return this.#service.rollback(request)
@@ -156,8 +170,9 @@ export class Lifecycle {
 
   /** Calls `confirmUnsaved` if shared files could not be saved. Its rejection prevents the deletion. */
   async delete(request: Request<'delete'>, confirmUnsaved?: () => Promise<void>): Change {
+    const removeState = await (await this.labOf(request.name)).prepareRemoval()
     const frozen = await this.#beforeStop(request.name, undefined, confirmUnsaved)
-    return whileFrozen(this.#service.delete(request), frozen)
+    return whileFrozen(this.#service.delete(request), frozen, removeState)
   }
 
   async drain(request: Request<'drain'>): Change {
@@ -191,6 +206,7 @@ export class Lifecycle {
     confirmUnsaved?: () => Promise<void>
   ): Promise<Freezes> {
     const lab = await this.labOf(violin)
+    if (names !== undefined) this.keepInSync(lab)
     const entities = lab.entities.filter(({ name }) => names?.includes(name) !== false)
     await runShutdownScripts(this.#service, violin, entities, this.#notify)
     const stopping = lab.writers.filter((name) => names?.includes(name) !== false)
@@ -246,10 +262,15 @@ export class Lifecycle {
   }
 }
 
-async function* whileFrozen(rows: AsyncIterable<Progress>, freezes: Freezes): AsyncGenerator<Progress> {
+async function* whileFrozen(
+  rows: AsyncIterable<Progress>,
+  freezes: Freezes,
+  afterwards: () => void
+): AsyncGenerator<Progress> {
   using frozen = freezes
   yield* rows
   await frozen.untilStopped()
+  afterwards()
 }
 
 async function* afterPlan(

@@ -42,7 +42,7 @@ export function parseTarget(text: string): { readonly violin: string; readonly e
 
 /** Runs a session until it ends and returns its exit status. Throws ViolinError if it fails. */
 export async function runSession(
-  service: Service,
+  service: Pick<Service, 'session'>,
   request: SessionRequest | CaptureRequest,
   streams: SessionStreams
 ): Promise<number> {

@@ -30,6 +30,8 @@ export interface SessionRequest {
   /** A VIOLIN's name, id or name@owner. */
   readonly violin: string
   readonly entity: string
+  /** Id of the host on which it must run; absent: the one that runs the entity, after a move has ended. */
+  readonly host?: string
   /** Program and arguments; empty: the entity's console shell. */
   readonly argv: readonly string[]
   /** Starts a terminal of this size, which combines stdout and stderr. */

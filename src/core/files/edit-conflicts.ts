@@ -1,6 +1,48 @@
 /** Decides which edits in a lab's folder reach a machine. Paths begin with `/`. */
 
-export const journalSuffixes: readonly string[] = ['-wal', '-shm', '-journal']
+/** What happens to a file that has changed in the lab's folder. After the last two, each side keeps its version. */
+export type Verdict = 'send' | 'reject' | 'postpone' | 'withhold'
+
+export interface Edits {
+  readonly edits: readonly string[]
+  /** Those that this pass may send. */
+  readonly due: ReadonlySet<string>
+  /** Those that fill a new folder. The mirror's version wins, whatever the machine has written. */
+  readonly missing: ReadonlySet<string>
+  /** Returns whether a program has a file open for writing. */
+  readonly isOpen: (path: string) => boolean
+  /** Returns whether the machine has changed a file. */
+  readonly isChanged: (path: string) => boolean
+  /** Returns whether the lab's folder has a file. */
+  readonly exists: (path: string) => boolean
+  /** As in {@link rejectedEdits}. */
+  readonly perFile: boolean
+}
+
+const journalSuffixes: readonly string[] = ['-wal', '-shm', '-journal']
+
+export function judgeEdits({
+  edits,
+  due,
+  missing,
+  isOpen,
+  isChanged,
+  exists,
+  perFile
+}: Edits): Map<string, Verdict> {
+  const own = edits.filter((path) => !missing.has(path))
+  const verdicts = new Map<string, Verdict>(own.map((path) => [path, due.has(path) ? 'send' : 'postpone']))
+  const rejected = rejectedEdits(
+    own.filter((path) => due.has(path)),
+    (path) => isOpen(path) || isChanged(path),
+    perFile
+  )
+  const lost = lostJournals(own, exists).filter((path) => due.has(path))
+  for (const path of [...rejected, ...lost]) verdicts.set(path, 'reject')
+  for (const path of edits.filter((one) => missing.has(one)))
+    verdicts.set(path, due.has(path) && !withJournals(path).some(isOpen) ? 'send' : 'withhold')
+  return verdicts
+}
 
 /** Returns the database of a journal, and any other path as it is. */
 export function databaseOf(path: string): string {

@@ -4,13 +4,7 @@ import type { SharedFolder, SpecEntity } from '../spec/spec.ts'
 import type { MachineBind } from './lab-binds.ts'
 import { labBindsOf, ownPrefix } from './lab-paths.ts'
 
-/**
- * Starts the name of the file that marks a bind's files in the record as newer than its folder. The id of the lab's folder and a
- * random text follow. Its lines are paths that a start leaves as they are.
- */
-export const editsMarkPrefix: string = `/${ownPrefix}edits-`
-
-/** The file with the versions that a folder began with. It is the base until the first pass, and has the time of the first start. */
+/** The file with the versions that a folder began with, and the time of that start. The first pass reads and deletes it. */
 export const firstVersionsPath: string = `/${ownPrefix}first`
 
 export interface KeptBind extends MachineBind {

@@ -7,7 +7,8 @@ import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
 import { inherits, nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
-import { generationOf, publishedClaimHolder } from '../run/claims.ts'
+import { generationOf, hostWithFiles, publishedClaimHolder } from '../run/claims.ts'
+import { waitsForItsFolders } from './mirrored-folders.ts'
 
 /** What one host has of a machine's files. */
 export type KeptState =
@@ -92,8 +93,8 @@ function runsWithFiles(
 }
 
 /**
- * Returns the machines that must stay on a host that does not answer, with that host. It has their kept files, or it is
- * not lost: machines keep running while a daemon restarts, and fail over by themselves otherwise.
+ * Returns the machines that must stay on a host that does not answer, with that host. It has their kept files or bound
+ * folders, or it is not lost: machines keep running while a daemon restarts, and fail over by themselves otherwise.
  */
 export function strandedMachines(
   spec: Spec | null,
@@ -105,8 +106,10 @@ export function strandedMachines(
     const runner = publishedClaimHolder(runs, entity)
     const keeper = entity.keptSince === undefined ? undefined : expectedKeeper(entity, runs)
     const isAlive = runner !== null && entity.stopped !== true && !hosts.isLost(runner)
-    const host = keeper === entity.hosts[0] ? keeper : isAlive ? runner : undefined
-    if (host !== undefined && !hosts.answers(host)) stranded.set(entity.name, host)
+    const hasFolders = entity.stopped !== true && waitsForItsFolders(entity)
+    const other = hasFolders ? hostWithFiles(runs, entity) : isAlive ? runner : null
+    const host = keeper === entity.hosts[0] ? keeper : other
+    if (host != null && !hosts.answers(host)) stranded.set(entity.name, host)
   }
   return stranded
 }

@@ -15,8 +15,17 @@ export const ownPrefix = '.violin-'
 /** Folder in a lab for the versions of files that changes of machines replaced. */
 export const asideFolder: string = `${ownPrefix}replaced`
 
+/** Folder in a lab for the state of its mirror, with a folder for each VIOLIN. */
+export const stateFolder: string = `${ownPrefix}mirror`
+
 /** The file that stands for a bound folder without files, because a topology lists only files. */
 export const placeholderFile: string = `${ownPrefix}empty`
+
+/** The same for an empty folder inside a bound one. */
+export const emptyFolderFile: string = `${ownPrefix}folder`
+
+/** Begins a script for a machine. Every machine has busybox there or in PATH. GNU tar would fail for a file that grows. */
+export const busyboxFirst = 'PATH=/usr/lib/violin/bin:/.tools:$PATH'
 
 /** Folder of the files of a lab that is applied without `violin import`. */
 export const appliedFilesFolder = 'files'

@@ -60,6 +60,8 @@ export interface LocalPart {
   readonly slowdown?: number
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
+  /** As in slice/contract.ts. */
+  readonly waitsForMirror?: true
 }
 
 type GeneratedMachine = MachineSpec & Required<Pick<MachineSpec, 'generated' | 'services'>>

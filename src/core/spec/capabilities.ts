@@ -16,6 +16,7 @@ export const protocolVersions: Readonly<Record<string, number>> = {
   trunk: 3,
   image: 3,
   'moved-files': 3,
+  'moved-folder': 1,
   snapshots: 1,
   networks: 5,
   admins: 3,
@@ -34,8 +35,8 @@ export const protocolVersions: Readonly<Record<string, number>> = {
 export const hostCapabilities = {
   /** It has criu, and sends the programs of a machine that moves. */
   movedMemory: { name: 'machine-memory', version: 1 },
-  /** It sends the folders of a lab with a machine that moves (files/moved-folders.ts). */
-  movedFolders: { name: 'moved-folder', version: 1, since: '0.5.0' },
+  /** Its commands bring the folders of a lab up to date while a machine starts (files/mirrored-folders.ts). */
+  fillsFolders: { name: 'lab-mirror', version: 1, since: '0.6.0' },
   /** It has written a recovery file. */
   backedUp: { name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. */

@@ -2,6 +2,9 @@
  * Reads the sentences by which hosts and slices report a state. Their messages and the signed records of runs have no
  * field for its kind, so these texts are part of the protocol and must not change. Only this file may match them.
  */
+import { listFirst } from '../base/list-first.ts'
+
+const maxNamedFolders = 3
 
 /** Appended to the reason of a failure if the host will restart the entity. */
 export const retryNotice = ' (it is started again soon)'
@@ -9,6 +12,8 @@ export const retryNotice = ' (it is started again soon)'
 export const heldNotice = 'waits for the other hosts of a rollback'
 /** The reason of an entity that boots for long. */
 export const scriptNotice = 'its `run:` script has not ended'
+/** The reason of a booting machine whose programs wait for a pass of the mirror. */
+export const mirrorNotice = "waits for the files of the lab's folder"
 export const bootQueueReason = 'waits for other machines to boot'
 /** The starts of the reasons for which a machine waits on its new host. */
 export const fetchingReason = 'fetches its files'
@@ -25,9 +30,10 @@ export function failedChangeNotice(version: number): string {
 /** Returns why an entity waits; null: for another reason, or not at all. */
 export function waitKind(
   reason: string
-): 'held' | 'script' | 'boot-queue' | 'fetching' | 'fetch-failed' | null {
+): 'held' | 'script' | 'mirror' | 'boot-queue' | 'fetching' | 'fetch-failed' | null {
   if (reason === heldNotice) return 'held'
   if (reason === scriptNotice) return 'script'
+  if (reason === mirrorNotice) return 'mirror'
   if (reason === bootQueueReason) return 'boot-queue'
   if (reason.startsWith(fetchingReason)) return 'fetching'
   return reason.startsWith(fetchFailedReason) ? 'fetch-failed' : null
@@ -65,6 +71,29 @@ export function hasFailedChange(warnings: readonly string[], version: number): b
 
 /** Begins the part of a warning that names the shared folders whose files a machine lacks. */
 export const sharedLossNotice = 'without the files written to'
+
+const awaitedHostNotice = 'waits for the bound folders on'
+
+/** Returns the reason of a machine whose former host was lost during a move. */
+export function awaitedHostReason(host: string): string {
+  return `${awaitedHostNotice} ${host}`
+}
+
+export function waitsForLostHost(reason: string): boolean {
+  return reason.startsWith(awaitedHostNotice)
+}
+
+const unfilledNotice = "it started with the topology's files in"
+
+/** Returns the warning of a machine whose new folders no mirror has filled. */
+export function unfilledWarning(paths: readonly string[]): string {
+  const remedy = 'run `violin restart` on the host that has that folder'
+  return `${unfilledNotice} ${listFirst(paths, maxNamedFolders)}, because the lab's folder did not answer; ${remedy}`
+}
+
+export function hasUnfilledFolders(warnings: readonly string[]): boolean {
+  return warnings.some((text) => text.startsWith(unfilledNotice))
+}
 
 /** Returns whether the message of a `no-placement` error names a host with too little room. */
 export function namesFullHost(message: string): boolean {

@@ -56,12 +56,11 @@ export class MovedFolders {
 
   /** Fetches the folders around `fetchRoot`, and returns its result: whether the machine runs on that host. Throws ViolinError. */
   async fetch(move: Move, fetchRoot: (hasBindStore: boolean) => Promise<boolean>): Promise<boolean> {
-    const { records, sharedFiles, log } = this.#parts
-    const { from, violin, entity } = move
+    const { sharedFiles, log } = this.#parts
+    const { violin, entity } = move
     await using cleanup = new AsyncDisposableStack()
-    const isSent = records.hasCapability(from, 'movedFolders')
     const store = bindStoreName(entity)
-    const takesStore = isSent && store !== null && this.#keepsBinds(violin)
+    const takesStore = store !== null && this.#keepsBinds(violin)
     const finishStore = takesStore ? await this.#copyAhead(move, store, cleanup) : null
     // A shared folder can be too large for this host. It stays on the former one then, and the mirror fills a new copy.
     const skip = (error: unknown): null => {
@@ -69,7 +68,7 @@ export class MovedFolders {
       return null
     }
     const shared: (Finish | null)[] = []
-    for (const name of isSent ? this.#ownSharedNames(violin, entity) : [])
+    for (const name of this.#ownSharedNames(violin, entity))
       shared.push(await this.#copyAhead(move, name, cleanup).catch(skip))
     if (!(await fetchRoot(finishStore !== null))) return false
     if (finishStore !== null) await finishStore()

@@ -15,18 +15,18 @@ import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
 import { isLabFolder, unsyncedFolders } from '#core/run/shared-folders.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
-import { sharedLossNotice } from '#core/status/reasons.ts'
+import { awaitedHostReason, sharedLossNotice } from '#core/status/reasons.ts'
 import type { TrashOrigin } from '#core/files/trash.ts'
 import { runInFolder } from '#process/folder-jail.ts'
 import {
   bindStoreName,
-  bindStorePrefix,
   retiredName,
   sharedName,
   sharedNamePattern,
   unwrittenFraction
 } from '#slice/shared-name.ts'
-import { keptBindsOf } from '#core/files/kept-binds.ts'
+import { keptBindsOf, ownSharedFolders } from '#core/files/kept-binds.ts'
+import { waitsForItsFolders } from '#core/files/mirrored-folders.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import { LastRuns, storedViolins } from './last-runs.ts'
@@ -70,6 +70,7 @@ export interface SharedFilesParts extends HostParts<'records' | 'slices' | 'log'
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
   readonly nameOf: (host: HostId) => string
+  readonly isLost: (host: HostId) => boolean
 }
 
 /** The state for which the copies of a VIOLIN were last pruned. */
@@ -141,28 +142,42 @@ export class SharedFiles {
   }
 
   /**
-   * Gives up the unused bind stores of machines that have run on another host since. Returns whether there were any.
-   * Only an exempt machine may be added to the slice meanwhile.
+   * Gives up the unused folders of a lab that belong to one machine, if it has run on another host since. Returns whether there
+   * were any. Only an exempt machine may be added to the slice meanwhile.
    */
   async retireOutdated(violin: ViolinId, isExempt: (entity: string) => boolean): Promise<boolean> {
     const { self, notes, slices } = this.#parts
-    const present = new Set(
-      this.#entriesOf(violin).flatMap(([entry]) => (entry.startsWith(bindStorePrefix) ? entry : []))
-    )
+    const present = new Set(this.#entriesOf(violin).map(([entry]) => entry))
     if (present.size === 0) return false
     this.#noteOtherRuns(violin)
     let hasRetired = false
-    for (const entity of this.#specOf(violin)?.entities ?? []) {
-      const store = bindStoreName(entity)
+    const entities = this.#specOf(violin)?.entities ?? []
+    for (const entity of entities) {
       const isOutdated = (): boolean =>
         (notes.of(violin).get(entity.name)?.host ?? self) !== self && !isExempt(entity.name)
-      if (store === null || !present.has(store) || !isOutdated()) continue
+      const names = isOutdated() ? ownCopyNames(entity, entities).filter((name) => present.has(name)) : []
+      if (names.length === 0) continue
       const status = await slices.get(violin)?.call('status', {})
       if (findByName(status?.entities ?? [], entity.name) !== undefined || !isOutdated()) continue
-      this.retire(violin, store)
+      for (const name of names) this.retire(violin, name)
       hasRetired = true
     }
     return hasRetired
+  }
+
+  /**
+   * Returns why a machine cannot start here: its former host was lost before it sent the bound folders. A `migrate` from a lost
+   * host removes that host from the machine's list. Null: it can start.
+   */
+  waitsFor(violin: ViolinView, entity: SpecEntity): string | null {
+    const { self, notes, records, nameOf, isLost } = this.#parts
+    if (!waitsForItsFolders(entity)) return null
+    this.#noteOtherRuns(violin.id)
+    const host = notes.of(violin.id).get(entity.name)?.host ?? self
+    if (host === self || !entity.hosts.includes(host) || !isLost(host)) return null
+    const [, runs] = records.runsOfHolders(violin.id).find(([holder]) => holder === host) ?? []
+    const hasRun = findByName(runs?.body.entities ?? [], entity.name)?.state === 'running'
+    return hasRun ? awaitedHostReason(nameOf(host)) : null
   }
 
   /** Handles that a machine has stopped here, as after a move. Never rejects. */
@@ -219,10 +234,12 @@ export class SharedFiles {
       .map(({ path }) => path)
       .filter((path) => host !== self || last?.copies.some((one) => one.isLost && one.path === path))
     const where = host === self ? 'before that folder began again' : `on ${nameOf(host)}`
-    const refilled = hasMoved || (last?.host ?? self) === self ? [] : labPathsOf(machine)
+    const former = last?.host ?? self
+    const left = hasMoved || former === self ? [] : labPathsOf(machine)
+    const unsaved = `without the changes of ${left.join(', ')} on ${nameOf(former)} that the lab's folder lacks`
     return [
       ...(paths.length === 0 ? [] : [`${sharedLossNotice} ${paths.join(', ')} ${where}`]),
-      ...(refilled.length === 0 ? [] : [`with ${refilled.join(', ')} refilled from the lab's folder`])
+      ...(left.length === 0 ? [] : [unsaved])
     ].join(', and ')
   }
 
@@ -350,6 +367,12 @@ export function copiesOf(entity: SpecEntity): { readonly name: string; readonly 
     ...copies,
     { name, path: `${entity.name}:${first?.path}${more.length === 0 ? '' : ` (+${more.length})`}` }
   ]
+}
+
+function ownCopyNames(entity: SpecEntity, all: readonly SpecEntity[]): string[] {
+  const store = bindStoreName(entity)
+  const shared = ownSharedFolders(entity, all).map(sharedName)
+  return store === null ? shared : [store, ...shared]
 }
 
 function labPathsOf(entity: SpecEntity): string[] {

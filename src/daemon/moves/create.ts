@@ -16,7 +16,7 @@ export type DepartureCallbacks = Pick<DepartureParts, 'onLeft' | 'shutdown'>
 interface Needs
   extends
     HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
-    Pick<Runtime, 'reconciler' | 'handoffs' | 'sentFiles' | 'checkpointSteps' | 'trashForecast'>,
+    Pick<Runtime, 'reconciler' | 'handoffs' | 'sentFiles' | 'checkpointSteps' | 'trashForecast' | 'isLost'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting'>,
     Pick<Editing, 'changes' | 'topologies' | 'trash'>,
     DepartureCallbacks {
@@ -49,8 +49,7 @@ export function createMoving(needs: Needs): Moving {
     departure,
     adaptations: new Adaptations({ ...needs, self, moves }),
     api: {
-      move: ({ violin, entity, to, timeoutMs }) =>
-        trash.reporting(violin, moves.moveEntity(violin, entity, to, timeoutMs)),
+      move: (request) => trash.reporting(request.violin, moves.moveEntity(request)),
       migrate: ({ violin, lan, to }) => moves.placeVswitch(violin, lan, to),
       drain: ({ off, timeoutMs }) =>
         off ? departure.undrain() : trash.reportingHere(departure.drain(timeoutMs)),

@@ -1,5 +1,5 @@
 /** Moves an entity, or the vSwitch of a vLAN, to another host. */
-import { entityOf, withMove } from '#core/layout/edits.ts'
+import { entityOf, withMove, withoutSpares } from '#core/layout/edits.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { canBeWire } from '#core/wires/wired-lans.ts'
 import { trustedCandidates } from '#core/access/policy.ts'
@@ -13,16 +13,19 @@ import {
 } from '#core/layout/placement/placement.ts'
 import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
 import { expectedKeeper } from '#core/files/kept-files.ts'
+import { waitsForItsFolders } from '#core/files/mirrored-folders.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import { sharedMoveWarnings } from '#core/run/shared-folders.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import { waitKind } from '#core/status/reasons.ts'
 import { givenUpBy } from '../files/given-up-files.ts'
 import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { Images } from '../images/images.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
+import { withFilesOf } from '../violins/entity-changes.ts'
 import type { HandoffResult, Handoffs } from '../runtime/handoff.ts'
 import type { Loads } from '../peers/loads.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
@@ -42,7 +45,10 @@ export interface MovesParts {
   readonly images: Pick<Images, 'needsOf' | 'topologyFiles'>
   readonly handoffs: Handoffs
   readonly trashForecast: TrashForecast
+  readonly isLost: (host: HostId) => boolean
 }
+
+type MoveRequest = Parameters<Service['move']>[0]
 
 export class Moves {
   readonly #parts: MovesParts
@@ -52,12 +58,8 @@ export class Moves {
   }
 
   /** Moves an entity; reports the progress until it runs on the new host and on no other. Throws ViolinError. */
-  async *moveEntity(
-    name: string,
-    entityName: string,
-    to: string,
-    timeoutMs: number
-  ): AsyncGenerator<Progress, void, void> {
+  async *moveEntity(request: MoveRequest): AsyncGenerator<Progress, void, void> {
+    const { violin: name, entity: entityName, to, timeoutMs } = request
     const { peers, violins, changes, statuses } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
@@ -65,6 +67,8 @@ export class Moves {
     entityOf(before.spec as Spec, entityName)
     const { target, members } = await this.#findTarget(to)
     yield* this.#warnOfFullTrash(before, entityName, target)
+    const lost = this.#lostHostWithFolders(before, entityName, target.id)
+    const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
     let formerHosts: readonly HostId[] = []
     const violin = await changes.change(name, async (spec, { runs }) => {
       const entity = entityOf(spec, entityName)
@@ -73,8 +77,14 @@ export class Moves {
       const holder = members.find(({ id }) => id === source && peers.stateOf(id) !== 'dead')
       assertCanHandOver(entityName, holder)
       formerHosts = entity.hosts
-      return withMove(spec, entityName, target.id, source)
+      // A host that is no longer listed moves the folders to its trash when it returns.
+      const isLostSource = ({ name }: SpecEntity, host: HostId): boolean =>
+        name === entityName && host === lost
+      const moved = withoutSpares(withMove(spec, entityName, target.id, source), isLostSource)
+      const takesFiles = opened !== undefined && (lost !== null || entity.stopped === true)
+      return takesFiles ? withFilesOf(moved, [entityName], opened) : moved
     })
+    if (lost !== null) yield { kind: 'warning', text: mirrorStartWarning(entityName, peers.nameOf(lost)) }
     yield* this.#warnOfSharedFolders(before, entityName, target.id)
     yield { kind: 'step', text: `version ${violin.version} is stored` }
     yield* changes.distribute(violin)
@@ -114,6 +124,15 @@ export class Moves {
       this.#describeDelay(entityName, target.id, hosts, latest, timeoutMs),
       `the move continues in the background; see \`violin show ${violin.name}\``
     )
+  }
+
+  /** Returns the lost host that has the bound folders of a machine; null: the machine waits for no such host. */
+  #lostHostWithFolders(violin: ViolinView, name: string, target: HostId): HostId | null {
+    const { images, isLost } = this.#parts
+    const entity = entityOf(images.topologyFiles.specOf(violin) as Spec, name)
+    if (!waitsForItsFolders(entity)) return null
+    const source = hostWithFiles(violin.runs, entity)
+    return source !== null && source !== target && isLost(source) ? source : null
   }
 
   *#reportStopped(
@@ -309,6 +328,10 @@ export class Moves {
     if (active === target && term !== null) return { active, term }
     return handoffs.handoffAt(active, violin.id, lan, target)
   }
+}
+
+function mirrorStartWarning(entity: string, lost: string): string {
+  return `${entity} starts from the lab's folder, which lacks its last changes; its bound folders on ${lost} go to the trash there`
 }
 
 function runningHosts(entityName: string, latest: StatusMap): HostId[] {

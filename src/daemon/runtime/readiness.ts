@@ -8,6 +8,7 @@ import type { ImageHash } from '#core/spec/image.ts'
 import { storedContentsOf } from '#core/spec/stored-files.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
+import type { SharedFiles } from '../files/shared-files.ts'
 import type { Images } from '../images/images.ts'
 import type { WantedImage } from '../images/wanted-images.ts'
 import type { Host } from '../peers/host.ts'
@@ -23,6 +24,7 @@ interface ReadinessParts {
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
+  readonly sharedFiles: SharedFiles
   /** Configurations that are on their way to a slice. */
   readonly configuring: ReadonlyMap<ViolinId, LocalPart>
 }
@@ -131,7 +133,8 @@ export class Readiness {
         (canUse
           ? hasFiles
             ? null
-            : this.#parts.movedFiles.waitsFor(violin, entity)
+            : (this.#parts.sharedFiles.waitsFor(violin, entity) ??
+              this.#parts.movedFiles.waitsFor(violin, entity))
           : `waiting until its owner's host proves that it has the image ${image.name}`)
       if (reason === null) return true
       this.#parts.violins.setPending(violin.id, entity, reason)

@@ -58,7 +58,12 @@ export class SliceSpecs {
     const { membership } = this.#records
     const allowed = withoutHosts(part, membership.revokedAmong(hosts))
     const current = withConnectedHosts(allowed, (host) => membership.isConnected(host))
-    return this.#relays() ? current : { ...current, relays: false }
+    const waitsForMirror = violin.ownerHosts.some((host) => this.#records.hasCapability(host, 'fillsFolders'))
+    return {
+      ...current,
+      ...(waitsForMirror && { waitsForMirror }),
+      ...(!this.#relays() && { relays: false })
+    }
   }
 }
 

@@ -16,7 +16,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'
 import { servicesOf } from '#core/routing/services.ts'
-import { readFailure, refusedMark, silentSliceReason } from '#core/status/reasons.ts'
+import { readFailure, refusedMark, silentSliceReason, waitKind } from '#core/status/reasons.ts'
 import { eligibleHosts, missingVswitchProblem } from '#core/status/vswitch-problems.ts'
 import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
@@ -400,6 +400,9 @@ function showEntity(
   nameOf: (host: HostId) => string
 ): ShowEntity {
   const { state, reason, bootMs, nics, host, warnings, canEnter } = entityState(violin, entity, statuses)
+  const waitsForMirrorOn = entity.hosts.find(
+    (one) => waitKind(findByName(statuses.get(one)?.entities ?? [], entity.name)?.reason ?? '') === 'mirror'
+  )
   return {
     name: entity.name,
     kind: entity.kind === 'router' ? 'router' : 'host',
@@ -414,6 +417,7 @@ function showEntity(
     state,
     reason,
     ...(canEnter && { canEnter }),
+    ...(waitsForMirrorOn && { waitsForMirrorOn }),
     bootMs,
     warnings: [...(state === 'running' ? moveWarnings(entity, host, statuses, nameOf) : []), ...warnings],
     nics: entity.nics.map((nic) => ({

@@ -36,11 +36,15 @@ export interface EntityChangesParts {
   readonly images: { readonly topologyFiles: Pick<TopologyFiles, 'open'> }
 }
 
-/** Gives those of the named entities that are stopped the files of a topology. */
-function withFilesOf(spec: Spec, names: readonly string[], { topology, fileSets }: OpenedTopology): Spec {
+/** Gives the named entities the files of a topology. */
+export function withFilesOf(
+  spec: Spec,
+  names: readonly string[],
+  { topology, fileSets }: OpenedTopology
+): Spec {
   const entities = spec.entities.map((former): SpecEntity => {
     const next = findByName(topology.entities, former.name)
-    if (next === undefined || former.stopped !== true || !names.includes(former.name)) return former
+    if (next === undefined || !names.includes(former.name)) return former
     const { fileSets: _, ...entity } = former
     return fileSets.length === 0
       ? { ...entity, files: next.files, run: next.run ?? '' }
@@ -83,7 +87,8 @@ export class EntityChanges {
     const deadline = AbortSignal.timeout(timeoutMs)
     const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
     const violin = await changes.change(request.violin, async (former, current) => {
-      let spec = opened === undefined ? former : withFilesOf(former, names, opened)
+      const stopped = names.filter((name) => findByName(former.entities, name)?.stopped === true)
+      let spec = opened === undefined ? former : withFilesOf(former, stopped, opened)
       if (on) spec = await this.#withRetries(current, spec, names)
       for (const name of names) {
         const ranOn = expectedRunner(current.runs, entityOf(spec, name))

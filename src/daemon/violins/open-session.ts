@@ -18,7 +18,10 @@ type SessionParts = Parameters<typeof findRunningHost>[0] & {
   readonly sessions: Sessions
 }
 
-export async function session(parts: SessionParts, request: SessionRequest): Promise<Duplex> {
+export async function session(
+  parts: SessionParts,
+  { host: named, ...request }: SessionRequest
+): Promise<Duplex> {
   const { violins, sessions, peers, host } = parts
   const violin = violins.find(request.violin)
   const entity = violin.spec?.entities.find(({ name }) => name === request.entity)
@@ -36,7 +39,14 @@ export async function session(parts: SessionParts, request: SessionRequest): Pro
       `${entity.name} is stopped`,
       `start it: violin start ${violin.name}/${entity.name}`
     )
-  const runningHost = await findRunningHost(parts, violin, entity.name)
+  const runningHost =
+    named === undefined ? await findRunningHost(parts, violin, entity.name) : (named as HostId)
+  if (named !== undefined && !entity.hosts.includes(runningHost))
+    throw new ViolinError(
+      'not-running-here',
+      `${entity.name} does not run on that host`,
+      `see \`violin show ${violin.name}\``
+    )
   if (runningHost !== host.identity.id)
     violins.assertRole(
       violin,

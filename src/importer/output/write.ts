@@ -196,6 +196,11 @@ function isConfigured({ foreign }: Node): boolean {
   return foreign.disk?.hasSeed !== false
 }
 
+/** Such a node does not fail over, because only its host has the current files of the folder. */
+function writesToBind({ foreign }: Node): boolean {
+  return foreign.files.some(({ bind }) => bind?.isReadOnly === false)
+}
+
 /** Returns the `near:` of each node with a shared folder, which only machines on one host have in common. */
 function nearnessOf(nodes: readonly Node[]): Map<Node, { readonly near: readonly string[] }> {
   const [first, ...others] = nodes.filter(({ foreign }) => foreign.shared?.some(({ isOwn }) => !isOwn))
@@ -283,6 +288,7 @@ function entitiesOf(
       ...entity,
       ...(Object.keys(files).length === 0 ? {} : { files }),
       ...draft.files.addShared(node),
+      ...(draft.options.isInSync === true && writesToBind(node) && { restart: 'on-failure' }),
       ...(run === undefined ? {} : { run }),
       ...words
     }

@@ -59,6 +59,11 @@ export interface MachineSetup {
   readonly contents?: string
   /** The folder for each of the entity's `shared`. */
   readonly shared?: readonly string[]
+  /**
+   * Called when the files are in place, unless the machine starts from `saved`. The machine serves sessions meanwhile. Its programs
+   * start when this resolves, with warnings.
+   */
+  readonly beforePrograms?: (() => Promise<readonly string[]>) | undefined
   /** Connects a vNIC to the forwarder; called once for each. */
   readonly attach: (nic: string, source: PortSource) => void
   /** Disconnects a vNIC from the forwarder. */

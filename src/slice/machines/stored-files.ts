@@ -90,7 +90,7 @@ export function copyCommands(files: SpecEntity['files']): string[] {
   ]
 }
 
-function commands(command: string, paths: readonly string[]): string[] {
+export function commands(command: string, paths: readonly string[]): string[] {
   return Array.from({ length: Math.ceil(paths.length / pathsPerCommand) }, (_, index) => {
     const some = paths.slice(index * pathsPerCommand, (index + 1) * pathsPerCommand)
     return `${command} ${some.map((path) => quote(path)).join(' ')}`

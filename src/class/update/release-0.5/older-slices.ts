@@ -2,7 +2,7 @@
  * A host of release 0.5.0 can run a slice of 0.4.0 without announcing it. Such a slice runs no steps, and replaces each
  * corrected file. A machine can also move to such a slice.
  */
-import { busyboxFirst } from '#client/lab-folder/guest-folder.ts'
+import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { correctorPath } from '#core/files/corrections.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'

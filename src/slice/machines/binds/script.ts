@@ -1,21 +1,20 @@
 /** The scripts (`sh -e`, with busybox) with which a machine fills and mounts the folders of its bind store, for all drivers. */
 import { createHash } from 'node:crypto'
-import { dirname } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { quote } from '#core/base/shell.ts'
-import { editsMarkPrefix, firstVersionsPath, type KeptBind, keptBindsOf } from '#core/files/kept-binds.ts'
+import { firstVersionsPath, type KeptBind, keptBindsOf } from '#core/files/kept-binds.ts'
 import { isInBind } from '#core/files/lab-binds.ts'
-import { ownPrefix } from '#core/files/lab-paths.ts'
+import { emptyFolderFile, ownPrefix, placeholderFile } from '#core/files/lab-paths.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import type { MachineSetup } from '../contract.ts'
-import { bindStoreMount as store, contentsMount, copyCommands, storedFilesScript } from '../stored-files.ts'
-import { editFunctions, lists } from './edits.ts'
+import { bindStoreMount as store, commands, copyCommands, storedFilesScript } from '../stored-files.ts'
 
 type Setup = Pick<MachineSetup, 'entity' | 'copy' | 'bindStore'>
 
 /** A folder gets its name when it is complete. */
 const filling = `${store}/.new`
-const device = `${lists}/device`
+const device = '/run/violin/bind-store'
 /** Above this number of files, one sync of the file system is faster than one for each. */
 const maxSingleSyncs = 32
 
@@ -39,6 +38,20 @@ echo 100 >/proc/sys/vm/dirty_writeback_centisecs
 
 /** Returns {@link storedFilesScript} with the commands for the machine's binds. Their stored files take none of its memory. */
 export function filesAndBindsScript(setup: Setup): string {
+  return installScript(setup) + placeholderScript(setup.entity)
+}
+
+/** Deletes the files that stand for empty folders. */
+function placeholderScript({ files, shared = [] }: SpecEntity): string {
+  const inShared = shared.flatMap((folder) => folder.files.map(({ path }) => folder.path + path))
+  const paths = [...files.map(({ path }) => path), ...inShared]
+  const placeholders = paths.filter((path) => [placeholderFile, emptyFolderFile].includes(basename(path)))
+  return commands('rm -f', placeholders)
+    .map((command) => `${command} || :\n`)
+    .join('')
+}
+
+function installScript(setup: Setup): string {
   const { entity, copy, bindStore } = setup
   const { files } = copy ?? entity
   if (bindStore === undefined) return storedFilesScript(entity, files)
@@ -46,9 +59,8 @@ export function filesAndBindsScript(setup: Setup): string {
   const { driver } = entity
   const inMemory = files.filter(({ path }) => !binds.some((bind) => isInBind(bind, path)))
   return storedFilesScript(entity, inMemory, [
-    `mkdir -p ${lists} ${store} ${binds.map(({ path }) => quote(path)).join(' ')}`,
+    `mkdir -p ${dirname(device)} ${store} ${binds.map(({ path }) => quote(path)).join(' ')}`,
     ...(driver === 'uml' || driver === 'qemu' ? [findDisk[driver], mountDisk] : []),
-    editFunctions,
     // If the lab binds such a folder again, it must not begin with outdated files.
     `for folder in ${store}/*; do`,
     `  case $folder in ${binds.map(folderOf).join('|')}|*.former-*|*/\\*) ;; *) mv "$folder" "$folder.former-$(date +%s)" ;; esac`,
@@ -58,7 +70,7 @@ export function filesAndBindsScript(setup: Setup): string {
       (bind) => `mkdir -p ${quote(bind.path)}; mount -o bind ${folderOf(bind)} ${quote(bind.path)}`
     ),
     `umount ${store}`,
-    `rm -r ${lists}`
+    `rm -f ${device}`
   ])
 }
 
@@ -84,7 +96,7 @@ function folderOf({ path, source, others }: KeptBind): string {
   return `${store}/${path.slice(1, 100).replaceAll(/\W/g, '_')}-${digest.digest('hex').slice(0, 8)}`
 }
 
-/** Fills a new folder with the files that the root has at its path. An existing one gets only edits and nested files. */
+/** Fills a new folder with the files that the root has at its path. An existing one gets only nested files. */
 function prepareCommands(setup: Setup, bind: KeptBind, all: readonly KeptBind[]): string[] {
   const { entity, copy } = setup
   const below = (files: readonly EntityFile[]): EntityFile[] =>
@@ -95,17 +107,15 @@ function prepareCommands(setup: Setup, bind: KeptBind, all: readonly KeptBind[])
   const stored = below((copy ?? entity).files).filter((file) => file.stored !== undefined)
   const first = filling + firstVersionsPath
   return [
-    `cat >${lists}/wanted <<'END'`,
-    ...versionLines(files),
-    'END',
     `if [ -d ${folderOf(bind)} ]; then :`,
-    ...(copy === undefined ? editCommands(bind, files) : []),
     ...nestedCommands(setup, bind, all),
     'else',
     `rm -rf ${filling}`,
     `cp -a ${quote(`${bind.path}/.`)} ${filling}`,
     `[ -e ${first} ] || (cd ${filling}; find . -type f -exec stat -c 'image%Y %n' {} + | sed 's/ \\./ /'`,
-    `  cut -d ' ' -f 1,3- ${lists}/wanted) >${first}`,
+    `  cat) >${first} <<'END'`,
+    ...versionLines(files),
+    'END',
     ...copyCommands(stored.map((file) => ({ ...file, path: filling + file.path }))),
     files.length > maxSingleSyncs
       ? `sync -f ${filling}`
@@ -121,23 +131,11 @@ function versionLines(files: readonly EntityFile[]): string[] {
   const folders = new Set(files.flatMap(({ path }) => parentFolders(path.slice(1))))
   const lines = files.map(({ path, mode, data, stored }) => {
     const hash = stored?.hash ?? createHash('sha256').update(data).digest('hex')
-    return `${hash}${(mode & 0o100) === 0 ? '' : 'x'} ${mode.toString(8)} ${path}`
+    return `${hash}${(mode & 0o100) === 0 ? '' : 'x'} ${path}`
   })
-  return [...Array.from(folders, (folder) => `folder 755 /${folder}`), ...lines].filter(
+  return [...Array.from(folders, (folder) => `folder /${folder}`), ...lines].filter(
     (line) => !line.includes(`/${ownPrefix}`)
   )
-}
-
-/** The machine also starts if an edit fails, as on a full disk. */
-function editCommands(bind: KeptBind, files: readonly EntityFile[]): string[] {
-  const mark = files.find(({ path }) => path.startsWith(editsMarkPrefix))
-  if (mark === undefined) return []
-  const [labId = ''] = mark.path.slice(editsMarkPrefix.length).split('-')
-  const content = mark.stored === undefined ? bind.path + mark.path : `${contentsMount}/${mark.stored.hash}`
-  const args = [bind.path, mark.path, content, labId].map((word) => quote(word))
-  return [
-    `[ -e ${quote(folderOf(bind) + mark.path)} ] || (cd ${folderOf(bind)} && apply_edits ${args.join(' ')}) || :`
-  ]
 }
 
 /** Single files and read-only folders in a bind begin again at each start, as they do elsewhere. */

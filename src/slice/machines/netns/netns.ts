@@ -69,6 +69,8 @@ class NetnsMachine implements Machine {
   #jail: Jail | null = null
   #paused: PausedProcesses | null = null
   #running = false
+  /** It serves sessions although its programs have not started. */
+  #isWaiting = false
   #stopping = false
   #failed = false
   #names: MachineNames | null = null
@@ -96,7 +98,7 @@ class NetnsMachine implements Machine {
     const { name } = this.#setup.entity
     // With the image `tiny`, no /etc/profile sets the prompt of a console.
     const env = request.argv.length === 0 ? { PS1: `root@${name}:$PWD# `, ...this.#env } : this.#env
-    if (this.#jail !== null && this.#running)
+    if (this.#jail !== null && (this.#running || this.#isWaiting))
       return serveSession({ ...this.#jail, endedFrozen }, request, { ...this.#context, env }, stream)
     failSession(
       stream,
@@ -250,17 +252,18 @@ class NetnsMachine implements Machine {
     if (!isFiltered && memory === null) up()
     await this.#names?.install(jail)
     await this.#writeFiles(jail)
+    const program = this.#program
+    if (program !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', program.folder], step)
+    const earlyWarnings = await this.#beforePrograms()
     let problem = ''
     if (memory !== null) {
       problem = await this.#continuePrograms(jail, memory)
       if (problem === '' || !isFiltered) up()
       await finishRestore(jail, memory)
-      if (problem === '') return []
+      if (problem === '') return [...earlyWarnings]
     }
     const warnings = await this.#runScript(jail, 'start', entity.start ?? '')
     if (isFiltered) up()
-    const program = this.#program
-    if (program !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', program.folder], step)
     const hasUsers = entity.users === true
     const script =
       program === null || program.argv.length === 0 ? '' : programScript(program, hasUsers, entity.container)
@@ -268,7 +271,18 @@ class NetnsMachine implements Machine {
     const output = await this.#runScript(jail, 'run', runScriptOf(entity))
     await this.#runScript(jail, 'command', commandCheck(program, entity.container))
     const runWarnings = Array.from(output.matchAll(/^violin: (.*)/gm), ([, text]) => text)
-    return warningsFrom([problem, ownersWarning(jail), warnings, programWarnings, ...runWarnings].join('\n'))
+    return warningsFrom(
+      [...earlyWarnings, problem, ownersWarning(jail), warnings, programWarnings, ...runWarnings].join('\n')
+    )
+  }
+
+  async #beforePrograms(): Promise<readonly string[]> {
+    this.#isWaiting = true
+    try {
+      return (await this.#setup.beforePrograms?.()) ?? []
+    } finally {
+      this.#isWaiting = false
+    }
   }
 
   /** Unpacks the programs of a machine that moved here; null: there are none, or they must start again. */

@@ -135,7 +135,7 @@ class QemuMachine implements Machine {
 
   session(request: SessionRequest, stream: Duplex): void {
     if (this.#pause !== null) void this.#pause.end.promise.then(() => this.session(request, stream))
-    else if (this.#lifecycle.isRunning) this.#running?.guest.session(request, stream)
+    else if (this.#lifecycle.servesSessions) this.#running?.guest.session(request, stream)
     else failSession(stream, this.#lifecycle.notRunning())
   }
 

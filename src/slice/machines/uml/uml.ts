@@ -94,7 +94,8 @@ class UmlMachine implements Machine {
   }
 
   session(request: SessionRequest, stream: Duplex): void {
-    if (this.#lifecycle.isRunning && this.#sessions !== null) return this.#sessions.serve(request, stream)
+    if (this.#lifecycle.servesSessions && this.#sessions !== null)
+      return this.#sessions.serve(request, stream)
     failSession(stream, this.#lifecycle.notRunning())
   }
 

@@ -2,10 +2,10 @@
  * The slice's end of a machine's control port, with the agent in the guest (src/guest/agent) at the other end. Each
  * message is a line of words. Input from a guest is untrusted: it is bounded and affects only this machine.
  *
- *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ change BYTES │ readers 0|1 │ halt
- *                     (after `change` follow the bytes of a script)
- *     from the guest  up │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │ taken STATUS REASON │
- *                     down NICS │ readers 0|1
+ *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ change BYTES │ readers 0|1 │ start │
+ *                     halt (after `change` follow the bytes of a script)
+ *     from the guest  up │ waiting │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │
+ *                     taken STATUS REASON │ down NICS │ readers 0|1
  */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
@@ -15,6 +15,8 @@ import { warningsFrom } from '../contract.ts'
 export interface AgentEvents {
   /** The network is set up and sessions are possible; the entity's scripts run next. */
   up(): void
+  /** Follows `up` if the machine has `beforePrograms`. The scripts run after the call of `startPrograms`. */
+  waiting?(startPrograms: () => void): void
   /** The entity's scripts have ended; `warnings` are the lines that its start script printed. */
   ready(warnings: readonly string[]): void
   failed(reason: string): void
@@ -150,6 +152,8 @@ export class Agent {
     switch (verb) {
       case 'up':
         return this.#events.up()
+      case 'waiting':
+        return this.#events.waiting?.(() => this.#send('start\n'))
       case 'ready':
         return this.#events.ready(warningsFrom(line.slice('ready '.length), '\t'))
       case 'failed':

@@ -23,7 +23,7 @@ import type { HostFolder } from '../stored-files.ts'
 import { commandCheck, programScript, programStopMs } from '../program-script.ts'
 import { installScripts } from '../unpack-scripts.ts'
 import { installScript } from '../install-script.ts'
-import type { IncomingCopy } from '../contract.ts'
+import type { IncomingCopy, MachineSetup } from '../contract.ts'
 import { receiveScript } from './layer.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 import { startupWait } from './startup-wait.ts'
@@ -43,6 +43,7 @@ export interface ArchiveInput {
   readonly contents?: string
   readonly bindStore?: string | undefined
   readonly isCopy?: boolean
+  readonly beforePrograms?: MachineSetup['beforePrograms']
   readonly folders?: readonly HostFolder[]
   /** The script that mounts these folders; absent: that for User-Mode Linux. */
   readonly mountScript?: string
@@ -92,8 +93,9 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents)
   const { folders = [] } = input
   if (folders.length > 0) scripts.push(text('violin/mount', input.mountScript ?? mountScript(folders)))
-  if (folders.length > 0 || input.bindStore !== undefined)
-    scripts.push(text('violin/stored', filesAndBindsScript(input)))
+  const stored = filesAndBindsScript(input)
+  if (stored !== '') scripts.push(text('violin/stored', stored))
+  if (input.beforePrograms !== undefined) scripts.push(text('violin/wait', ''))
   const loaded = (kept ?? copy ?? entity).files.filter(({ stored }) => stored === undefined)
   if (copy !== undefined)
     return newcArchive([...scripts, ...copyEntries(entity, copy, [...texts, ...loaded.map(imageEntry)])])

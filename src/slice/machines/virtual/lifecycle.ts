@@ -1,5 +1,5 @@
 /** The phases of a virtual machine from its boot to its end, with their time-outs. Reports them to the slice. */
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isScriptFailure } from '#core/status/reasons.ts'
 import { type StallTimer, stallTimer } from '#process/stall.ts'
 import type { MachineSetup } from '../contract.ts'
@@ -30,9 +30,10 @@ export interface Reports {
 export class Lifecycle {
   readonly #setup: MachineSetup
   readonly #host: LifecycleHost
-  #phase: 'booting' | 'up' | 'running' | 'stopping' | 'failed' = 'booting'
+  #phase: 'booting' | 'waiting' | 'up' | 'running' | 'stopping' | 'failed' = 'booting'
   #deadline: StallTimer | undefined
   #reports: Reports = { warnings: [], down: [] }
+  #earlyWarnings: readonly string[] = []
 
   constructor(setup: MachineSetup, host: LifecycleHost) {
     this.#setup = setup
@@ -45,6 +46,10 @@ export class Lifecycle {
 
   get isRunning(): boolean {
     return this.#phase === 'running'
+  }
+
+  get servesSessions(): boolean {
+    return this.#phase === 'waiting' || this.isRunning
   }
 
   get reports(): Reports {
@@ -61,6 +66,7 @@ export class Lifecycle {
   agentEvents(): Omit<AgentEvents, 'started' | 'exit'> {
     return {
       up: () => this.up(),
+      waiting: (startPrograms) => void this.#wait(startPrograms),
       ready: (warnings) => this.ready(warnings),
       failed: (reason) => (isScriptFailure(reason) ? this.#failScript(reason) : this.fail(reason)),
       down: (nics) => this.#down(nics),
@@ -73,7 +79,26 @@ export class Lifecycle {
     if (this.#phase !== 'booting') return
     this.#phase = 'up'
     this.#setup.events.up()
+    this.#watchScripts()
+  }
+
+  #watchScripts(): void {
     this.after(runTimeoutMs, (ms) => this.#failScript(`its run script did not end in ${ms} ms`))
+  }
+
+  async #wait(startPrograms: () => void): Promise<void> {
+    if (this.#phase !== 'up' || this.#setup.beforePrograms === undefined) return
+    this.#deadline?.cancel()
+    this.#phase = 'waiting'
+    try {
+      this.#earlyWarnings = await this.#setup.beforePrograms()
+    } catch (error: unknown) {
+      return this.fail(errorData(error).message)
+    }
+    if (this.#phase !== 'waiting') return
+    this.#phase = 'up'
+    this.#watchScripts()
+    startPrograms()
   }
 
   #failScript(reason: string): void {
@@ -87,7 +112,7 @@ export class Lifecycle {
     if (this.#phase !== 'up') return
     this.#deadline?.cancel()
     this.#phase = 'running'
-    this.warn(warnings)
+    this.warn([...this.#earlyWarnings, ...warnings])
   }
 
   /** Reports a machine that was loaded instead of booted. */
@@ -140,7 +165,7 @@ export class Lifecycle {
 
   /** Ends all reports. Returns whether the guest has booted, so that it can be asked to halt. */
   stop(): boolean {
-    const canHalt = this.#phase === 'up' || this.#phase === 'running'
+    const canHalt = this.#phase === 'up' || this.servesSessions
     if (this.#phase !== 'failed') this.#phase = 'stopping'
     this.#deadline?.cancel()
     return canHalt

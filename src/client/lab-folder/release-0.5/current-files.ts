@@ -1,0 +1,36 @@
+/** A slice of release 0.5.0 does not wait for the mirror. So a command that starts a machine puts the mirror's files into the record. */
+import { isInBind, type MachineBind } from '#core/files/lab-binds.ts'
+import { labMarkPrefix } from '#core/run/shared-folders.ts'
+import type { EntityFile, SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
+import { emptyFolders, filesIn, withBoundFiles } from '../bound-files.ts'
+import { folderVersion, isBlocked } from '../entries.ts'
+import { LocalFolder } from '../local-folder.ts'
+
+/** Throws the system's errors. */
+export function withCurrentBinds(
+  lab: string,
+  entity: TopologyEntity,
+  binds: readonly MachineBind[]
+): TopologyEntity {
+  return withBoundFiles(entity, binds, (bind) => {
+    const files = readAgain(new LocalFolder(lab, bind.source, bind.path), filesIn(entity, bind))
+    return files.filter(({ path }) => isInBind(bind, bind.path + path))
+  })
+}
+
+/** Returns a shared folder that begins again. Throws the system's errors. */
+export function currentFolder(lab: string, source: string, folder: SharedFolder): SharedFolder {
+  return { ...folder, files: readAgain(new LocalFolder(lab, source), folder.files) }
+}
+
+/** Returns the files of a folder, and those of `former` that it cannot replace. */
+function readAgain(local: LocalFolder, former: readonly EntityFile[]): EntityFile[] {
+  const { entries } = local.read()
+  const current = [...entries].flatMap(([path, { version, mode }]) =>
+    version === null || version === folderVersion
+      ? []
+      : { path, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, data: local.contentOf(path) }
+  )
+  const staying = former.filter(({ path }) => path.startsWith(labMarkPrefix) || isBlocked(entries, path))
+  return [...staying, ...emptyFolders(entries), ...current]
+}
