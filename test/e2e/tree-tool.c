@@ -114,6 +114,24 @@ static int write_rows(const char *path)
     return 0;
 }
 
+/* Keeps one connection for the life of its machine, as a database server does. Prints the key of each row after its commit. */
+static int serve_rows(const char *path)
+{
+    if (daemon(1, 1))
+        err(1, "daemon");
+    sqlite3 *database = open_database(path);
+    const char *schema = "pragma synchronous = extra; create table if not exists keys(key primary key)";
+    if (sqlite3_exec(database, schema, NULL, NULL, NULL))
+        errx(1, "%s", sqlite3_errmsg(database));
+    for (;; usleep(100000)) {
+        unsigned long key;
+        sqlite3_randomness(sizeof key, &key);
+        sprintf(buffer, "insert into keys values('%016lx')", key);
+        if (!sqlite3_exec(database, buffer, NULL, NULL, NULL))
+            dprintf(STDOUT_FILENO, "%016lx\n", key);
+    }
+}
+
 /* Ends the writers. Prints `ok` or the damage in one line, and then all keys. */
 static int check_rows(const char *path)
 {
@@ -134,6 +152,8 @@ int main(int count, char **args)
 {
     if (count == 3 && !strcmp(args[1], "write"))
         return write_rows(args[2]);
+    if (count == 3 && !strcmp(args[1], "serve"))
+        return serve_rows(args[2]);
     if (count == 3 && !strcmp(args[1], "check"))
         return check_rows(args[2]);
     int failed;
@@ -143,7 +163,7 @@ int main(int count, char **args)
     } else if (count == 5 && !strcmp(args[1], "xattr"))
         failed = setxattr(args[2], args[3], args[4], strlen(args[4]), 0);
     else
-        errx(2, "usage: list FOLDER [SKIPPED...] | xattr FILE NAME VALUE | write DATABASE | check DATABASE");
+        errx(2, "usage: list FOLDER [SKIPPED...] | xattr FILE NAME VALUE | write|serve|check DATABASE");
     if (failed)
         err(1, "%s", args[2]);
     return 0;

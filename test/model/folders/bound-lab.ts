@@ -6,7 +6,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { buildTreeTool, treeToolPath } from '../../e2e/tree-tool.ts'
 import { inside, succeeded } from '../../e2e/world.ts'
 import { inspectDatabase, readOrEmpty, User, writeFiles } from './user.ts'
-import { type Desk, isDatabase, rowsOfLog, Writers } from './writers.ts'
+import { type Desk, isDatabase, isServed, rowsOfLog, serverLogOf, Writers } from './writers.ts'
 
 export const node = 'bound/n1'
 /** The importer makes a folder of the node from the first, and a shared folder from the second. */
@@ -24,19 +24,29 @@ export class BoundLab {
   /** The database of `walSource` has a write-ahead log, and the other a journal. */
   constructor(desk: Desk, walSource: keyof typeof binds) {
     const folder = join(desk.folder, 'bound')
-    const written = Object.values(binds).flatMap((path) => [`${path}/db/rows.db`, `${path}/log/open`])
+    const written = Object.values(binds).flatMap((path) =>
+      ['db/rows.db', 'log/open', 'server/rows.db'].map((file) => `${path}/${file}`)
+    )
     this.#desk = desk
     this.#folder = folder
     this.writers = new Writers(desk, node, written)
     this.user = new User(folder, sources)
     const n1 = {
       kind: 'linux',
-      binds: Object.entries({ ...binds, tool: treeToolPath }).map((bind) => bind.join(':'))
+      binds: Object.entries({ ...binds, tool: treeToolPath }).map((bind) => bind.join(':')),
+      exec: written
+        .filter(isServed)
+        .map((path) => `sh -c '${treeToolPath} serve ${path} >${serverLogOf(path)} 2>/dev/null'`)
     }
     writeFiles(folder, { 'bound.clab.yml': `name: bound\ntopology: ${JSON.stringify({ nodes: { n1 } })}\n` })
     cpSync(buildTreeTool(), join(folder, 'tool'))
     for (const source of sources) {
-      writeFiles(join(folder, source), { 'conf/main': '', 'db/notes': '', 'log/open': '' })
+      writeFiles(join(folder, source), {
+        'conf/main': '',
+        'db/notes': '',
+        'log/open': '',
+        'server/about': ''
+      })
       using database = new DatabaseSync(join(folder, source, 'db/rows.db'))
       database.exec(`pragma journal_mode = ${source === walSource ? 'wal' : 'delete'}`)
     }
@@ -62,6 +72,23 @@ export class BoundLab {
     this.checkMirror()
     const rejectedFolder = join(this.#folder, '.violin-replaced/rejected')
     const rejected = await this.#checkEdits(rejectedFolder)
+    assert.deepEqual(
+      globSync(join(rejectedFolder, '*/*/server/*')),
+      [],
+      'files that the user never touches were rejected'
+    )
+    const own = await inside(
+      host,
+      node,
+      'find',
+      ...Object.values(binds),
+      '-name',
+      '.violin-*',
+      '!',
+      '-name',
+      '.violin-new*'
+    )
+    assert.equal(own, '', 'the binds have files of VIOLIN')
     const status = rejected.length === 0 ? '' : succeeded(await host.runViolin(['status'])).stdout
     for (const path of rejected) {
       assert.ok(JSON.stringify(skipped).includes(path), `save does not name ${path}: ${stdout}`)

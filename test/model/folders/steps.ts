@@ -1,5 +1,6 @@
 /** Runs one operation while programs write and the user edits, and checks the files afterwards. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import type { LabHost } from '#lab/host.ts'
 import type { Lab } from '#lab/lab.ts'
 import type { Random } from '../../../sim/random.ts'
@@ -9,6 +10,8 @@ import { type Course, studentMachine } from './course.ts'
 
 /** Before and after an operation, so that passes in the background run, too. */
 const maxPauseMs = 4_000
+/** Longer than a failover takes. */
+const outageMs = 2.5 * hostLossTimeoutMs
 
 export interface Scene {
   readonly mesh: Lab
@@ -30,21 +33,27 @@ const labOperations: Readonly<Record<string, Operation>> = {
     await host.violin('start', node)
   },
   async move({ host }) {
-    const from = (await show(host, 'bound')).entities.find(({ name }) => name === 'n1')?.host
-    await host.violin('migrate', node, '--to', from === 'h1' ? 'h2' : 'h1')
+    await host.violin('migrate', node, '--to', (await hostOfNode(host)) === 'h1' ? 'h2' : 'h1')
   },
-  async reboot({ mesh, host, course }) {
-    await Promise.all(mesh.hosts.map((one) => one.killAll()))
-    await Promise.all(mesh.hosts.map((one) => one.startDaemon()))
-    await mesh.waitUntilConverged()
-    for (const target of [node, studentMachine])
-      await until(
-        `the start of ${target}`,
-        () => exec(host, target, 'true'),
-        ({ status }) => status === 0,
-        120_000
-      )
-    if (course.writers.rowCount > 0) await course.check()
+  async reboot(scene) {
+    const { hosts } = scene.mesh
+    await Promise.all(hosts.map((one) => one.killAll()))
+    await Promise.all(hosts.map((one) => one.startDaemon()))
+    await recover(scene)
+  },
+  async 'switch-off'(scene) {
+    const failing = scene.mesh.host(await hostOfNode(scene.host))
+    await failing.killAll()
+    await sleep(outageMs)
+    await failing.startDaemon()
+    await recover(scene)
+  },
+  async cut(scene) {
+    const failing = scene.mesh.host(await hostOfNode(scene.host))
+    failing.disconnect()
+    await sleep(outageMs)
+    failing.reconnect()
+    await recover(scene)
   },
   async down({ host, bound }, noteRows) {
     await host.violin('down', 'bound')
@@ -52,6 +61,22 @@ const labOperations: Readonly<Record<string, Operation>> = {
     bound.checkMirror()
     await bound.up()
   }
+}
+
+async function hostOfNode(host: LabHost): Promise<string> {
+  return (await show(host, 'bound')).entities.find(({ name }) => name === 'n1')?.host ?? 'h1'
+}
+
+async function recover({ mesh, host, course }: Scene): Promise<void> {
+  await mesh.waitUntilConverged()
+  for (const target of [node, studentMachine])
+    await until(
+      `the start of ${target}`,
+      () => exec(host, target, 'true'),
+      ({ status }) => status === 0,
+      120_000
+    )
+  if (course.writers.rowCount > 0) await course.check()
 }
 
 export const operationNames: readonly string[] = [...Object.keys(labOperations), 'update']

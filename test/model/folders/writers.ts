@@ -17,6 +17,15 @@ export interface Desk {
 const logScript = `trap '' PIPE; exec 3>>$0; : >/run/logging-$1; n=0
 while [ -e /run/logging-$1 ]; do n=$((n + 1)); echo $1-$n >&3 && $2 && echo $1-$n; sleep $3; done`
 
+/** Returns the file with the rows that the server of a database has acknowledged. The node's start runs that server. */
+export function serverLogOf(path: string): string {
+  return `/run/${path.replaceAll('/', '_')}`
+}
+
+export function isServed(path: string): boolean {
+  return path.includes('/server/')
+}
+
 export function isDatabase(path: string): boolean {
   return path.endsWith('.db')
 }
@@ -44,11 +53,7 @@ export class Writers {
   /** Starts the writers. Returns a function that closes their sessions, and notes the acknowledged rows. */
   async start(): Promise<() => Promise<void>> {
     const sessions = new Map<string[], () => Promise<string[]>>()
-    for (const [path, rows] of this.#rows)
-      sessions.set(
-        rows,
-        await (isDatabase(path) ? startWriter(this.#desk.host, this.#target, path) : this.#startLog(path))
-      )
+    for (const [path, rows] of this.#rows) sessions.set(rows, await this.#startOne(path))
     return async () => {
       for (const [rows, close] of sessions) rows.push(...(await close()))
       sessions.clear()
@@ -86,16 +91,24 @@ export class Writers {
     assert.ok(problems.length === 0, `in ${place}: ${problems.join('; ')}`)
   }
 
-  async #startLog(path: string): Promise<() => Promise<string[]>> {
-    const { host, driver } = this.#desk
-    const [violin = '', entity = ''] = this.#target.split('/')
+  #startOne(path: string): Promise<() => Promise<string[]>> {
+    // A server that has ended, or cannot write, prints no further row.
+    if (isServed(path)) return this.#readRows(['tail', '-n', '0', '-f', serverLogOf(path)])
+    return isDatabase(path) ? startWriter(this.#desk.host, this.#target, path) : this.#startLog(path)
+  }
+
+  #startLog(path: string): Promise<() => Promise<string[]>> {
+    const { driver } = this.#desk
     // A `netns` machine shares the cache of its host, which no simulated reboot loses. In others, each process is expensive.
     // There, a session also ends only after two seconds without output.
     const flushAndPause = driver === 'netns' ? [':', '0.2'] : ['sync', '3']
     const args = [logScript, path, randomUUID().slice(0, 8), ...flushAndPause]
-    const writer = await clientOf(host)
-      .violin(violin)
-      .spawn(entity, ['sh', '-c', 'setsid sh -c "$@" & wait', 'sh', ...args])
+    return this.#readRows(['sh', '-c', 'setsid sh -c "$@" & wait', 'sh', ...args])
+  }
+
+  async #readRows(argv: readonly string[]): Promise<() => Promise<string[]>> {
+    const [violin = '', entity = ''] = this.#target.split('/')
+    const writer = await clientOf(this.#desk.host).violin(violin).spawn(entity, argv)
     const first = await writer.waitForLine('')
     const others = text(writer.stdout)
     return async () => {
