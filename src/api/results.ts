@@ -177,7 +177,7 @@ export interface PlanStep {
     readonly from: string | null
     readonly to: string | null
   }[]
-  /** What a restart or removal does to the files of a machine that has had `keep:`. */
+  /** What a restart or removal does to the files of a machine that has had `keep:`. `kept` also with `snapshot:`. */
   readonly keptFiles?: 'kept' | 'deleted'
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
+import type { HostId } from '#core/base/ids.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
 import { withMove } from '#core/layout/edits.ts'
 import { memoryOf } from '#core/layout/limits.ts'
@@ -120,7 +121,7 @@ test('each change has a reason', () => {
   assert.deepEqual(summary(changes), [
     'keep lan a: unchanged',
     'add lan b: hosts with the most ports on it first',
-    'restart entity grows: changed: memory, run',
+    'restart entity grows: changed: memory, run; loses its files',
     'restart entity moves: moves: pinned by the file; loses its files',
     'keep entity stays: unchanged',
     'add entity comes: pinned by the file',
@@ -255,7 +256,7 @@ test('a setting that is removed restarts the machine, as one that is added', () 
     ] as const)
       assert.equal(
         summary(plan(settle(from, hosts), to))[1],
-        `restart entity x: changed: ${Object.keys(container).join()}`
+        `restart entity x: changed: ${Object.keys(container).join()}; loses its files`
       )
   }
 })
@@ -279,6 +280,34 @@ test('a plan says whether kept files stay', () => {
   assert.deepEqual(changesTo(), ['remove entity x: no longer in the file; its kept files go to the trash'])
 })
 
+test('a plan names each loss of a machine with `snapshot:`', () => {
+  const note = { path: '/etc/note', mode: 0o644, data: new Uint8Array(1) }
+  const x = entity('x', ['a'], { snapshotSeconds: 600, files: [note] })
+  const before = settle(topology(lans, [x]), hosts)
+  const [former] = before.entities as [SpecEntity]
+  const fateOf = (fields: Partial<SpecEntity>, olderHosts: readonly HostId[] = []): string => {
+    const after = { ...before, entities: [{ ...former, run: 'true', ...fields }] }
+    const placement = { entities: new Map(), lans: new Map() }
+    const step = planChanges(before, after, placement, undefined, undefined, new Set(olderHosts)).at(-1)
+    return `${step?.why.replace(/^.*?; /, '')} (${step?.keptFiles})`
+  }
+  assert.equal(fateOf({}), 'keeps its files (kept)')
+  assert.equal(fateOf({ files: [] }), 'keeps its files; loses its edits of /etc/note (kept)')
+  assert.equal(fateOf({ image: { name: 'other', hash: null } }), 'loses its files (undefined)')
+  assert.equal(fateOf({ users: true }), 'loses its files (undefined)')
+  assert.match(fateOf({ driver: 'uml' }), /^keeps its files, except deletions.*\(undefined\)$/)
+  assert.equal(fateOf({ hosts: former.hosts.slice(1) }), 'loses the changes since its last copy (undefined)')
+  assert.match(fateOf({}, former.hosts), /last copy, because its host has an older release/)
+  const { snapshotSeconds: _, ...plain } = x
+  assert.match(
+    plan(before, topology(lans, [{ ...plain, run: 'true' }])).at(-1)?.why ?? '',
+    /loses its files$/
+  )
+  const full = hosts.map((one) => (one.id === former.hosts[0] ? { ...one, freeMemoryMiB: 1 } : one))
+  const grown = plan(before, topology(lans, [{ ...x, driver: 'uml' }]), full).at(-1)
+  assert.match(grown?.why ?? '', /last copy if its host has no room for it$/)
+})
+
 test('a plan names `snapshot:`, `mtu:` and `placement:`, and only the MTU restarts a machine', () => {
   const x = entity('x', ['a'])
   const changesTo = (wanted: Topology): string[] => summary(plan(settle(topology(lans, [x]), hosts), wanted))
@@ -288,7 +317,7 @@ test('a plan names `snapshot:`, `mtu:` and `placement:`, and only the MTU restar
   ])
   assert.deepEqual(changesTo(topology([lan('a', '10.0.0.0/24', { mtu: 1_400 })], [x])), [
     'change lan a: changed: mtu',
-    'restart entity x: the MTU of a vNIC changed'
+    'restart entity x: the MTU of a vNIC changed; loses its files'
   ])
   const fixed = { ...topology(lans, [x]), placement: 'fixed' as const }
   assert.equal(changesTo(fixed)[0], `change violin ${fixed.name}: changed: placement`)

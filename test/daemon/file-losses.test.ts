@@ -7,12 +7,13 @@ import { test } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
+import { tinyImage } from '#core/spec/image.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { FileLosses } from '#daemon/files/file-losses.ts'
 import { MovedFiles } from '#daemon/files/moved-files.ts'
 
 const violin = 'a'.repeat(64) as ViolinId
-const entity = { name: 'm', hosts: ['old', 'new'], generation: 0 } as unknown as SpecEntity
+const entity = { name: 'm', image: tinyImage, hosts: ['old', 'new'], generation: 0 } as unknown as SpecEntity
 
 /** Returns the losses of the host `new` after a start of its daemon, with these entities in the record of `old`. */
 function started(folder: string, entities: object[]): FileLosses {

@@ -28,7 +28,7 @@ const machine = async () => (await show(home, 'net')).entities[0] ?? assert.fail
 const move = async () =>
   home.violin('migrate', 'net/m', '--to', (await machine()).host === 'p1' ? 'p2' : 'p1')
 
-/** Waits for a new copy on the machine's own host, from which it restarts after a change of the topology. */
+/** Waits for a new copy on the machine's own host. */
 async function nextCopy(): Promise<void> {
   const since = Date.now()
   const { folder } = lab.host((await machine()).host ?? assert.fail())

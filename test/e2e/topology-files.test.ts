@@ -115,7 +115,10 @@ test('a changed file restarts only its machines, and replaces only the small fil
   const before = fileSetsOn(other)
   await inside(owner, 'net/small', 'sh', '-c', 'echo second >/etc/note')
   write('site/empty', 'filled\n')
-  assert.deepEqual(await restarts(), ['ns changed: files', 'vm changed: files'])
+  assert.deepEqual(await restarts(), [
+    'ns changed: files; loses its files',
+    'vm changed: files; loses its files'
+  ])
   await owner.violin('apply', file)
   assert.equal(
     await inside(owner, 'net/ns', 'sh', '-c', 'cat /var/www/empty; tail -n 1 /shared/deep/start'),

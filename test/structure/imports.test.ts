@@ -31,7 +31,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     run: ['base', 'spec', 'wires', 'layout', 'routing', 'access', 'records'],
     status: ['base', 'spec', 'wires', 'layout', 'access', 'records', 'run'],
     files: ['base', 'spec', 'routing', 'records', 'run', 'status'],
-    plan: ['base', 'spec', 'wires', 'layout', 'access', 'names', 'records', 'run']
+    plan: ['base', 'spec', 'wires', 'layout', 'access', 'names', 'records', 'run', 'files']
   },
   daemon: {
     slices: [],

@@ -51,7 +51,11 @@ test('a declared word decides the format of the record', () => {
 test('the plan shows the values of a declared word, and its restart', () => {
   assert.partialDeepStrictEqual(planChanges(specOf('5m', false), specOf('10s', true), placement), [
     { kind: 'change', why: 'changed: ageing', values: [{ of: 'lan1 ageing', from: '5m', to: '10s' }] },
-    { kind: 'restart', why: 'changed: quiet', values: [{ of: 'a quiet', from: null, to: 'true' }] }
+    {
+      kind: 'restart',
+      why: 'changed: quiet; loses its files',
+      values: [{ of: 'a quiet', from: null, to: 'true' }]
+    }
   ])
 })
 

@@ -1,4 +1,6 @@
 /** Decisions about the copies of a machine's files (process/copy/rounds.ts). */
+import { driverTraits } from '../spec/drivers.ts'
+import type { SpecEntity } from '../spec/spec.ts'
 
 /** After a round of this length, so little has changed that the machine is frozen. */
 const shortRoundMs = 150
@@ -9,6 +11,28 @@ export const maxCopyFactor = 3
 export function copiesAheadAgain(roundsMs: readonly number[]): boolean {
   const [last = Infinity, before = Infinity] = roundsMs.toReversed()
   return last > shortRoundMs && last <= before / 2
+}
+
+/** Returns whether hosts keep copies of a machine. `stop` discards them, but a wait because of `after:` does not. */
+export function hasCopies({ snapshotSeconds, stopped, waitsFor }: SpecEntity): boolean {
+  return snapshotSeconds !== undefined && (stopped !== true || waitsFor !== undefined)
+}
+
+/**
+ * Returns a text that is equal for the versions of a machine that can use each other's copies of `snapshot:`. Another image
+ * can have other files, and `users:` other owners. A rollback discards the copies. Stored copies have this name.
+ */
+export function copyKeyOf({ image, users, rollback }: SpecEntity): string {
+  const since = rollback === undefined ? '' : `-${rollback}`
+  return `${image.hash?.slice(0, 16) ?? image.name}${users ? '-users' : ''}${since}`
+}
+
+/** Names the root on which a machine's layer lies. On another root, a copy only adds its files. */
+export function baseOf({ driver, image, users, usr }: SpecEntity): string {
+  const kind = driverTraits[driver].sharesHostKernel
+    ? `netns${users === true ? ' with users' : ''}`
+    : 'virtual'
+  return `${kind} ${image.hash ?? usr ?? image.name}`
 }
 
 /** The files of the topology with which a machine runs: each path with the digest of its content and mode. */

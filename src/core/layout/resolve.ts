@@ -50,6 +50,8 @@ export interface Placement {
       readonly pinned: boolean
       readonly away: boolean
       readonly isLastResort?: true
+      /** The host that runs it no longer suits it, and may refuse it. */
+      readonly isUnfit?: true
       readonly why: string
     }
   >

@@ -2,6 +2,7 @@
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId, Mac } from '../base/ids.ts'
 import { listFirst } from '../base/list-first.ts'
+import { baseOf, copyKeyOf } from '../files/copies.ts'
 import type { Placement } from '../layout/resolve.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { isDeepEqual } from '../spec/equality.ts'
@@ -24,7 +25,7 @@ export interface Change {
   readonly why: string
   /** Old and new values, for vLANs and entities that exist before and after the change. */
   readonly values?: readonly ValueChange[]
-  /** What a restart or removal does to the files of an entity that has had `keep:`. */
+  /** What a restart or removal does to the files of an entity that has had `keep:`. `kept` also with `snapshot:`. */
   readonly keptFiles?: 'kept' | 'deleted'
 }
 
@@ -33,6 +34,7 @@ export type Keeper = 'member' | 'older' | 'gone'
 
 /** Part of the reason of a change whose host has no trash. */
 export const deletionNotice = 'its kept files are deleted'
+const lossNotice = 'loses its files'
 const trashNotice = 'its kept files go to the trash'
 
 /** Paths that a change names. */
@@ -41,14 +43,15 @@ const maxNamed = 3
 /**
  * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
  * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
- * `keeperOf` describes the host with its kept files.
+ * `keeperOf` describes the host with its kept files. `olderHosts` take no fresh copy before a restart.
  */
 export function planChanges(
   before: Spec | null,
   after: Spec,
   placement: Placement,
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null,
-  keeperOf: (entity: SpecEntity) => Keeper = () => 'member'
+  keeperOf: (entity: SpecEntity) => Keeper = () => 'member',
+  olderHosts: ReadonlySet<HostId | null> = new Set()
 ): Change[] {
   const changes = violinChanges(before, after)
   for (const lan of after.lans)
@@ -59,14 +62,22 @@ export function planChanges(
   for (const entity of after.entities) {
     const former = formerEntities.get(entity.name)
     const base = { what: 'entity' as const, name: entity.name, hosts: entity.hosts }
-    const placed = placement.entities.get(entity.name) ?? { why: '', away: false }
+    const placed = placement.entities.get(entity.name) ?? { why: '', away: false, isUnfit: false }
     if (before === null || former === undefined) changes.push({ ...base, kind: 'add', why: placed.why })
     else {
       const machines = [machineSpecOf(before, former, noMac), machineSpecOf(after, entity, noMac)] as const
       const values = isDeepEqual(former, entity) ? {} : { values: entityValueChanges(former, entity) }
-      const change = entityChange([former, entity], machines, placed, runnerOf(former))
-      const withFiles = withKeptFiles({ ...base, ...change, ...values }, former, entity, keeperOf)
-      const step = withSharedLosses(withFiles, former, entity, runnerOf(former))
+      const runner = runnerOf(former)
+      const change = { ...base, ...entityChange([former, entity], machines, placed, runner), ...values }
+      const withFiles =
+        former.keptSince === undefined
+          ? withChangedFiles(change, former, entity, {
+              isDropped: runner !== null && !entity.hosts.includes(runner),
+              isUnfit: placed.isUnfit === true,
+              isOlder: olderHosts.has(runner)
+            })
+          : withKeptFiles(change, former, entity, keeperOf)
+      const step = withSharedLosses(withFiles, former, entity, runner)
       changes.push(
         withFiles.keptFiles === 'kept' ? withReplacedEdits(step, former, entity, keeperOf(former)) : step
       )
@@ -105,6 +116,32 @@ export function withoutTrash(changes: readonly Change[], machines: readonly stri
   )
 }
 
+/** Adds what a restart does to the files of a machine without `keep:`. `host` describes the host that runs it. */
+function withChangedFiles(
+  change: Change,
+  before: SpecEntity,
+  after: SpecEntity,
+  host: { readonly isDropped: boolean; readonly isUnfit: boolean; readonly isOlder: boolean }
+): Change {
+  if (change.kind !== 'restart' || !isMachine(before) || before.stopped === true) return change
+  const adding = (text: string): Change => ({ ...change, why: `${change.why}; ${text}` })
+  if (after.snapshotSeconds === undefined || copyKeyOf(before) !== copyKeyOf(after)) return adding(lossNotice)
+  const loss = lossAtRefusal(before)
+  // A host ends a machine at once if it is no longer listed, or refuses the machine.
+  if (host.isDropped) return adding(loss)
+  if (host.isUnfit) return adding(`${loss} if its host has no room for it`)
+  if (host.isOlder) return adding(`${loss}, because its host has an older release`)
+  if (baseOf(before) !== baseOf(after))
+    return adding('keeps its files, except deletions, links and empty files that hide files of the image')
+  return { ...adding('keeps its files'), keptFiles: 'kept' }
+}
+
+/** Returns what a running entity loses if its host ends it at once; empty: nothing. */
+export function lossAtRefusal(entity: SpecEntity): string {
+  if (!isMachine(entity) || entity.keptSince !== undefined) return ''
+  return entity.snapshotSeconds === undefined ? lossNotice : 'loses the changes since its last copy'
+}
+
 /** Adds what a change does to kept files. */
 function withKeptFiles(
   change: Change,
@@ -121,13 +158,15 @@ function withKeptFiles(
   return { ...change, why: `${change.why}; keeps its files`, keptFiles: 'kept' }
 }
 
-/** Adds the files of the topology that replace or remove those of a machine with `keep:`. */
+/** Adds the files of the topology that replace or remove those of a machine that keeps its files. */
 function withReplacedEdits(change: Change, before: SpecEntity, after: SpecEntity, keeper: Keeper): Change {
   const [former, next] = [before, after].map(({ files }) => new Map(files.map((file) => [file.path, file])))
   const paths = [...new Set([...before.files, ...after.files].map(({ path }) => path))].filter(
     (path) => !isDeepEqual(former?.get(path), next?.get(path))
   )
   if (paths.length === 0) return change
+  if (before.keptSince === undefined)
+    return { ...change, why: `${change.why}; loses its edits of ${listFirst(paths, maxNamed)}` }
   const place = keeper === 'older' ? '/var/lib/violin/replaced' : 'the trash'
   return { ...change, why: `${change.why}; edits of ${listFirst(paths, maxNamed)} go to ${place}` }
 }
@@ -155,8 +194,8 @@ export function restartWarnings(before: Spec, after: Spec): string[] {
   return planChanges(before, after, placement).flatMap(({ kind, name, why }) => {
     const entity = kind === 'restart' ? findByName(after.entities, name) : undefined
     if (entity === undefined || !isMachine(entity) || entity.stopped === true) return []
-    const isSaved = entity.keptSince !== undefined || entity.snapshotSeconds !== undefined
-    return [`${name} restarts${isSaved ? '' : ' and loses its files'}: ${why}`]
+    const loss = why.includes(lossNotice) ? ` and ${lossNotice}` : ''
+    return [`${name} restarts${loss}: ${why.replace(`; ${lossNotice}`, '')}`]
   })
 }
 
@@ -236,10 +275,7 @@ function entityChange(
   if (leavesHost) {
     const wasTakenOver = before.hosts[0] === after.hosts[0] && !after.pinned
     const reason = wasTakenOver ? 'the host that took it over is not available' : why
-    // A host that is no longer listed ends the machine at once.
-    const isSaved = before.keptSince !== undefined || after.snapshotSeconds !== undefined
-    const losesFiles = isMachine(before) && before.stopped !== true && !isSaved
-    return { kind: 'restart', why: `moves: ${reason}${losesFiles ? '; loses its files' : ''}` }
+    return { kind: 'restart', why: `moves: ${reason}` }
   }
   if (before.generation !== after.generation) return { kind: 'restart', why: `moves: ${why}` }
   if (before.stopped === true && after.stopped !== true) return { kind: 'restart', why: 'it was stopped' }

@@ -37,6 +37,8 @@ export const hostCapabilities = {
   movedMemory: { name: 'machine-memory', version: 1 },
   /** Its commands bring the folders of a lab up to date while a machine starts (files/mirrored-folders.ts). */
   fillsFolders: { name: 'lab-mirror', version: 1, since: '0.6.0' },
+  /** It copies a machine with `snapshot:` before a change restarts it (files/planned-restarts.ts). */
+  freshCopies: { name: 'fresh-copy', version: 1, since: '0.6.0' },
   /** It has written a recovery file. */
   backedUp: { name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. */

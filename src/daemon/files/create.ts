@@ -17,6 +17,7 @@ import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
 import { openSharedNotes, SharedFiles } from './shared-files.ts'
+import { PlannedRestarts, type PlannedRestartsParts } from './planned-restarts.ts'
 import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 import { ReplacedEdits } from './replaced-edits.ts'
@@ -41,6 +42,7 @@ interface Runtime {
   runsHere: SnapshotsParts['runsHere']
   /** Returns the entities with which the slice is configured. */
   entitiesOf: (violin: ViolinId) => readonly SpecEntity[]
+  configured: PlannedRestartsParts['configured']
   isUnused: KeptHandoverParts['isUnused']
   freezeOf: FrozenMachinesParts['freezeOf']
   /** Returns whether this daemon has adopted the running slices. */
@@ -50,6 +52,7 @@ interface Runtime {
 
 export interface Files {
   readonly movedFiles: MovedFiles
+  readonly restarts: PlannedRestarts
   readonly frozenMachines: FrozenMachines
   readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
@@ -66,7 +69,7 @@ export interface Files {
 /** Creates the parts; `cleanup` closes them. */
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
-  const { claimOf, entitiesOf, runsHere, isUnused, freezeOf, hasStarted, onChange } = runtime
+  const { claimOf, entitiesOf, configured, runsHere, isUnused, freezeOf, hasStarted, onChange } = runtime
   const sentFiles = new SentFiles()
   const common = {
     ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
@@ -78,8 +81,9 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
     isConnected: (one: HostId): boolean => mesh.isMember(one)
   }
-  const files = new MachineFiles({ ...common, dir })
-  const snapshots = cleanup.adopt(
+  const takeCopyFor: MachineFilesParts['takeCopyFor'] = (request, to) => snapshots.takeCopyFor(request, to)
+  const files = new MachineFiles({ ...common, dir, takeCopyFor })
+  const snapshots: Snapshots = cleanup.adopt(
     new Snapshots({
       ...common,
       files,
@@ -101,11 +105,12 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const isAllowed = (): boolean => settings.moveMemory
   const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, freezeOf, folder })
   const folders = new MovedFolders({ ...common, files, sharedFiles, keptFolder })
-  const sources = { files, folders, memory, snapshots }
+  const restarts = new PlannedRestarts({ ...common, snapshots, losses, configured, hasStarted })
+  const sources = { files, folders, memory, snapshots, restarts }
   const movedFiles: MovedFiles = new MovedFiles({ ...common, ...sources, losses, folder })
   const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
     !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))
-  const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun })
+  const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun, restarts })
   const keeping = {
     ...common,
     isUnused,
@@ -126,13 +131,10 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
   const stores = { keptFiles, sharedFiles, checkpoints, replacedEdits: new ReplacedEdits(common) }
-  const diskParts = {
-    trash: common.trash,
-    diskRules: new DiskRules(common),
-    trashForecast: new TrashForecast({ ...common, keptFolder, checkpointsFolder }),
-    trashRequests: new TrashRequests({ ...common, ...stores })
-  }
-  return { ...stores, ...diskParts, movedFiles, frozenMachines, sentFiles, checkpointSteps }
+  const trashForecast = new TrashForecast({ ...common, keptFolder, checkpointsFolder })
+  const trashRequests = new TrashRequests({ ...common, ...stores })
+  const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
+  return { ...stores, ...diskParts, movedFiles, restarts, frozenMachines, sentFiles, checkpointSteps }
 }
 
 function openTrash(needs: Needs, cleanup: AsyncDisposableStack): { trash: Trash; usage: OwnerUsage } {

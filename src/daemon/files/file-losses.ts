@@ -7,6 +7,7 @@ import { hex } from '#core/base/derive.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { copyKeyOf } from '#core/files/copies.ts'
 import { generationOf } from '#core/run/claims.ts'
 import {
   type MachineSpec,
@@ -25,6 +26,8 @@ import { LastRuns } from './last-runs.ts'
 
 /** Pause after a write, for each machine in the file. Otherwise each start of thousands would write all of them. */
 const pausePerMachineMs = 1
+/** Each reconciliation compares the settings of every machine with `snapshot:`. */
+const digests = new WeakMap<MachineSpec, string>()
 
 /** The last run of a machine on this host, and the run with the highest claim, which can be on another host. */
 interface RunNote {
@@ -41,6 +44,8 @@ interface OwnRun {
   readonly settings: string
   /** Its last vNICs. The plan has announced the restart for a new MTU, too. */
   readonly nics: readonly NicSettings[]
+  /** Its `copyKeyOf`. Earlier releases have not stored it. */
+  readonly copyKey?: string
   /** Empty: it lost no files. */
   readonly warning: string
   /** The highest claim whose files it has, or whose loss is reported. */
@@ -59,6 +64,7 @@ const ownRun = z.object({
   id: z.string(),
   settings: z.string(),
   nics: z.array(nicSettings).default([]),
+  copyKey: z.string().exactOptional(),
   warning: z.string(),
   knownClaim: z.number().exactOptional(),
   rival: z.object({ host: z.string(), claim: z.number() }).exactOptional()
@@ -118,6 +124,18 @@ export class FileLosses {
     return last !== undefined && last.isStarting !== true
   }
 
+  /** Returns whether new settings restart a run. True also for an unknown run, which started while no daemon ran. */
+  mayRestart(violin: ViolinId, desired: MachineSpec, run: string): boolean {
+    const own = this.#ownRun(violin, desired.name)
+    return own?.id !== run || own.settings !== settingsOf(desired) || restartsForNics(own.nics, desired)
+  }
+
+  /** Returns the key of the copies of a run; undefined: it is unknown. */
+  copyKeyOf(violin: ViolinId, entity: string, run: string): string | undefined {
+    const own = this.#ownRun(violin, entity)
+    return own?.id === run ? own.copyKey : undefined
+  }
+
   /** Returns whether the record lets a machine run on this host. */
   mayStartHere(violin: ViolinId, name: string): boolean {
     const { records, self } = this.#parts
@@ -167,7 +185,7 @@ export class FileLosses {
     if (last?.id === run.id && expected === undefined)
       return this.#continued(violin.id, machine, last, nics, claim)
     this.#expected.delete(`${violin.id} ${name}`)
-    const settings = hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
+    const settings = settingsOf(machine)
     const isUnplanned = !isComplete && last?.settings === settings && !restartsForNics(last.nics, machine)
     const where = expected ?? (isUnplanned ? 'before it, its slice or its host ended' : null)
     const hasCopy = !isComplete && run.origin !== null && machine.snapshotSeconds !== undefined
@@ -184,6 +202,7 @@ export class FileLosses {
       id: run.id,
       settings,
       nics,
+      copyKey: copyKeyOf(machine),
       knownClaim: claim,
       warning: all === '' ? '' : `it started ${all}`
     }
@@ -261,6 +280,12 @@ export class FileLosses {
         if (next !== last && this.mayStartHere(violin, name)) this.#runs.set(violin, name, next ?? null)
       }
   }
+}
+
+function settingsOf(machine: MachineSpec): string {
+  const digest = digests.get(machine) ?? hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
+  digests.set(machine, digest)
+  return digest
 }
 
 /** Returns the last runs after another host has reported a claim. Undefined: the machine has had no files yet. */

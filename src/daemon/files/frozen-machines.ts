@@ -10,16 +10,19 @@ import type { EntityRun } from '#slice/status.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { machineRequest, openTimeoutMs } from './machine-streams.ts'
+import type { PlannedRestarts } from './planned-restarts.ts'
 
 const askEveryMs = 500
 const moveStateProtocol = jsonProtocol('move-state', machineRequest, z.boolean())
 
 export interface FrozenMachinesParts extends HostParts<'records' | 'mesh' | 'slices'> {
+  readonly self: HostId
   readonly isLost: (host: HostId) => boolean
   /** Returns the freeze of a machine on this host, as its slice has last reported it. */
   readonly freezeOf: (violin: ViolinId, entity: string) => EntityRun['freeze']
   /** Returns whether this host runs a machine, or may start it with the files that it has. */
   readonly mayRun: (violin: ViolinId, entity: string) => boolean
+  readonly restarts: Pick<PlannedRestarts, 'isPending'>
 }
 
 export class FrozenMachines {
@@ -55,7 +58,8 @@ export class FrozenMachines {
   }
 
   async #hasGivenUp(host: HostId, violin: ViolinId, entity: string): Promise<boolean> {
-    const { mesh, records, isLost } = this.#parts
+    const { self, mesh, records, isLost, restarts } = this.#parts
+    if (host === self) return !restarts.isPending(violin, entity)
     if (isLost(host) || !this.#isListed(host, violin, entity)) return true
     const signal = AbortSignal.timeout(openTimeoutMs)
     if (await moveStateProtocol.ask(mesh, host, { violin, entity }, signal)) return false

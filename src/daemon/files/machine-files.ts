@@ -1,4 +1,5 @@
 /** Requests the copies of running machines without `keep:` from their hosts, and passes such requests to the slices here. */
+import { createReadStream } from 'node:fs'
 import type { Duplex } from 'node:stream'
 import { splice } from '#api/splice.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -11,6 +12,7 @@ import { isMachine } from '#core/spec/drivers.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { freeBytes } from '#process/folder-jail.ts'
+import { sendOutput } from '#process/sessions/send-output.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import {
@@ -34,6 +36,8 @@ export interface MachineFilesParts {
   readonly mesh: Mesh
   readonly sentFiles: SentFiles
   readonly trash: Trash
+  /** See snapshots.ts. */
+  readonly takeCopyFor: (request: MachineRequest, to: HostId) => Promise<string | null>
   /** The folder of this host. */
   readonly dir: string
   /** Returns the most space for the files of one machine on its disk, MiB. */
@@ -48,6 +52,8 @@ export class MachineFiles {
   constructor(parts: MachineFilesParts) {
     this.#parts = parts
     serveMachineStream(parts.mesh, protocol, machineRequest, async (request, stream, from) => {
+      const stored = request.tree === 'snapshot' ? await parts.takeCopyFor(request, from) : null
+      if (stored !== null) return sendOutput(stream, createReadStream(stored))
       const session = await this.#copy(request, from)
       splice(stream, session)
       const violin = request.violin as ViolinId
@@ -103,9 +109,9 @@ export class MachineFiles {
   }
 
   /** Opens a session with a copy of the changed files of an entity on a host, which may be this one. Throws ViolinError. */
-  open(from: HostId, violin: ViolinId, { name }: SpecEntity): Promise<Duplex> {
+  open(from: HostId, violin: ViolinId, { name }: SpecEntity, tree: 'move' | 'snapshot'): Promise<Duplex> {
     const { mesh, self } = this.#parts
-    const request = { violin, entity: name, tree: 'snapshot' } as const
+    const request = { violin, entity: name, tree }
     return from === self ? this.#copy(request, self) : openMachineStream(mesh, from, protocol, request)
   }
 

@@ -18,13 +18,13 @@ import { fetchFailedReason, fetchingReason } from '#core/status/reasons.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { copyName, movedMemoryName } from '#slice/contract.ts'
-import { isTreeArchive } from '#slice/copies/archive.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
 import type { MachineFiles } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
-import { olderFormatError, receiveArchive } from './machine-streams.ts'
+import { receiveArchive } from './machine-streams.ts'
+import type { PlannedRestarts } from './planned-restarts.ts'
 import type { Snapshots } from './snapshots.ts'
 import type { MovedFolders } from './moved-folders.ts'
 
@@ -40,6 +40,7 @@ export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'>
   readonly folders: MovedFolders
   readonly memory: MachineMemory
   readonly snapshots: Snapshots
+  readonly restarts: PlannedRestarts
   readonly losses: FileLosses
   /** Folder for the files until the machine runs. */
   readonly folder: string
@@ -154,19 +155,29 @@ export class MovedFiles {
   /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
   started(violin: ViolinView, machine: MachineSpec, status: EntityStatus): void {
     const { run, claim } = status
-    const { losses } = this.#parts
+    const { losses, restarts, snapshots, log } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
     // An earlier daemon may have fetched the files.
     const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
+    const hasFreshCopy = run !== undefined && restarts.started(violin.id, machine.name, run)
     losses.started(
       violin,
       machine,
       run ?? { id: '', origin: null },
       claim,
-      hasMoved || machine.keptSince !== undefined
+      hasMoved || hasFreshCopy || machine.keptSince !== undefined
     )
     if (transfer?.reason !== '') return
+    // After a crash, the machine would start from an older copy.
+    if (transfer.path !== null && machine.snapshotSeconds !== undefined)
+      snapshots.storeMoved(violin.id, machine, transfer.path).catch((error: unknown) => {
+        log.warn('copy not stored', {
+          violin: violin.id,
+          entity: machine.name,
+          reason: errorData(error).message
+        })
+      })
     this.#forget(key)
     this.provide(violin.id, [machine])
   }
@@ -206,8 +217,6 @@ export class MovedFiles {
       for (from of [...sources, ...sources.slice(0, -1).toReversed()]) {
         transfer.path = await this.#fetchFromMachine(from, violin, entity)
         if (transfer.path === null) continue
-        // Release 0.4.0 packs the files of an older slice while the machine keeps writing.
-        if (!isTreeArchive(transfer.path)) throw olderFormatError('that host')
         losses.expectNone(violin, name)
         break
       }

@@ -3,20 +3,21 @@
  * stay on this host's disk, so that they outlive the machines and this daemon. A copy is replaced only by a descendant of
  * it (core/files/file-history.ts). Otherwise it is set aside.
  */
-import { createReadStream, existsSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { createReadStream, existsSync, openSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { link, rename } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Duplex } from 'node:stream'
+import { type Duplex, PassThrough } from 'node:stream'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { copyKeyOf, hasCopies } from '#core/files/copies.ts'
 import { descendsFrom, type FileHistory, newestCopy } from '#core/files/file-history.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'
-import { isTreeArchive } from '#slice/copies/archive.ts'
+import { failSession } from '#process/sessions/fail-session.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { jsonProtocol } from '../local/wire.ts'
@@ -113,11 +114,48 @@ export class Snapshots {
     const { mesh, self } = this.#parts
     const request = { violin, entity: entity.name, tree: 'snapshot' } as const
     const ask = (host: HostId): Promise<Copy | null> =>
-      host === self ? this.#settledCopy(this.#pathOf(violin, entity)) : this.#copyOn(host, request)
+      host === self
+        ? this.#settledCopy(this.#pathOf(violin, entity))
+        : snapshotHistoryProtocol.ask(mesh, host, request, AbortSignal.timeout(openTimeoutMs))
     const copies = await Promise.all([self, ...hosts].map(async (host) => ({ host, copy: await ask(host) })))
     const newest = newestCopy(copies.flatMap(({ host, copy }) => (copy === null ? [] : [{ host, ...copy }])))
     if (newest === undefined || newest.host === self) return
     await this.#store(violin, entity, () => openMachineStream(mesh, newest.host, protocol, request))
+  }
+
+  /** Copies a machine on this host, and leaves it frozen. Returns and throws as `receiveArchive`. */
+  takeLastCopy(violin: ViolinId, entity: SpecEntity): Promise<boolean> {
+    const { files, self } = this.#parts
+    return this.#store(violin, entity, () => files.open(self, violin, entity, 'move'))
+  }
+
+  /**
+   * Copies a machine on this host for another host, and returns the path; null: this host cannot store the copy. So no host
+   * gets a newer copy than this one, from which the slice restarts a machine that has crashed.
+   */
+  async takeCopyFor(request: MachineRequest, to: HostId): Promise<string | null> {
+    const { files, self, runsHere, onOwnCopy } = this.#parts
+    const violin = request.violin as ViolinId
+    const entity = this.#entityFor(request, to)
+    if (entity === undefined || !this.#isKept(entity) || !runsHere(violin, entity.name)) return null
+    const open = (): Promise<Duplex> => files.open(self, violin, entity, 'snapshot')
+    if (!(await this.#store(violin, entity, open).catch(() => false))) return null
+    onOwnCopy(violin)
+    this.#loop.succeeded(this.#pathOf(violin, entity))
+    return this.#pathOf(violin, entity)
+  }
+
+  /** Stores the archive with which a machine has moved here as this host's copy. Throws as `receiveArchive`. */
+  async storeMoved(violin: ViolinId, entity: SpecEntity, archive: string): Promise<void> {
+    // The caller deletes the archive at once.
+    await using input = createReadStream('', { fd: openSync(archive, 'r') })
+    const open = (): Promise<Duplex> => {
+      const session = new PassThrough()
+      sendOutput(session, input).catch((error: unknown) => failSession(session, error))
+      return Promise.resolve(session)
+    }
+    await this.#store(violin, entity, open)
+    this.#parts.onOwnCopy(violin)
   }
 
   /** Deletes the copies of machines that are stopped or removed, or no longer run or fail over here. */
@@ -138,39 +176,26 @@ export class Snapshots {
     }
   }
 
-  async #copyOn(host: HostId, request: MachineRequest): Promise<Copy | null> {
-    const { mesh, records } = this.#parts
-    try {
-      return await snapshotHistoryProtocol.ask(mesh, host, request, AbortSignal.timeout(openTimeoutMs))
-    } catch (error: unknown) {
-      // An older host may never understand the request, and must not block a failover.
-      if (records.isOlderHost(host)) return null
-      throw error
-    }
-  }
-
   /** Waits for a copy that is being stored. Otherwise the machine would start from the one before it. */
   async #settledCopy(path: string): Promise<Copy | null> {
     await this.#transfers.settled(path)
     return copyAt(path)
   }
 
-  /**
-   * A copy belongs to one image, because the files of another can differ. So can their owners with `users:`. A rollback
-   * discards it.
-   */
-  #pathOf(violin: ViolinId, { name, image, users, rollback }: SpecEntity): string {
-    const since = rollback === undefined ? '' : `-${rollback}`
-    const content = `${image.hash?.slice(0, 16) ?? image.name}${users ? '-users' : ''}`
-    return join(this.#parts.folder, violin, `${name}.${content}${since}`)
+  #pathOf(violin: ViolinId, entity: SpecEntity): string {
+    return join(this.#parts.folder, violin, `${entity.name}.${copyKeyOf(entity)}`)
   }
 
-  /** Returns the path of the copy that another host requests; empty: that host may not run the machine, or cannot read the copy. */
-  #pathFor({ violin, entity: name, tree }: MachineRequest, from: HostId): string {
+  /** Returns the path of the copy that another host requests; empty: that host may not run the machine. */
+  #pathFor(request: MachineRequest, from: HostId): string {
+    const entity = this.#entityFor(request, from)
+    return entity === undefined ? '' : this.#pathOf(request.violin as ViolinId, entity)
+  }
+
+  #entityFor({ violin, entity: name }: MachineRequest, from: HostId): SpecEntity | undefined {
     const spec = this.#parts.records.view.violins.get(violin as ViolinId)?.spec
     const entity = findByName(spec?.entities ?? [], name)
-    const path = entity?.hosts.includes(from) === true ? this.#pathOf(violin as ViolinId, entity) : ''
-    return tree === undefined && existsSync(path) && isTreeArchive(path) ? '' : path
+    return entity?.hosts.includes(from) === true ? entity : undefined
   }
 
   async #check(): Promise<void> {
@@ -181,8 +206,8 @@ export class Snapshots {
     this.prune()
   }
 
-  #isKept({ snapshotSeconds, hosts, stopped }: SpecEntity): boolean {
-    return snapshotSeconds !== undefined && stopped !== true && hosts.includes(this.#parts.self)
+  #isKept(entity: SpecEntity): boolean {
+    return hasCopies(entity) && entity.hosts.includes(this.#parts.self)
   }
 
   #isDue(violin: ViolinId, entity: SpecEntity): boolean {
@@ -213,7 +238,8 @@ export class Snapshots {
     if (from === null) return
     try {
       // A machine that does not run yet is asked again at the next check.
-      const isStored = await this.#store(violin.id, entity, () => files.open(from, violin.id, entity))
+      const open = (): Promise<Duplex> => files.open(from, violin.id, entity, 'snapshot')
+      const isStored = await this.#store(violin.id, entity, open)
       if (isStored && from === self) onOwnCopy(violin.id)
       this.#loop.succeeded(path)
     } catch (error: unknown) {

@@ -5,6 +5,7 @@
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
+import { hasCopies } from '#core/files/copies.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import {
   doorRefusal,
@@ -280,9 +281,11 @@ export class Claims {
 
   #pendingDecisions(violin: ViolinView, spec: Spec, view: HostView): PendingDecision[] {
     const entries = this.#ledger.entities(violin.id)
+    // A machine that must wait because of `after:` runs until its files are copied (readiness.ts).
+    const isWanted = (entity: SpecEntity): boolean =>
+      entity.stopped !== true || (hasCopies(entity) && entries.get(entity.name)?.state === 'running')
     const listed = spec.entities.filter(
-      (entity) =>
-        entity.stopped !== true && entity.hosts.includes(view.self) && this.#doors.mayRun(violin, entity)
+      (entity) => isWanted(entity) && entity.hosts.includes(view.self) && this.#doors.mayRun(violin, entity)
     )
     for (const name of entries.keys()) if (findByName(listed, name) === undefined) entries.delete(name)
     const claims = claimsByEntity(this.#records.view.runs.get(violin.id) ?? new Map())

@@ -43,6 +43,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
         runsHere: (violin, entity) =>
           reconciler.violins.get(violin)?.entities.get(entity)?.state === 'running',
         entitiesOf: (violin) => reconciler.violins.get(violin)?.part?.entities ?? [],
+        configured: (violin, entity) => reconciler.violins.configured(violin, entity),
         freezeOf: (violin, entity) => reconciler.violins.get(violin)?.entities.get(entity)?.run?.freeze,
         hasStarted: () => reconciler.hasStarted,
         isUnused: (id) => reconciler.isUnused(id),

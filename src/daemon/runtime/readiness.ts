@@ -8,6 +8,7 @@ import type { ImageHash } from '#core/spec/image.ts'
 import { storedContentsOf } from '#core/spec/stored-files.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
+import type { PlannedRestarts } from '../files/planned-restarts.ts'
 import type { SharedFiles } from '../files/shared-files.ts'
 import type { Images } from '../images/images.ts'
 import type { WantedImage } from '../images/wanted-images.ts'
@@ -23,6 +24,7 @@ interface ReadinessParts {
   readonly violins: RunningViolins
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
+  readonly restarts: PlannedRestarts
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles
   /** Configurations that are on their way to a slice. */
@@ -77,8 +79,8 @@ export class Readiness {
   }
 
   /**
-   * Returns the configuration without entities whose files of the topology are missing. A machine that runs stays as it is, and
-   * the configuration then keeps its former version.
+   * Returns the configuration without entities whose files of the topology are missing. A machine that runs stays as it is,
+   * also until it is copied for a restart. The configuration then keeps its former version.
    */
   #withFiles(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
     const problemOf = ({ fileSets }: LocalPart['entities'][number]): string | null => {
@@ -92,7 +94,13 @@ export class Readiness {
     const staying = new Map<string, string>()
     const entities = part.entities.flatMap((entity) => {
       const problem = problemOf(entity)
-      if (problem === null) return [entity]
+      if (problem === null) {
+        const delay = this.#restartDelay(violin, entity)
+        if (delay === null) return entity.stopped === true ? [] : [entity]
+        staying.set(entity.name, delay)
+        // A slice leaves a machine with `fileSets` as it is.
+        return [{ ...entity, files: [], fileSets: [] }]
+      }
       if (!this.#parts.violins.isRunning(violin.id, entity.name)) {
         this.#parts.violins.setPending(violin.id, entity, problem)
         return []
@@ -110,6 +118,14 @@ export class Readiness {
       version,
       hash: `${part.hash} without the files of ${[...staying.keys()].join()}`
     }
+  }
+
+  #restartDelay(violin: ViolinView, entity: LocalPart['entities'][number]): string | null {
+    const { violins, restarts, configuring } = this.#parts
+    const { state, run } = violins.get(violin.id)?.entities.get(entity.name) ?? {}
+    // No step starts beside one that is under way. That one may stop the machine, which a new copy would thaw.
+    if (state !== 'running' || run === undefined || configuring.has(violin.id)) return null
+    return restarts.waitsFor(violin, entity, run.id)
   }
 
   /** Returns the configuration without entities whose image or files are missing, and sets their status to pending. */

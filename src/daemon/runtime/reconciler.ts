@@ -27,6 +27,7 @@ import type { FrozenMachines } from '../files/frozen-machines.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
+import type { PlannedRestarts } from '../files/planned-restarts.ts'
 import type { SharedFiles } from '../files/shared-files.ts'
 import type { ReplacedEdits } from '../files/replaced-edits.ts'
 import type { Images } from '../images/images.ts'
@@ -49,6 +50,7 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
   readonly doors: Doors
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
+  readonly restarts: PlannedRestarts
   readonly frozenMachines: FrozenMachines
   readonly diskRules: DiskRules
   readonly keptFiles: KeptFiles

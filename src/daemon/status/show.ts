@@ -305,7 +305,7 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   // An entity that does not fail over may still run on a host that does not answer.
   const unreachable = hosts.find((host) => statuses.get(host) == null)
   if (unreachable !== undefined && entity.restart !== 'failover') return unansweredState(unreachable)
-  const trouble = statuses.get(first)?.trouble ?? ''
+  const trouble = statuses.get(runner ?? first)?.trouble ?? ''
   const reason =
     failure !== undefined
       ? `failing over to the next host: ${failure.report.reason}`

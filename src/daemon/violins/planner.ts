@@ -289,7 +289,7 @@ export class Planner {
     spec: Spec | null,
     runs: ViolinView['runs'],
     hosts: readonly PlacementHost[]
-  ): Pick<SpecRequest, 'gone' | 'stranded' | 'keepers'> {
+  ): Pick<SpecRequest, 'gone' | 'stranded' | 'keepers' | 'olderHosts'> {
     const { peers, records } = this.#parts
     const silent = new Set(hosts.flatMap(({ id, isSilent }) => (isSilent === true ? id : [])))
     const answers = (host: HostId): boolean =>
@@ -304,6 +304,7 @@ export class Planner {
     }
     return {
       gone: new Set([...runs.keys(), ...(spec === null ? [] : namedHosts(spec))].filter(isLost)),
+      olderHosts: new Set([...runs.keys()].filter((host) => !records.hasCapability(host, 'freshCopies'))),
       stranded: strandedMachines(spec, runs, { answers, isLost }),
       keepers: new Map(spec?.entities.map((entity) => [entity.name, keeperOf(entity)]))
     }

@@ -7,9 +7,8 @@ import { closeSync, createReadStream, openSync, readSync } from 'node:fs'
 import { pipeline } from 'node:stream'
 import { createZstdDecompress } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
-import { type FileDigests, topologyChanges } from '#core/files/copies.ts'
+import { baseOf, type FileDigests, topologyChanges } from '#core/files/copies.ts'
 import type { FileHistory } from '#core/files/file-history.ts'
-import { driverTraits } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { IncomingCopy } from '../machines/contract.ts'
 import { encodeHistory, historyEnd } from './archive-history.ts'
@@ -85,14 +84,6 @@ function readStart(fd: number, bytes: number): Buffer {
 function headerOffset(start: Buffer): number | null {
   const at = historyEnd(start)
   return start.toString('latin1', at, at + mark.length) === mark ? at + mark.length : null
-}
-
-/** Names the root on which a machine's layer lies. */
-function baseOf({ driver, image, users, usr }: SpecEntity): string {
-  const kind = driverTraits[driver].sharesHostKernel
-    ? `netns${users === true ? ' with users' : ''}`
-    : 'virtual'
-  return `${kind} ${image.hash ?? usr ?? image.name}`
 }
 
 function digestsOf({ files }: SpecEntity): FileDigests {

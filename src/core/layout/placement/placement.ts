@@ -87,6 +87,7 @@ interface EntityPlace {
   readonly away: boolean
   /** It is new on an unchosen host. */
   readonly isLastResort?: true
+  readonly isUnfit?: true
   readonly why: string
 }
 
@@ -199,13 +200,14 @@ function placeEntity(
   before: readonly HostId[],
   rank: (name: string, host: HostId) => string
 ): EntityPlace {
+  const { current } = entity
   const take = (room: Room, why: string): EntityPlace => {
     room.freeMiB -= memoryOf(entity)
     room.load += 1
     room.entities.add(entity.name)
-    return { hosts: [room.host.id], pinned: entity.on !== undefined, away: !room.host.available, why }
+    const place = { hosts: [room.host.id], pinned: entity.on !== undefined, away: !room.host.available, why }
+    return current === undefined || current.room === room ? place : { ...place, isUnfit: true }
   }
-  const { current } = entity
   if (current !== undefined) current.room.freeMiB += current.sizeMiB
   const [first] = before
   const formerRoom = rooms.find(({ host }) => host.id === first)
