@@ -8230,6 +8230,11 @@ components:
           type: array
           items:
             type: string
+        displaced:
+          description: "Machines of other VIOLINs that their hosts stop to make room, as sentences; absent: none."
+          type: array
+          items:
+            type: string
         notes:
           description: "Remarks on machines, such as converted line ends, each as a sentence; absent: none."
           type: array
@@ -8305,7 +8310,8 @@ components:
                   - type: string
                   - type: "null"
         keptFiles:
-          description: What a restart or removal does to the files of a machine that has had `keep:`.
+          description: What a restart or removal does to the files of a machine that has had `keep:`. `kept` also with
+            `snapshot:`.
           enum:
             - deleted
             - kept

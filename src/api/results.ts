@@ -193,6 +193,8 @@ export interface Plan {
   readonly skipped?: readonly string[]
   /** Hosts that get machines although the owner has not chosen them, each as a sentence; absent: none. */
   readonly unchosen?: readonly string[]
+  /** Machines of other VIOLINs that their hosts stop to make room, as sentences; absent: none. */
+  readonly displaced?: readonly string[]
   /** Remarks on machines, such as converted line ends, each as a sentence; absent: none. */
   readonly notes?: readonly string[]
   /** The other folder whose lab has this name and would be replaced; absent: none. */

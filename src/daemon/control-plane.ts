@@ -59,6 +59,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
       doors,
       loads,
       images,
+      reconciler,
       isLost,
       keptFiles,
       trashForecast: runtime.trashForecast,
@@ -70,7 +71,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
     },
     cleanup
   )
-  const { changes, topologies, trash } = editing
+  const { changes, topologies, trash, displacements } = editing
 
   const rights = createRights({ ...basics, revocations, reconciler, violins, changes }, cleanup)
   const moving = createMoving({
@@ -88,6 +89,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
     changes,
     topologies,
     trash,
+    displacements,
     trashForecast: runtime.trashForecast,
     onLeft,
     shutdown

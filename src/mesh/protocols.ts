@@ -23,6 +23,7 @@ export interface Protocols {
   load: 'the load of a host, and its free memory for an owner'
   'round-trips': 'the round trips from a host to others, measured now'
   refusals: 'which entities a host would refuse'
+  displacements: 'which entities of other VIOLINs it would stop for them'
   'kernel-gaps': 'the features that the kernels of a host lack'
   'kernel-settings': 'the settings that its kernel refuses to `netns` machines'
   'owner-check': 'whether a host would refuse a VIOLIN with a further owner'

@@ -5,6 +5,7 @@ import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import {
   type ResourceClaim,
   type Limits,
+  displacedBy,
   freeMemoryMiB,
   jetwayPermissionOf,
   memoryOf,
@@ -69,9 +70,23 @@ test("the host's own machines get its reserve from the owner who takes most", ()
     assert.deepEqual(refusedWith(), [], 'others can use a reserve that the host does not need')
     assert.deepEqual(refusedWith(claim('d', 'z', 1, false)), ['d0'])
     assert.deepEqual(refusedWith(claim('d', 'me', 2, false)), ['b1', 'd1'])
+    const displaced = (claims: ResourceClaim[], next: ResourceClaim): string[] =>
+      displacedBy(claims, next, limits).map((one) => one.entity)
+    assert.deepEqual(displaced(full, claim('d', 'me', 2, false)), ['b1'])
+    assert.deepEqual(displaced(full, claim('d', 'z', 1, false)), [])
+    const afterwards = [...full, claim('d', 'me', 1, true)]
+    assert.deepEqual(displaced(afterwards, claim('d', 'me', 1, false)), [], 'it has stopped already')
     assert.ok(freeMemoryMiB(full, claim('d', 'me', 0, false), limits) >= 100)
     assert.equal(freeMemoryMiB(full, claim('d', 'z', 0, false), limits), 0)
   }
+})
+
+test('a running machine that grows displaces one of the owner who takes most', () => {
+  const large = { ...claimOf('a', 'x', [entity('one', 300), entity('two', 300)]), running: true }
+  const small = { ...claimOf('b', 'y', [entity('three', 100)]), running: true }
+  const limits = { ...machine(8_000), memoryMiB: 800 }
+  const grown = claimOf('b', 'y', [entity('three', 300)])
+  assert.deepEqual(displacedBy([large, small], grown, limits), [{ violin: 'a', entity: 'two' }])
 })
 
 const owners = ['x', 'y', 'z'] as const

@@ -64,7 +64,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'checkpoint copies departure entities files hung-slice keep keep-renames move-pauses overlapping-moves owner-budgets placement planned-restarts topology-files trash trash-full'
+        'checkpoint copies departure displacement entities files hung-slice keep keep-renames move-pauses overlapping-moves owner-budgets placement planned-restarts topology-files trash trash-full'
       ),
       ...tests('daemon', 'departure file-sets liveness moves owner-policy pointers'),
       'fuzz/copy-tree/'

@@ -116,7 +116,7 @@ export async function applyFile(
   if (!yes) await confirmOtherLab(context, request)
   if (!yes && process.stdin.isTTY) {
     const plan = await context.service.plan(request)
-    if (canAsk({ json })) await confirmUnchosenHosts(plan)
+    if (canAsk({ json })) await confirmEffectsOnOthers(plan)
     await confirmLosses(context, plan)
   }
   using _notice = noticeOnInterrupt(
@@ -180,9 +180,10 @@ async function confirmOtherLab({ service }: Context, request: PlanRequest): Prom
   reportLine(printable(`warning: ${text}, and is replaced; --name NAME runs both`))
 }
 
-async function confirmUnchosenHosts({ unchosen }: Plan): Promise<void> {
-  if (unchosen === undefined) return
-  for (const text of unchosen) report(paragraph(text, process.stderr))
+async function confirmEffectsOnOthers({ unchosen = [], displaced = [] }: Plan): Promise<void> {
+  const warnings = [...displaced, ...unchosen]
+  if (warnings.length === 0) return
+  for (const text of warnings) report(paragraph(text, process.stderr))
   await confirm('Continue?', false)
 }
 

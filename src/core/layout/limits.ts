@@ -256,6 +256,44 @@ export function refusals(
   return refused
 }
 
+/** An entity among those of all VIOLINs. */
+export interface EntityOfViolin {
+  readonly violin: ViolinId
+  readonly entity: string
+}
+
+/** Returns the entities that only the second result of {@link refusals} has. */
+export function newRefusals(
+  before: ReturnType<typeof refusals>,
+  after: ReturnType<typeof refusals>
+): EntityOfViolin[] {
+  return [...after].flatMap(([violin, reasons]) =>
+    [...reasons.keys()].flatMap((entity) =>
+      before.get(violin)?.has(entity) === true ? [] : { violin, entity }
+    )
+  )
+}
+
+/** Returns the entities of other VIOLINs that a host stops when `next` replaces the machines and jetways of one VIOLIN. */
+export function displacedBy(
+  claims: readonly ResourceClaim[],
+  next: ResourceClaim,
+  limits: Limits
+): EntityOfViolin[] {
+  const isOther = ({ violin }: Pick<ResourceClaim, 'violin'>): boolean => violin !== next.violin
+  const own = claims.filter((claim) => !isOther(claim))
+  const running = new Set(
+    own.flatMap((claim) => (claim.running === true ? claim.entities.map(({ name }) => name) : []))
+  )
+  const after = [
+    ...claims.filter(isOther),
+    ...own.map((claim) => ({ ...claim, entities: claim.entities.filter(isOperatorsDoor) })),
+    { ...next, running: true, entities: next.entities.filter(({ name }) => running.has(name)) },
+    { ...next, running: false, entities: next.entities.filter(({ name }) => !running.has(name)) }
+  ]
+  return newRefusals(refusals(claims, limits), refusals(after, limits)).filter(isOther)
+}
+
 function jailRefusal({ unjailedOn }: Owners, entity: EntitySize): string | null {
   const need = unjailedOn === undefined ? null : needOfJail(entity)
   return need === null ? null : `${need} needs a jail, and the VIOLIN has none on this host`

@@ -18,7 +18,7 @@ interface Needs
     HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
     Pick<Runtime, 'reconciler' | 'handoffs' | 'sentFiles' | 'checkpointSteps' | 'trashForecast' | 'isLost'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting'>,
-    Pick<Editing, 'changes' | 'topologies' | 'trash'>,
+    Pick<Editing, 'changes' | 'topologies' | 'trash' | 'displacements'>,
     DepartureCallbacks {
   readonly images: Images
   readonly loads: Loads

@@ -24,6 +24,7 @@ import { waitKind } from '#core/status/reasons.ts'
 import { givenUpBy } from '../files/given-up-files.ts'
 import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { Images } from '../images/images.ts'
+import type { Displacements } from '../violins/displacements.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { withFilesOf } from '../violins/entity-changes.ts'
 import type { HandoffResult, Handoffs } from '../runtime/handoff.ts'
@@ -42,6 +43,7 @@ export interface MovesParts {
   readonly changes: ViolinEditor
   readonly statuses: Statuses
   readonly loads: Loads
+  readonly displacements: Displacements
   readonly images: Pick<Images, 'needsOf' | 'topologyFiles'>
   readonly handoffs: Handoffs
   readonly trashForecast: TrashForecast
@@ -60,15 +62,16 @@ export class Moves {
   /** Moves an entity; reports the progress until it runs on the new host and on no other. Throws ViolinError. */
   async *moveEntity(request: MoveRequest): AsyncGenerator<Progress, void, void> {
     const { violin: name, entity: entityName, to, timeoutMs } = request
-    const { peers, violins, changes, statuses } = this.#parts
+    const { peers, violins, changes, statuses, displacements } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
     const before = violins.findOwned(name)
-    entityOf(before.spec as Spec, entityName)
+    const { stopped } = entityOf(before.spec as Spec, entityName)
     const { target, members } = await this.#findTarget(to)
     yield* this.#warnOfFullTrash(before, entityName, target)
     const lost = this.#lostHostWithFolders(before, entityName, target.id)
     const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
+    const displaced = stopped === true ? [] : await displacements.ofStart(before, [entityName], target.id)
     let formerHosts: readonly HostId[] = []
     const violin = await changes.change(name, async (spec, { runs }) => {
       const entity = entityOf(spec, entityName)
@@ -85,6 +88,7 @@ export class Moves {
       return takesFiles ? withFilesOf(moved, [entityName], opened) : moved
     })
     if (lost !== null) yield { kind: 'warning', text: mirrorStartWarning(entityName, peers.nameOf(lost)) }
+    for (const text of displaced) yield { kind: 'warning', text }
     yield* this.#warnOfSharedFolders(before, entityName, target.id)
     yield { kind: 'step', text: `version ${violin.version} is stored` }
     yield* changes.distribute(violin)

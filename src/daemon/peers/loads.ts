@@ -19,7 +19,7 @@ import { ownersOf } from '#core/records/sharing/access.ts'
 import type { Member, ViolinView } from '#core/records/view.ts'
 import { drivers } from '#core/spec/drivers.ts'
 import { olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
-import { hostsPerEntity, jetwayModes, type Spec, type SpecEntity } from '#core/spec/spec.ts'
+import { hostsPerEntity, type Jetway, jetwayModes, type Spec, type SpecEntity } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { accelerationOf, driversOf, missingDriversOf } from './drivers.ts'
@@ -27,7 +27,6 @@ import { currentLoad, type Host } from './host.ts'
 import type { Coordinates } from './coordinates.ts'
 import type { Records } from '../records/records.ts'
 import { text } from '#slice/status.ts'
-import type { DeepReadonly } from '#core/base/fields.ts'
 import { findJailProblem } from '#process/confinement/jail-gap.ts'
 import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { jsonProtocol } from '../local/wire.ts'
@@ -60,7 +59,15 @@ const load: z.ZodType<Load> = z.strictObject({
 })
 
 /** Asks whether a host would refuse entities. Current entities of the same VIOLIN do not count against its limits. */
-const refusalRequest = z.strictObject({
+export interface RefusalRequest {
+  readonly violin: string | null
+  readonly entities: readonly (Pick<SpecEntity, 'name' | 'driver' | 'memoryMiB'> & {
+    readonly image: string
+    readonly jetway: Pick<Jetway, 'mode' | 'bridge' | 'enabled'> | null
+  })[]
+}
+
+export const refusalRequest: z.ZodType<RefusalRequest> = z.strictObject({
   violin: z.string().regex(hex256).nullable(),
   entities: z
     .array(
@@ -86,6 +93,15 @@ export interface Refusal {
   readonly reason: string
 }
 
+export function refusalRequestOf(violin: ViolinId | null, entities: readonly SpecEntity[]): RefusalRequest {
+  return {
+    violin,
+    entities: entities.map(({ name, driver, image, memoryMiB, jetway = null }) => {
+      return { name, driver, image: image.name, memoryMiB, jetway }
+    })
+  }
+}
+
 export class Loads {
   readonly #host: Host
   readonly #records: Records
@@ -109,6 +125,14 @@ export class Loads {
    * counts as accepting.
    */
   async findRefusal(violin: ViolinId | null, spec: Spec): Promise<Refusal | null> {
+    return (await this.forecast(violin, spec)).refusal
+  }
+
+  /** As {@link findRefusal}, and also returns the entities that each host gets once the others have refused theirs. */
+  async forecast(
+    violin: ViolinId | null,
+    spec: Spec
+  ): Promise<{ refusal: Refusal | null; byHost: ReadonlyMap<HostId, SpecEntity[]> }> {
     const entities = expectedEntities(spec)
     const runs = this.#records.view.runs.get(violin as ViolinId) ?? new Map()
     /** For each entity the hosts that have not refused it, in the order in which they would start it. */
@@ -116,7 +140,7 @@ export class Loads {
       entities.map((one) => [one.name, [...new Set([expectedRunner(runs, one), ...one.hosts])]])
     )
     const first = new Map<string, Refusal>()
-    for (let round = 0; round < hostsPerEntity; round++) {
+    for (let round = 1; ; round++) {
       const byHost = Map.groupBy(entities, ({ name }) => remaining.get(name)?.[0] as HostId)
       const answers = await Promise.all(
         Array.from(byHost, async ([host, entitiesOfHost]) => ({
@@ -130,16 +154,16 @@ export class Loads {
           return reason === undefined ? [] : [{ entity, host, reason }]
         })
       )
-      if (refusals.length === 0) return null
+      if (refusals.length === 0) return { refusal: null, byHost }
       for (const refusal of refusals) {
         const { name } = refusal.entity
         if (!first.has(name)) first.set(name, refusal)
         const others = remaining.get(name)?.slice(1) ?? []
-        if (others.length === 0) return first.get(name) as Refusal
+        if (others.length === 0) return { refusal: first.get(name) as Refusal, byHost }
         remaining.set(name, others)
       }
+      if (round === hostsPerEntity) return { refusal: null, byHost }
     }
-    return null
   }
 
   async #requestRefusals(
@@ -147,12 +171,7 @@ export class Loads {
     violin: ViolinId | null,
     entities: readonly SpecEntity[]
   ): Promise<ReadonlyMap<string, string>> {
-    const summaries = {
-      violin,
-      entities: entities.map(({ name, driver, image, memoryMiB, jetway = null }) => {
-        return { name, driver, image: image.name, memoryMiB, jetway }
-      })
-    }
+    const summaries = refusalRequestOf(violin, entities)
     const self = this.#host.identity.id
     const signal = answerTimeout(answerTimeoutMs)
     const rows =
@@ -162,17 +181,22 @@ export class Loads {
     return new Map(rows.map(({ name, reason }) => [name, reason]))
   }
 
-  #localRefusals(
-    { violin, entities }: DeepReadonly<z.infer<typeof refusalRequest>>,
-    from: HostId
-  ): z.infer<typeof refusalResponse> {
+  #localRefusals(request: RefusalRequest, from: HostId): z.infer<typeof refusalResponse> {
+    const claim = this.claimOf(request, from)
+    const others = this.#localClaims().filter(({ violin }) => violin !== claim.violin)
+    const running = others.map((other) => ({ ...other, running: true }))
+    const reasons = refusals([...running, claim], this.#limits()).get(claim.violin) ?? []
+    return Array.from(reasons, ([name, reason]) => ({ name, reason }))
+  }
+
+  /** Returns what a request asks this host to run. */
+  claimOf({ violin, entities }: RefusalRequest, from: HostId): ResourceClaim {
     const { members, violins } = this.#records.view
     const known = violins.get(violin as ViolinId)
     const owner = members.get(from)?.body.owner?.key
     const id = (violin ?? '') as ViolinId
-    const others = this.#localClaims().filter((claim) => claim.violin !== id)
     const theirs = entities.map(({ jetway, ...rest }) => (jetway === null ? rest : { ...rest, jetway }))
-    const claim = {
+    return {
       violin: id,
       owners: known?.founding.owners ?? (owner === undefined ? [] : [owner]),
       ownerHost: from,
@@ -181,9 +205,6 @@ export class Loads {
       unjailedOn: this.#unjailedOn(),
       entities: theirs
     }
-    const running = others.map((other) => ({ ...other, running: true }))
-    const reasons = refusals([...running, claim], this.#limits()).get(id) ?? new Map<string, string>()
-    return Array.from(reasons, ([name, reason]) => ({ name, reason }))
   }
 
   /** Returns the load of each host; null: the host does not answer. */

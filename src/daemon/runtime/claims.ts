@@ -8,10 +8,13 @@ import { printable } from '#core/base/printable.ts'
 import { hasCopies } from '#core/files/copies.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import {
+  displacedBy,
   doorRefusal,
+  type EntityOfViolin,
   isOperatorsDoor,
   type ResourceClaim,
   type Limits,
+  newRefusals,
   ownerRefusal,
   type Owners,
   refusals
@@ -185,13 +188,13 @@ export class Claims {
   }
 
   /** Returns the entities that run here, and that other limits would refuse. */
-  refusedBy(limits: Limits): { readonly violin: ViolinId; readonly entity: string }[] {
-    const already = refusals(this.#resourceClaims, this.#limits())
-    return [...refusals(this.#resourceClaims, limits)].flatMap(([violin, reasons]) =>
-      [...reasons.keys()].flatMap((entity) =>
-        already.get(violin)?.has(entity) === true ? [] : { violin, entity }
-      )
-    )
+  refusedBy(limits: Limits): EntityOfViolin[] {
+    return newRefusals(refusals(this.#resourceClaims, this.#limits()), refusals(this.#resourceClaims, limits))
+  }
+
+  /** Returns the entities that run here, and that would stop for the next version of another VIOLIN. */
+  displacedBy(next: ResourceClaim): EntityOfViolin[] {
+    return displacedBy(this.#resourceClaims, next, this.#limits())
   }
 
   /** Returns why a VIOLIN has ended here although its record is valid; null: it has not. */

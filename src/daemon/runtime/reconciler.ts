@@ -16,7 +16,7 @@ import {
 } from '#core/run/reconcile.ts'
 import type { EntityStatus, SliceStatus } from '#slice/status.ts'
 import { isFirstRun } from '#core/run/claims.ts'
-import type { Limits } from '#core/layout/limits.ts'
+import type { Limits, ResourceClaim } from '#core/layout/limits.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Claims } from './claims.ts'
@@ -148,6 +148,10 @@ export class Reconciler {
 
   refusedBy(limits: Limits): ReturnType<Claims['refusedBy']> {
     return this.#parts.claims.refusedBy(limits)
+  }
+
+  displacedBy(next: ResourceClaim): ReturnType<Claims['displacedBy']> {
+    return this.#parts.claims.displacedBy(next)
   }
 
   ownerRefusalOf(violin: ViolinId): string | null {

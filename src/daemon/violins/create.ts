@@ -10,6 +10,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { Loads } from '../peers/loads.ts'
 import { RoundTrips } from '../peers/round-trips.ts'
 import type { Status } from '../status/create.ts'
+import { Displacements, type DisplacementsParts } from './displacements.ts'
 import { ViolinEditor } from './editor.ts'
 import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
@@ -30,6 +31,7 @@ interface Needs
   readonly doors: Doors
   readonly images: Images
   readonly loads: Loads
+  readonly reconciler: DisplacementsParts['reconciler']
   readonly isLost: (host: HostId) => boolean
 }
 
@@ -40,6 +42,7 @@ export interface Editing {
   readonly changes: ViolinEditor
   readonly topologies: Topologies
   readonly trash: TrashCommands
+  readonly displacements: Displacements
   readonly sessions: Sessions
   readonly api: Pick<Service, ViolinMethod | EntityMethod> & TrashService
 }
@@ -52,11 +55,12 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   cleanup.adopt(new OrderedStarts({ self, records, statuses, changes, eventLog }), (one) => one.close())
   const kernels = new KernelChecks(needs)
   const kernelSettings = new SettingsChecks(needs)
+  const displacements = new Displacements(needs)
   const topologies = new Topologies(
-    { ...needs, kernels, kernelSettings, roundTrips: new RoundTrips(mesh) },
+    { ...needs, kernels, kernelSettings, displacements, roundTrips: new RoundTrips(mesh) },
     changes
   )
-  const entityChanges = new EntityChanges({ ...needs, changes })
+  const entityChanges = new EntityChanges({ ...needs, changes, displacements })
   const trash = new TrashCommands({ ...needs, self, changes, entityChanges })
   const jetways = new Jetways({ changes, statuses, peers })
   const sessions = new Sessions(host, records, slices, mesh, () => settings.limits)
@@ -85,7 +89,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     restoreTrash: (request) => trash.restore(request),
     readTrash: ({ id }) => trash.read(id)
   }
-  return { changes, topologies, trash, sessions, api }
+  return { changes, topologies, trash, displacements, sessions, api }
 }
 
 /** Returns a topology with the parts that only this host stores. */

@@ -15,6 +15,7 @@ import type { Spec, SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import type { OpenedTopology, TopologyFiles } from '../images/topology-files.ts'
+import type { Displacements } from './displacements.ts'
 import type { ViolinEditor } from './editor.ts'
 import { failedChanges, hasConfigured, hostsBehind } from '../status/applied-version.ts'
 import { bootError, withRetry } from '../status/start-errors.ts'
@@ -32,6 +33,7 @@ export interface EntityChangesParts {
   readonly statuses: Statuses
   readonly changes: ViolinEditor
   readonly violins: Violins
+  readonly displacements: Displacements
   readonly waiting: StateWaiter
   readonly images: { readonly topologyFiles: Pick<TopologyFiles, 'open'> }
 }
@@ -81,12 +83,14 @@ export class EntityChanges {
 
   /** Stops or starts entities with one version. Throws ViolinError. */
   async power(request: Parameters<Service['power']>[0]): ReturnType<Service['power']> {
-    const { changes, waiting } = this.#parts
+    const { changes, waiting, displacements } = this.#parts
     const { on, reset = false, timeoutMs } = request
     const names = [request.entity].flat()
     const deadline = AbortSignal.timeout(timeoutMs)
     const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
+    let warnings: string[] = []
     const violin = await changes.change(request.violin, async (former, current) => {
+      if (on) warnings = await displacements.ofStart(current, names)
       const stopped = names.filter((name) => findByName(former.entities, name)?.stopped === true)
       let spec = opened === undefined ? former : withFilesOf(former, stopped, opened)
       if (on) spec = await this.#withRetries(current, spec, names)
@@ -97,7 +101,6 @@ export class EntityChanges {
       return spec
     })
     void changes.distributeInBackground(violin)
-    const warnings: string[] = []
     if (on) {
       for await (const row of waiting.waitUntilRunning(violin, { kind: 'named', names }, deadline, timeoutMs))
         if (row.kind === 'warning') warnings.push(row.text)

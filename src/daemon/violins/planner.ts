@@ -43,6 +43,7 @@ import type { RoundTrips } from '../peers/round-trips.ts'
 import { isLarge } from '../records/task-thread.ts'
 import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
+import type { Displacements } from './displacements.ts'
 import type { KernelChecks } from './kernel-checks.ts'
 import { longLinkWarnings } from './long-links.ts'
 import type { SettingsChecks } from './settings-checks.ts'
@@ -84,6 +85,8 @@ export interface Planned extends AppliedInputs {
   readonly warnings: readonly string[]
   /** The warnings of machines that go to hosts which the owner has not chosen. */
   readonly unchosen: readonly string[]
+  /** The warnings of machines of other VIOLINs that stop. */
+  readonly displaced: readonly string[]
   /** Entities on unreachable hosts, each with the reason to report. */
   readonly away: ReadonlyMap<string, string>
 }
@@ -92,6 +95,7 @@ export interface PlannerParts extends HostParts<'host' | 'records' | 'peers' | '
   readonly violins: Violins
   readonly statuses: Statuses
   readonly loads: Loads
+  readonly displacements: Displacements
   readonly roundTrips: RoundTrips
   readonly kernelSettings: SettingsChecks
   readonly kernels: KernelChecks
@@ -242,7 +246,9 @@ export class Planner {
     const { quality = null } = placement
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
     const unchosen = lastResortWarnings(placement, hosts)
+    const displaced = await this.#parts.displacements.ofVersion(existing?.id ?? null, spec)
     const warnings = [
+      ...displaced,
       ...unchosen,
       ...nameWarnings(topology),
       ...this.#jailWarnings(existing, spec),
@@ -256,7 +262,7 @@ export class Planner {
       ...(await this.#parts.kernelSettings.warningsOf(loaded.entities, hostOf, changes))
     ]
     const inputs = { loaded, readings, inherited: last.inherited }
-    const remarks = { skipped: readers.skipped, notes, warnings, unchosen, away }
+    const remarks = { skipped: readers.skipped, notes, warnings, unchosen, displaced, away }
     return { ...inputs, ...remarks, existing, spec, changes, quality }
   }
 
@@ -389,13 +395,14 @@ export class Planner {
       ...change,
       hosts: change.hosts.map((host) => this.#parts.peers.nameOf(host))
     }))
-    const { quality, skipped, notes, unchosen } = planned
+    const { quality, skipped, notes, unchosen, displaced } = planned
     return {
       name: topology.name,
       steps,
       ...(quality === null ? {} : { placement: quality }),
       ...(skipped.length === 0 ? {} : { skipped }),
       ...(unchosen.length === 0 ? {} : { unchosen }),
+      ...(displaced.length === 0 ? {} : { displaced }),
       ...(notes.length === 0 ? {} : { notes })
     }
   }

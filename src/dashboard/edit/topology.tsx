@@ -110,6 +110,11 @@ function Changes({ plan, changes }: { readonly plan: Plan; readonly changes: rea
       {plan.refused !== undefined && (
         <p class="broken">{`${plan.refused.message}; ${plan.refused.remedy}`}</p>
       )}
+      {plan.displaced?.map((text) => (
+        <p key={text} class="broken">
+          {text}
+        </p>
+      ))}
       <ul>
         {changes.map((step) => (
           <li key={`${step.what} ${step.name}`} class={step.kind}>
