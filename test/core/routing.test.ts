@@ -325,7 +325,7 @@ test('a configuration file in the topology replaces the generated one, and its d
   assert.deepEqual(Object.keys(made).toSorted(), ['/etc/frr/vtysh.conf', 'start'])
   assert.match(
     made['start'] ?? '',
-    /mgmtd\) zebra staticd bgpd; do \/usr\/lib\/frr\/\$daemon -d -u root -g root --log file:\/run\/frr\/frr\.log --log-level informational >\/run\/frr\/start\.log 2>&1/
+    /mgmtd\) zebra staticd bgpd; do \/usr\/lib\/frr\/\$daemon -d \$profile -u root -g root --log file:\/run\/frr\/frr\.log --log-level informational >\/run\/frr\/start\.log 2>&1/
   )
 })
 

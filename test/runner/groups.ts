@@ -107,7 +107,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'checks equal-paths import lab-edits lab-failover lab-mirror lab-postgres lab-tools multicast multicast6 ring routing services start-command'
+        'checks equal-paths frr-files import lab-edits lab-failover lab-mirror lab-postgres lab-tools multicast multicast6 ring routing services start-command'
       ),
       ...tests('topology', 'hostile import/hostile ordinary'),
       'cli/import.test.ts'

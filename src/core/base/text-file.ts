@@ -62,3 +62,10 @@ function describeZeros(bytes: Uint8Array): string {
 function refuse(location: string, what: string): ViolinError {
   return new ViolinError('usage', `${location} ${what}`, 'save it as UTF-8')
 }
+
+/** Decodes byte by byte: a user's file may have any encoding. */
+export function latin1Text(bytes: Uint8Array): string {
+  let text = ''
+  for (const byte of bytes) text += String.fromCharCode(byte)
+  return text
+}

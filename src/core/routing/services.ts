@@ -3,6 +3,7 @@
  * Files of the user have the same effect as generated ones: /etc/frr/frr.conf starts FRR's daemons, /etc/nftables.conf
  * is loaded, and /etc/dnsmasq.conf starts dnsmasq. Pure.
  */
+import { latin1Text } from '../base/text-file.ts'
 import { ascii } from '../base/derive.ts'
 import type { EntityFile, Spec, SpecEntity } from '../spec/spec.ts'
 import { clickStart } from './click.ts'
@@ -48,6 +49,8 @@ const multicastCheck =
 
 /** FRR 10 (Debian 13) takes RIP and static routes from this daemon, which older releases lack. */
 const configurationDaemon = '$(! [ -x /usr/lib/frr/mgmtd ] || echo mgmtd)'
+/** Sets the option for the defaults that the file `daemons` chooses. A line `frr defaults` in the configuration wins. */
+const readProfile = String.raw`profile=$(sed -nE 's/^\s*frr_profile=\W*(datacenter|traditional).*/-F \1/p' ${frrDaemonsPath} 2>/dev/null | tail -n 1)`
 /** Output of the daemons. A pipe would block the script for ever, because daemons of FRR 10 keep it open. */
 const startLog = '/run/frr/start.log'
 /** Folders in which FRR's daemons write. Configurations of Quagga log in the last two. */
@@ -157,21 +160,16 @@ function loggedFrrStart({ files, users }: SpecEntity, conf: EntityFile): string[
 function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean, options = ''): string[] {
   // Without `users:`, root is the only user of a `netns` entity.
   const account = hasUsers ? '' : ' -u root -g root'
-  const start = (daemon: string): string => `/usr/lib/frr/${daemon} -d${account}${options} >${startLog} 2>&1`
+  const start = (daemon: string): string =>
+    `/usr/lib/frr/${daemon} -d $profile${account}${options} >${startLog} 2>&1`
   return [
     ...(daemons.includes('pimd') ? [multicastCheck] : []),
     'mkdir -p /run/frr',
+    readProfile,
     ...(hasUsers ? [`chown -R frr:frr ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
     // In a virtual machine the image's folders have another owner, and FRR drops the capability to write there.
     ...(isOwn && !hasUsers ? [`chown 0:0 ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
     `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do ${start('$daemon')} || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
     ...loadFrrConf(isOwn, start('mgmtd'))
   ]
-}
-
-/** Decodes byte by byte: a user's file may have any encoding. */
-export function latin1Text(bytes: Uint8Array): string {
-  let text = ''
-  for (const byte of bytes) text += String.fromCharCode(byte)
-  return text
 }

@@ -1,7 +1,7 @@
 /** Finds the kernel features that the scripts and FRR configurations of a machine use, and describes those that are missing. */
+import { latin1Text } from '../base/text-file.ts'
 import { listFirst } from '../base/list-first.ts'
 import { withoutComments } from '../base/shell.ts'
-import { latin1Text } from '../routing/services.ts'
 import type { MachineDriver } from '../spec/drivers.ts'
 import { tinyImage } from '../spec/image.ts'
 import { type KernelFeature, kernelFeatures } from '../spec/kernel-features.ts'

@@ -13,6 +13,7 @@ import {
   isFrr,
   isGeneratedFrrFile,
   noteAddedDaemons,
+  noteIgnoredSettings,
   withChecksum
 } from '../services/frr.ts'
 import { withHostsFile } from '../network/hosts-file.ts'
@@ -54,6 +55,7 @@ export function readNode(
   const startsBare = image === null && services.some(({ service }) => isFrr(service))
   const conf = bound ?? own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
   if (own !== null && tool !== null && !readsFiles) noteAddedDaemons(foreign, own, notes)
+  if (conf !== null && tool !== null && image === null) noteIgnoredSettings(foreign, notes)
   const kept = keepsFiles
     ? files
         .filter((file) => image !== null || conf === null || !isGeneratedFrrFile(file))

@@ -1,7 +1,8 @@
 /** The program behind `systemctl start frr` in a Kathará lab. Like FRR's own scripts, it reads the lab's files at each start. */
+import { latin1Text } from '#core/base/text-file.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import { frrDaemons } from '#core/routing/frr.ts'
-import { laterFrrStart, latin1Text } from '#core/routing/services.ts'
+import { laterFrrStart } from '#core/routing/services.ts'
 import { withWarnings } from '../startup/lab-functions.ts'
 import { checksumComment, frrFolder, type FrrSources, quaggaEdits } from './frr.ts'
 

@@ -1,9 +1,10 @@
 /** Finds the configuration of FRR, Quagga or Zebra among the files of a node. */
+import { latin1Text } from '#core/base/text-file.ts'
 import { hash } from 'node:crypto'
+import { listFirst } from '#core/base/list-first.ts'
 import { takesChanges } from '#core/files/lab-paths.ts'
-import { frrPath, vtyshPath } from '#core/routing/config-paths.ts'
+import { frrDaemonsPath, frrPath, vtyshPath } from '#core/routing/config-paths.ts'
 import { enabledDaemons, frrDaemons } from '#core/routing/frr.ts'
-import { latin1Text } from '#core/routing/services.ts'
 import type { ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
 import { type Address, type Address6, parseAddress, parseAddress6 } from '../network/subnets.ts'
 
@@ -11,6 +12,8 @@ export const frrFolder = '/etc/frr'
 /** Begins the last line of a joined configuration, which has the checksum of its parts. */
 export const checksumComment = '! joined from files with the checksum '
 
+/** Lines that a note names. */
+const maxNamed = 8
 /** Folders of the configuration, and daemons with a file of their own. */
 const folders = [frrFolder, '/etc/quagga', '/etc/zebra'] as const
 const daemons = [
@@ -68,7 +71,9 @@ export function findFrr(node: ForeignNode, notes: Notes): FoundFrr {
     const [first] = combined === undefined ? parts : [combined]
     if (first === undefined) continue
     const sources = combined === undefined ? parts : [combined]
-    for (const file of folderFiles) {
+    // Only /etc/frr arrives, because the image's FRR reads no other folder.
+    const replaced = folder === frrFolder ? folderFiles.filter(isGeneratedFrrFile) : folderFiles
+    for (const file of replaced) {
       const base = file.path.slice(folder.length + 1)
       if (!sources.includes(file) && !ignoredFiles.has(base))
         notes.add(
@@ -89,12 +94,12 @@ export function findFrr(node: ForeignNode, notes: Notes): FoundFrr {
     return {
       conf: { path: frrPath, mode: 0o644, data, place: first.place },
       ...addressesIn(sources, node),
-      rest: files.filter((file) => !folderFiles.includes(file))
+      rest: files.filter((file) => !replaced.includes(file))
     }
   }
   const file = files.find(({ path }) => folders.some((folder) => path === `${folder}/daemons`))
-  const [conf, rest] =
-    file === undefined ? [null, files] : [emptyConfig(file), files.filter((one) => one !== file)]
+  const conf = file === undefined ? null : emptyConfig(file)
+  const rest = files.filter((one) => one !== file || one.path === frrDaemonsPath)
   return { conf, addresses: new Map(), ipv6: new Map(), rest }
 }
 
@@ -156,6 +161,35 @@ export function noteAddedDaemons(node: ForeignNode, conf: ForeignFile, notes: No
       'routing',
       `${node.name} runs ${added.join(', ')}, which this file does not enable: ${why}`
     )
+}
+
+/** Lines of `daemons` that apply, or that concern only FRR's own scripts. `-A` and `-s` change no routing. */
+const appliedSetting =
+  /^(?:\w+d|zebra|vtysh_enable|watchfrr_\w+|MAX_FDS|\w+_enable)=|^frr_profile=\W*(?:datacenter|traditional)?\W*$|^\w+_options=(?:["'()\s]|-[As] *[\d.:]+|--daemon|-d)*$/
+/** Lines of vtysh.conf that VIOLIN's own file makes up for. */
+const usualVtyshLine = /^(?:service integrated-vtysh-config$|hostname |username )/
+
+/** Adds a note for the settings of the lab's `daemons` and vtysh.conf that do not apply when VIOLIN starts FRR. */
+export function noteIgnoredSettings({ name, files }: ForeignNode, notes: Notes): void {
+  for (const { path, data, place } of files) {
+    if (path !== frrDaemonsPath && path !== vtyshPath) continue
+    const lines = latin1Text(data)
+      .split('\n')
+      .map((line) =>
+        line
+          .slice(0, 200)
+          .replace(/(?:^|\s)[#!].*/s, '')
+          .trim()
+      )
+    const applied = path === vtyshPath ? usualVtyshLine : appliedSetting
+    const ignored = lines.filter((line) => line !== '' && !applied.test(line))
+    if (ignored.length > 0)
+      notes.add(
+        place,
+        'routing',
+        `FRR of ${name} starts without these lines of ${path}: ${listFirst(ignored, maxNamed)}`
+      )
+  }
 }
 
 /**

@@ -587,7 +587,7 @@ topology:
     assert.deepEqual(file.routers['router1']?.env, { SITE: 'north' })
     assert.deepEqual(file.hosts['pc1']?.env, { SITE: 'south', N: '1' })
     assert.equal(file.hosts['pc1']?.memory, '512M')
-    assert.equal(file.routers['router1']?.files, undefined)
+    assert.deepEqual(Object.keys(file.routers['router1']?.files ?? {}), ['/etc/frr/daemons'])
     assert.equal(file.routers['router1']?.frr, 'lab.files/router1/frr.conf')
     assert.equal(file.defaults?.routing, 'none')
     assert.equal(
