@@ -98,6 +98,8 @@ test('a node waits for the host with its folders, until the user starts it from 
   await home.violin('save', 'net')
   await other.killAll()
   await sleep(2 * hostLossTimeoutMs)
+  // The stop of this restart does not reach the host.
+  await home.runViolin(['restart', 'net/n', '--timeout', '1s'])
   await lab.up()
   assert.deepEqual([(await node()).state, (await node()).host], ['unreachable', 'other'])
   assert.match(
@@ -170,6 +172,48 @@ test("without a mirror, a device fails over with the topology's files, and the m
   await home.violin('restart', 'net/n')
   assert.deepEqual(await atStart(), ['capture', 'edit', 'log', 'result'])
   assert.doesNotMatch(await status(), /the topology's files/)
+})
+
+test('devices that fail over without a mirror do not use the common folder that they once left there', async (t) => {
+  const lab = await startLab(t, 'netns', { ...kathara, 'lab.conf': 'n[0]=A\no[0]=A\n' })
+  for (const host of ['other', 'home'])
+    for (const name of ['n', 'o']) await home.violin('migrate', `net/${name}`, '--to', host)
+  await sh('echo result >/shared/log; echo packets >/shared/capture')
+  await home.violin('save', 'net')
+  await home.killAll()
+  await untilRunningOn(other, other)
+  assert.match(await status(other), /n: it started with the topology's files in \/shared/)
+
+  await switchOn(home)
+  await home.violin('save', 'net')
+  assert.deepEqual([lab.read('shared/log'), lab.read('shared/capture')], ['result\n', 'packets\n'])
+  assert.doesNotMatch(await status(), /rejected/)
+})
+
+test('the edits for a stopped node arrive although its folder gets a second node', async (t) => {
+  const files = containerlab(['out:/out'], 'grep -r . /out')
+  const lab = await startLab(t, 'netns', { ...files, 'out/a': '1' })
+  await sh('echo 2 >/out/a; echo 2 >/out/made')
+  await home.violin('stop', 'net/n')
+  lab.write('out/a', 'user')
+  rmSync(join(lab.folder, 'out/made'))
+  const file = JSON.parse(lab.read('net.clab.yml'))
+  file.topology.nodes.o = file.topology.nodes.n
+  lab.write('net.clab.yml', JSON.stringify(file))
+  await lab.up()
+  assert.deepEqual(await atStart(), ['/out/a:user'])
+  assert.doesNotMatch(await status(), /rejected/)
+})
+
+test('`migrate` warns that a stopped node leaves its folders behind', async (t) => {
+  await startLab(t, 'netns', { ...containerlab(['out:/out'], 'cat /out/a'), 'out/a': '1' })
+  await moveTo(home)
+  await sh('echo 2 >/out/a')
+  await home.violin('stop', 'net/n')
+  const { stderr } = succeeded(await home.runViolin(['migrate', 'net/n', '--to', 'other']))
+  assert.match(stderr, /n starts from the lab's folder/)
+  await home.violin('start', 'net/n')
+  assert.deepEqual(await atStart(), ['2'])
 })
 
 test('`status` names a folder with too many files for the mirror, and its node still restarts', async (t) => {

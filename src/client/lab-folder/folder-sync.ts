@@ -27,6 +27,8 @@ const retryEditMs = 60_000
 export interface Copy extends Mount {
   /** Names the file with its state. It stays the same when the copy moves with its machine. */
   readonly id: string
+  /** The ids that it may have had before it got its second machine, or lost that one. */
+  readonly formerIds?: readonly string[]
   /** Differs for another start of its machine. */
   readonly run?: unknown
   /** Its path in the lab's folder. */
@@ -225,10 +227,22 @@ export class FolderSync {
   }
 
   #readState(copy: Copy): CopyState | null {
-    const stored = this.#stateOf(copy).read()
+    const stored = this.#stateOf(copy).read() ?? this.#takeFormerState(copy)
     if (stored === null || stored.incoming.size === 0) return stored
     const { entries } = this.#localOf(copy).read(new Map([...stored.incoming].filter(hasVersion)))
     return { ...stored, base: baseAfterInterruption(stored, entries) }
+  }
+
+  #takeFormerState(copy: Copy): CopyState | null {
+    for (const id of copy.formerIds ?? []) {
+      const former = this.#stateOf({ id })
+      const state = former.read()
+      if (state === null) continue
+      this.#stateOf(copy).write(state)
+      former.forget()
+      return state
+    }
+    return null
   }
 
   #isDue(guest: GuestFolder, path: string, entry: Entry | undefined): boolean {
@@ -261,7 +275,7 @@ export class FolderSync {
     return guest
   }
 
-  #stateOf({ id }: Copy): CopyStateFile {
+  #stateOf({ id }: Pick<Copy, 'id'>): CopyStateFile {
     const file = this.#states.get(id) ?? new CopyStateFile(this.#lab, id)
     this.#states.set(id, file)
     return file

@@ -69,6 +69,7 @@ interface User extends LabFolder {
 /** The folders that are one copy. */
 interface Group {
   readonly id: string
+  readonly formerIds: readonly string[]
   readonly first: LabFolder
   /** Those that start come first. */
   readonly users: readonly User[]
@@ -138,13 +139,16 @@ function groupsOf(
     folders.filter(({ bind }) => bind === undefined),
     ({ source }) => source
   )
+  const sharedKey = (place: string, { folder }: LabFolder): string =>
+    JSON.stringify([place, sharedIdentity(folder)])
+  const idOf = (key: string): string => `${stateFolderName(show.id)}/${digestOf(key)}`
   const keyOf = (one: LabFolder): string => {
     const { entity, folder, source, bind } = one
     const mark = folder.files.find(({ path }) => path.startsWith(labMarkPrefix))?.path
     if (bind !== undefined) return JSON.stringify([entity, bind, mark])
     // The shared folder of a single machine moves with it.
     const isOwn = shared.get(source)?.every((other) => other.entity === entity) === true
-    return JSON.stringify([isOwn ? entity : hostOf(one), sharedIdentity(folder)])
+    return sharedKey(isOwn ? entity : hostOf(one), one)
   }
   const copies = [...Map.groupBy(folders, keyOf)]
   const written = copies.flatMap(([, [one]]) =>
@@ -152,8 +156,10 @@ function groupsOf(
   )
   return copies.map(([key, all]) => {
     const first = all[0] as LabFolder
+    const places = first.bind === undefined ? [hostOf(first), ...all.map(({ entity }) => entity)] : []
     return {
-      id: `${stateFolderName(show.id)}/${digestOf(key)}`,
+      id: idOf(key),
+      formerIds: places.map((place) => idOf(sharedKey(place, first))),
       first,
       users: all.flatMap(userOf).toSorted((a, b) => Number(b.isStarting) - Number(a.isStarting)),
       hasSiblings: written.filter((source) => source === first.source).length > 1
@@ -168,7 +174,7 @@ function digestOf(text: string): string {
 /** Never rejects. */
 async function saveCopy(
   { violin, lab }: Lab,
-  { id, users, hasSiblings }: Group,
+  { id, formerIds, users, hasSiblings }: Group,
   { sync, exactFor }: SaveOptions
 ): Promise<SavedFolders> {
   const [user, ...others] = users as [User, ...User[]]
@@ -184,6 +190,7 @@ async function saveCopy(
     .map((name) => `what ${name} wrote to ${join(lab, source)} during the copy: it could not be frozen`)
   const copy: Copy = {
     id,
+    formerIds,
     violin,
     entity,
     host,

@@ -106,7 +106,8 @@ export function strandedMachines(
     const runner = publishedClaimHolder(runs, entity)
     const keeper = entity.keptSince === undefined ? undefined : expectedKeeper(entity, runs)
     const isAlive = runner !== null && entity.stopped !== true && !hosts.isLost(runner)
-    const hasFolders = entity.stopped !== true && waitsForItsFolders(entity)
+    // A stop saves the folders to the mirror, unless it has not reached their host.
+    const hasFolders = (entity.stopped !== true || runner !== null) && waitsForItsFolders(entity)
     const other = hasFolders ? hostWithFiles(runs, entity) : isAlive ? runner : null
     const host = keeper === entity.hosts[0] ? keeper : other
     if (host != null && !hosts.answers(host)) stranded.set(entity.name, host)

@@ -25,7 +25,7 @@ import {
   sharedNamePattern,
   unwrittenFraction
 } from '#slice/shared-name.ts'
-import { keptBindsOf, ownSharedFolders } from '#core/files/kept-binds.ts'
+import { keptBindsOf } from '#core/files/kept-binds.ts'
 import { waitsForItsFolders } from '#core/files/mirrored-folders.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
@@ -142,24 +142,24 @@ export class SharedFiles {
   }
 
   /**
-   * Gives up the unused folders of a lab that belong to one machine, if it has run on another host since. Returns whether there
-   * were any. Only an exempt machine may be added to the slice meanwhile.
+   * Gives up the unused folders of a lab whose machines have all run on other hosts since. Returns whether there were any. Only an
+   * exempt machine may be added to the slice meanwhile.
    */
   async retireOutdated(violin: ViolinId, isExempt: (entity: string) => boolean): Promise<boolean> {
     const { self, notes, slices } = this.#parts
     const present = new Set(this.#entriesOf(violin).map(([entry]) => entry))
     if (present.size === 0) return false
     this.#noteOtherRuns(violin)
+    const isOutdated = (users: readonly string[]): boolean => {
+      const hosts = users.flatMap((user) => notes.of(violin).get(user)?.host ?? [])
+      return hosts.length > 0 && !hosts.includes(self) && !users.some(isExempt)
+    }
     let hasRetired = false
-    const entities = this.#specOf(violin)?.entities ?? []
-    for (const entity of entities) {
-      const isOutdated = (): boolean =>
-        (notes.of(violin).get(entity.name)?.host ?? self) !== self && !isExempt(entity.name)
-      const names = isOutdated() ? ownCopyNames(entity, entities).filter((name) => present.has(name)) : []
-      if (names.length === 0) continue
+    for (const [name, users] of usersOfLabCopies(this.#specOf(violin)?.entities ?? [])) {
+      if (!present.has(name) || !isOutdated(users)) continue
       const status = await slices.get(violin)?.call('status', {})
-      if (findByName(status?.entities ?? [], entity.name) !== undefined || !isOutdated()) continue
-      for (const name of names) this.retire(violin, name)
+      if (status?.entities.some((one) => users.includes(one.name)) === true || !isOutdated(users)) continue
+      this.retire(violin, name)
       hasRetired = true
     }
     return hasRetired
@@ -369,10 +369,16 @@ export function copiesOf(entity: SpecEntity): { readonly name: string; readonly 
   ]
 }
 
-function ownCopyNames(entity: SpecEntity, all: readonly SpecEntity[]): string[] {
-  const store = bindStoreName(entity)
-  const shared = ownSharedFolders(entity, all).map(sharedName)
-  return store === null ? shared : [store, ...shared]
+/** Returns the names of the bind stores and shared folders of a lab, each with the machines that use it. */
+function usersOfLabCopies(entities: readonly SpecEntity[]): Map<string, string[]> {
+  const users = new Map<string, string[]>()
+  for (const entity of entities) {
+    const store = bindStoreName(entity)
+    const shared = (entity.shared ?? []).filter(isLabFolder).map(sharedName)
+    for (const name of store === null ? shared : [store, ...shared])
+      users.set(name, [...(users.get(name) ?? []), entity.name])
+  }
+  return users
 }
 
 function labPathsOf(entity: SpecEntity): string[] {

@@ -69,7 +69,8 @@ export class Moves {
     const { stopped } = entityOf(before.spec as Spec, entityName)
     const { target, members } = await this.#findTarget(to)
     yield* this.#warnOfFullTrash(before, entityName, target)
-    const lost = this.#lostHostWithFolders(before, entityName, target.id)
+    const keeper = this.#otherHostWithFolders(before, entityName, target.id)
+    const lost = keeper !== null && this.#parts.isLost(keeper) ? keeper : null
     const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
     const displaced = stopped === true ? [] : await displacements.ofStart(before, [entityName], target.id)
     let formerHosts: readonly HostId[] = []
@@ -87,7 +88,8 @@ export class Moves {
       const takesFiles = opened !== undefined && (lost !== null || entity.stopped === true)
       return takesFiles ? withFilesOf(moved, [entityName], opened) : moved
     })
-    if (lost !== null) yield { kind: 'warning', text: mirrorStartWarning(entityName, peers.nameOf(lost)) }
+    if (keeper !== null && (lost !== null || stopped === true))
+      yield { kind: 'warning', text: mirrorStartWarning(entityName, peers.nameOf(keeper)) }
     for (const text of displaced) yield { kind: 'warning', text }
     yield* this.#warnOfSharedFolders(before, entityName, target.id)
     yield { kind: 'step', text: `version ${violin.version} is stored` }
@@ -130,13 +132,11 @@ export class Moves {
     )
   }
 
-  /** Returns the lost host that has the bound folders of a machine; null: the machine waits for no such host. */
-  #lostHostWithFolders(violin: ViolinView, name: string, target: HostId): HostId | null {
-    const { images, isLost } = this.#parts
-    const entity = entityOf(images.topologyFiles.specOf(violin) as Spec, name)
-    if (!waitsForItsFolders(entity)) return null
-    const source = hostWithFiles(violin.runs, entity)
-    return source !== null && source !== target && isLost(source) ? source : null
+  /** Returns the host that has the writable bound folders of a machine; null: it has none, or the target has them. */
+  #otherHostWithFolders(violin: ViolinView, name: string, target: HostId): HostId | null {
+    const entity = entityOf(this.#parts.images.topologyFiles.specOf(violin) as Spec, name)
+    const source = waitsForItsFolders(entity) ? hostWithFiles(violin.runs, entity) : null
+    return source === target ? null : source
   }
 
   *#reportStopped(
@@ -334,8 +334,8 @@ export class Moves {
   }
 }
 
-function mirrorStartWarning(entity: string, lost: string): string {
-  return `${entity} starts from the lab's folder, which lacks its last changes; its bound folders on ${lost} go to the trash there`
+function mirrorStartWarning(entity: string, former: string): string {
+  return `${entity} starts from the lab's folder, without the changes that were not saved there; its bound folders on ${former} go to the trash there`
 }
 
 function runningHosts(entityName: string, latest: StatusMap): HostId[] {

@@ -333,10 +333,7 @@ export class Reconciler {
       this.#handleRunning(violin, entity)
     }
     if (entity.state === 'stopped' && entity.reason === '')
-      void this.#parts.sharedFiles.stopped(
-        violin,
-        (name) => name !== entity.name || this.#parts.claims.entities(violin).has(name)
-      )
+      void this.#parts.sharedFiles.stopped(violin, (name) => this.#parts.claims.entities(violin).has(name))
     // Fetch the other host's records, because it may have given up that claim meanwhile.
     if (supersededBy !== null)
       void this.#parts.records.sync.runInBackground(supersededBy).then(() => this.reconcile())
