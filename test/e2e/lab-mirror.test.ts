@@ -121,6 +121,30 @@ for (const driver of testedDrivers) {
   })
 }
 
+test('a reader that has a database of the mirror open during `stop` takes no rows from the machine', async (t) => {
+  const { lab } = await startLab(t, 'netns')
+  using source = new DatabaseSync(join(lab, 'source.db'))
+  source.exec('pragma journal_mode = wal; create table keys(key primary key)')
+  copyFileSync(join(lab, 'source.db'), join(lab, 'own/x.db'))
+  for (const key of ['first', 'second']) {
+    source.exec(`insert into keys values ('${key}')`)
+    copyFileSync(join(lab, 'source.db-wal'), join(lab, 'own', key))
+  }
+  const writeLog = (key: string) => inside(home, 'net/a', 'sh', '-c', `cd ${places.own}; cp ${key} x.db-wal`)
+  await home.violin('save', 'net')
+  await writeLog('first')
+  await home.violin('save', 'net')
+  {
+    using reader = new DatabaseSync(join(lab, 'own/x.db'))
+    reader.exec('select * from keys')
+    await writeLog('second')
+    await home.violin('stop', 'net/a')
+  }
+  await home.violin('start', 'net/a')
+  const { keys } = await checkDatabase(home, 'net/a', `${places.own}/x.db`)
+  assert.deepEqual(keys, new Set(['first', 'second']))
+})
+
 const changesOfBinds = {
   'another nested bind': ['"out:', `"conf:${places.own}/conf","out:`],
   'a second node in a bind': ['["out:', `["own:${places.own}","out:`]

@@ -129,6 +129,7 @@ export class FolderSync {
       return { changed: [], skipped: [], isComplete: true }
     this.#idle.delete(guest)
     const { state, merged, withheld } = await this.#merge(copy)
+    if (copy.isExact === true) detachDatabases(local, merged)
     const findTouched = (): string[] =>
       copy.isExact === true ? touchedDatabaseFiles(local, state, merged) : []
     const touched = findTouched()
@@ -338,6 +339,20 @@ function describeOmissions(
 
 function isChanged(path: string, { entries, base }: GuestState): boolean {
   return entries.get(path)?.version !== base.get(path)
+}
+
+/**
+ * Takes each database with a write-ahead log away from its readers. When SQLite closes a database that is still in its place,
+ * it merges the log that it has opened, and deletes the current one. The next start would take that for an edit.
+ */
+function detachDatabases(local: LocalFolder, { base }: Merged): void {
+  const logs = [...base.keys()].filter((path) => path.endsWith('-wal'))
+  for (const log of logs)
+    try {
+      local.detach(databaseOf(log))
+    } catch {
+      // A database that has changed meanwhile gets another pass.
+    }
 }
 
 /** Returns the files that differ from the machine's again, among the databases with journals that a pass has written. */

@@ -197,6 +197,20 @@ export class LocalFolder {
     })
   }
 
+  /** Replaces a file with a copy, so that a program that has it open cannot change it. A file that changes meanwhile stays. */
+  detach(path: string): void {
+    this.#asOwner(() => {
+      using folder = this.#open(dirname(this.#source + path), false)
+      if (folder === null) return
+      const file = folder.pathOf(basename(path))
+      const before = lstatSync(file)
+      const content = { data: this.#bytesOf(path), mode: before.mode, modified: before.mtimeMs / 1_000 }
+      place(folder, basename(path), content, () => {
+        if (stampOf(lstatSync(file)) !== stampOf(before)) throw new Error('it changed meanwhile')
+      })
+    })
+  }
+
   /** Stores a version of a file that does not take its place in the lab, and returns where. */
   setAside(path: string, content: GuestFile, isRejected: boolean = false): string {
     return this.#asOwner(() => {
