@@ -98,7 +98,10 @@ function labOf(t: TestContext, first: Texts, owner?: number) {
     mode: 0o644,
     data: Buffer.from(text)
   }))
-  const service = { session: (request: SessionRequest) => session(root, request) } as unknown as Service
+  const service = {
+    about: () => Promise.resolve({ version: '0.6.0' }),
+    session: (request: SessionRequest) => session(root, request)
+  } as unknown as Service
   const sync = new FolderSync(service, lab, true)
   const copy = {
     id: 'lab/copy',

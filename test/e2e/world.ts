@@ -124,8 +124,9 @@ export function workload(host: LabHost): number[] {
 /** Returns the slices and jails of a host, without the processes of guests, which change. */
 export function jails(host: LabHost): number[] {
   return workload(host).filter((pid) => {
-    const [program] = argumentsOf(pid)
-    return program !== undefined && /(^|\/)(bwrap|node)$/.test(program)
+    const [program, ...others] = argumentsOf(pid)
+    const isMirror = others.some((one) => one.endsWith('/lab-folder.js'))
+    return program !== undefined && !isMirror && /(^|\/)(bwrap|node)$/.test(program)
   })
 }
 

@@ -149,7 +149,12 @@ test('the commands and daemons of both releases work together, and restart only 
       .stderr
   }
   const assertNoChange = async (program: string): Promise<void> => {
-    for (const name of Object.keys(small)) assert.match(await up(program, name, {}), /nothing to change/)
+    for (const name of Object.keys(small)) {
+      const output = await up(program, name, {})
+      // Release 0.5.0 lets a node with a writable bind fail over.
+      assert.match(output, /nothing to change|^b restart: \S+ → \S+\n3 unchanged$/m)
+      assert.doesNotMatch(output, /not saved/)
+    }
   }
   for (const [name, files] of Object.entries(small)) await up(previous.program, name, files)
   const machines = jails(home)

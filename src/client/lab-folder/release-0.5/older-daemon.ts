@@ -6,15 +6,14 @@ export async function isOlderDaemon(service: Pick<Service, 'about'>): Promise<bo
 }
 
 export function sessionsOf(service: Pick<Service, 'session' | 'about'>): Pick<Service, 'session'> {
+  let isOlder = true
   return {
     async session(request) {
-      try {
-        return await service.session(request)
-      } catch (error: unknown) {
-        if ('capture' in request || !(await isOlderDaemon(service))) throw error
-        const { host: _, ...withoutHost } = request
-        return service.session(withoutHost)
-      }
+      // The daemon can be upgraded at any time.
+      if (isOlder) isOlder = await isOlderDaemon(service)
+      if (!isOlder || 'capture' in request) return service.session(request)
+      const { host: _, ...withoutHost } = request
+      return service.session(withoutHost)
     }
   }
 }
