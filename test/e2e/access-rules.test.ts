@@ -167,10 +167,17 @@ test('a member cannot use the address or the MAC of another, in packets or in AR
       h3,
       `ip link set violin0 address ${mac.trim()}; ip neighbour replace ${a2} lladdr ${serverMac} dev violin0`
     )
-  await setMac(adminMac)
-  await send(a1, 22, 'forged')
+  // A running daemon restores the MAC at once.
+  const daemon = h3.daemonProcesses()
+  for (const { pid } of daemon) process.kill(pid, 'SIGSTOP')
+  try {
+    await setMac(adminMac)
+    await send(a1, 22, 'forged')
+    await setMac(ownMac)
+  } finally {
+    for (const { pid } of daemon) process.kill(pid, 'SIGCONT')
+  }
   assert.ok(((await rulesOn(h3))?.drops?.forged ?? 0) > 0)
-  await setMac(ownMac)
   await shell(h3, `ip address delete ${a1}/32 dev violin0`)
   await until(
     'a true datagram',
