@@ -43,7 +43,7 @@ describe('the pages of the dashboard', { timeout: 120_000 }, () => {
     assert.equal((await listed()).length, 50)
     assert.match(
       await page.innerText('[data-member="laptop"]'),
-      /alive\s+relayed by purdue\s+53 ms\s+0\.4\.0/
+      /alive\s+relayed by purdue\s+53 ms\s+0\.5\.0/
     )
     assert.ok((await page.innerText('[data-member="seattle"]')).includes('<img src=x>\\u202e'))
     await page.click('.members >> text=Show more')
