@@ -205,15 +205,40 @@ test('the edits for a stopped node arrive although its folder gets a second node
   assert.doesNotMatch(await status(), /rejected/)
 })
 
-test('`migrate` warns that a stopped node leaves its folders behind', async (t) => {
-  await startLab(t, 'netns', { ...containerlab(['out:/out'], 'cat /out/a'), 'out/a': '1' })
-  await moveTo(home)
-  await sh('echo 2 >/out/a')
-  await home.violin('stop', 'net/n')
-  const { stderr } = succeeded(await home.runViolin(['migrate', 'net/n', '--to', 'other']))
-  assert.match(stderr, /n starts from the lab's folder/)
-  await home.violin('start', 'net/n')
-  assert.deepEqual(await atStart(), ['2'])
+for (const driver of testedDrivers)
+  test(`a stopped node that moves has its folders, although the mirror lacks files: ${driver}`, async (t) => {
+    const look = 'cat /var/lib/app/link /out/link /var/lib/app/edit /out/edit'
+    const files = { 'own/edit': '1\n', 'out/edit': '1\n' }
+    const lab = await startLab(t, driver, {
+      ...containerlab(['own:/var/lib/app', 'out:/out'], look),
+      ...files
+    })
+    await moveTo(home)
+    for (const [round, host] of [other, home].entries()) {
+      await sh(`for d in /var/lib/app /out; do echo ${round} >$d/a; ln -sf a $d/link; done`)
+      await home.violin('stop', 'net/n')
+      const { stderr } = succeeded(await home.runViolin(['migrate', 'net/n', '--to', host.name]))
+      assert.doesNotMatch(stderr, /starts from the lab's folder/)
+      for (const path of Object.keys(files)) lab.write(path, `user ${round}\n`)
+      await home.violin('start', 'net/n')
+      assert.deepEqual(await atStart(), [`${round}`, `${round}`, `user ${round}`, `user ${round}`])
+      assert.doesNotMatch(await status(), /rejected|lab's folder lacks/)
+    }
+  })
+
+test('a node with a hidden bind waits for its host, also after `up`', async (t) => {
+  const lab = await startLab(t, 'netns', { ...containerlab(['.data:/data'], 'cat /data/a'), '.data/a': '1' })
+  await moveTo(other)
+  await other.killAll()
+  await sleep(2 * hostLossTimeoutMs)
+  await lab.up()
+  assert.deepEqual([(await node()).state, (await node()).host], ['unreachable', 'other'])
+  assert.match(
+    await status(),
+    /n waits for the host that has its bound folders.* violin migrate net\/n --to home/
+  )
+  await home.violin('migrate', 'net/n', '--to', 'home')
+  await switchOn(other)
 })
 
 test('`status` names a folder with too many files for the mirror, and its node still restarts', async (t) => {

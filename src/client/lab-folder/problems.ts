@@ -18,10 +18,8 @@ const maxNamedFolders = 3
 /** `dir`: the folder of the host. */
 export async function labFolderProblems(service: Service, dir: string, show: Show): Promise<Problem[]> {
   const lab = await RunningLab.open(service, show.id)
-  if (lab.folder === undefined || !lab.hasFolders) return []
-  const stranded = show.entities.filter(
-    (machine) => lab.writers.includes(machine.name) && waitsForHost(machine)
-  )
+  if (lab.folder === undefined) return []
+  const stranded = show.entities.filter(waitsForHost)
   const problems = [
     ...rejectionProblems(lab.folder),
     ...stranded.map((machine) => waitProblem(show, machine))

@@ -210,11 +210,11 @@ export class RunningLab {
       .map(({ source }) => source)
   }
 
-  /** Returns whether a move leaves the folders of a machine behind, because it is stopped or its host is lost. Throws ViolinError. */
-  async movesWithoutFolders(name: string, to: string): Promise<boolean> {
+  /** Returns whether a move may leave the folders of a machine behind, because their host does not answer. Throws ViolinError. */
+  async movesWithoutFolders(name: string): Promise<boolean> {
     const machine = this.writers.includes(name) ? (await this.#machines()).get(name) : undefined
-    if (machine === undefined) return false
-    return waitsForHost(machine) || (machine.state === 'stopped' && machine.host !== to)
+    // A stopped machine does not show the state of its host.
+    return machine !== undefined && (waitsForHost(machine) || machine.state === 'stopped')
   }
 
   /** Returns the running machines that `next` starts with new folders: other ones, or on another host. Throws ViolinError. */

@@ -145,7 +145,7 @@ export class Lifecycle {
   async move(request: Request<'move'>): Change {
     const lab = await this.labOf(request.violin)
     const { entity } = request
-    const isRenewed = await lab.movesWithoutFolders(entity, request.to)
+    const isRenewed = await lab.movesWithoutFolders(entity)
     if (lab.hasFolderIn(entity) && !isRenewed) await this.#save(lab, { exactFor: [entity] })
     this.keepInSync(lab)
     const sendsFiles = isRenewed && !(await isOlderDaemon(this.#service))

@@ -8,7 +8,7 @@ import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
 import { inherits, nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
 import { generationOf, hostWithFiles, publishedClaimHolder } from '../run/claims.ts'
-import { waitsForItsFolders } from './mirrored-folders.ts'
+import { hasWritableBind } from './mirrored-folders.ts'
 
 /** What one host has of a machine's files. */
 export type KeptState =
@@ -107,7 +107,7 @@ export function strandedMachines(
     const keeper = entity.keptSince === undefined ? undefined : expectedKeeper(entity, runs)
     const isAlive = runner !== null && entity.stopped !== true && !hosts.isLost(runner)
     // A stop saves the folders to the mirror, unless it has not reached their host.
-    const hasFolders = (entity.stopped !== true || runner !== null) && waitsForItsFolders(entity)
+    const hasFolders = (entity.stopped !== true || runner !== null) && hasWritableBind(entity)
     const other = hasFolders ? hostWithFiles(runs, entity) : isAlive ? runner : null
     const host = keeper === entity.hosts[0] ? keeper : other
     if (host != null && !hosts.answers(host)) stranded.set(entity.name, host)

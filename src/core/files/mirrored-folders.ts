@@ -4,6 +4,7 @@
  */
 import { labMarkPrefix } from '../run/shared-folders.ts'
 import type { SpecEntity } from '../spec/spec.ts'
+import { isImported } from '../spec/stored-files.ts'
 import { labBindsOf } from './lab-paths.ts'
 
 export interface MirroredFolder {
@@ -35,6 +36,11 @@ export function mirroredFoldersOf(entity: Pick<SpecEntity, 'files' | 'shared'>):
 /** Returns whether a machine must wait for the host or the mirror that has the current files of its folders. */
 export function waitsForItsFolders(entity: Pick<SpecEntity, 'files' | 'shared' | 'restart'>): boolean {
   return entity.restart !== 'failover' && mirroredFoldersOf(entity).some(({ isReadOnly }) => !isReadOnly)
+}
+
+/** Returns whether a machine is a lab's node with a writable bound folder, with or without a mirror. Only those get `on-failure`. */
+export function hasWritableBind(entity: Pick<SpecEntity, 'files' | 'restart'>): boolean {
+  return entity.restart === 'on-failure' && isImported(entity)
 }
 
 /** Returns the file in a running machine that says to which lab a folder without a mark belongs. It contains the mark's path. */

@@ -106,7 +106,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, freezeOf, folder })
   const folders = new MovedFolders({ ...common, files, sharedFiles, keptFolder })
   const restarts = new PlannedRestarts({ ...common, snapshots, losses, configured, hasStarted })
-  const sources = { files, folders, memory, snapshots, restarts }
+  const sources = { files, folders, sharedFiles, memory, snapshots, restarts }
   const movedFiles: MovedFiles = new MovedFiles({ ...common, ...sources, losses, folder })
   const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
     !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))

@@ -169,13 +169,14 @@ export class FileLosses {
     this.#expected.delete(`${violin} ${entity}`)
   }
 
-  /** Handles that a machine runs. `isComplete`: it has got all files that it had. */
+  /** Handles that a machine runs. `isComplete`: it has got all files that it had; `hasFolders`: at least its bound folders. */
   started(
     violin: ViolinView,
     machine: MachineSpec,
     run: EntityRun,
     claim: number,
-    isComplete: boolean
+    isComplete: boolean,
+    hasFolders: boolean = isComplete
   ): void {
     const { name } = machine
     const last = this.#ownRun(violin.id, name)
@@ -195,7 +196,7 @@ export class FileLosses {
     const text = hasCopy ? `with the files that it had ${copy}` : loss
     if (text !== '')
       this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
-    const all = [text, this.#reportSharedLoss(violin, machine, claim, isComplete)]
+    const all = [text, this.#reportSharedLoss(violin, machine, claim, hasFolders)]
       .filter((one) => one !== '')
       .join(', and ')
     const own = {

@@ -25,6 +25,7 @@ import type { MachineFiles } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
 import { receiveArchive } from './machine-streams.ts'
 import type { PlannedRestarts } from './planned-restarts.ts'
+import type { SharedFiles } from './shared-files.ts'
 import type { Snapshots } from './snapshots.ts'
 import type { MovedFolders } from './moved-folders.ts'
 
@@ -38,6 +39,7 @@ export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'>
   readonly self: HostId
   readonly files: MachineFiles
   readonly folders: MovedFolders
+  readonly sharedFiles: SharedFiles
   readonly memory: MachineMemory
   readonly snapshots: Snapshots
   readonly restarts: PlannedRestarts
@@ -66,6 +68,8 @@ interface Transfer {
   readonly files: string
   endedAt: number
   hasFailed?: true
+  /** The bound folders came from a host on which the machine no longer ran. */
+  hasFolders?: true
 }
 
 export class MovedFiles {
@@ -89,7 +93,7 @@ export class MovedFiles {
    */
   waitsFor(violin: ViolinView, entity: SpecEntity & { readonly claim: number }): string | null {
     if (entity.keptSince !== undefined) return null
-    const { files, losses, nameOf, isLost } = this.#parts
+    const { files, sharedFiles, losses, nameOf, isLost } = this.#parts
     const key = `${violin.id} ${entity.name}`
     const existing = this.#transfers.get(key)
     if (existing !== undefined && existing.reason !== '') return existing.reason
@@ -110,7 +114,9 @@ export class MovedFiles {
     const former = from === null && lost === null ? losses.abandonedBy(violin.id, entity) : null
     if (former !== null)
       losses.expect(violin.id, entity.name, `on ${nameOf(former)}, which no longer runs it`)
-    if (from === null && entity.snapshotSeconds === undefined) return null
+    const mayHaveCopies =
+      entity.snapshotSeconds !== undefined || sharedFiles.formerHosts(violin.id, entity).length > 0
+    if (from === null && !mayHaveCopies) return null
     const reason = from === null ? 'looks for copies of its files' : `${fetchingReason} from ${nameOf(from)}`
     const transfer = {
       reason,
@@ -144,7 +150,8 @@ export class MovedFiles {
   /** Returns whether this host fetches the files of a machine, or has them for its start. */
   isArriving(violin: ViolinId, entity: string): boolean {
     const transfer = this.#transfers.get(`${violin} ${entity}`)
-    return transfer !== undefined && (transfer.reason !== '' || transfer.path !== null)
+    if (transfer === undefined) return false
+    return transfer.reason !== '' || transfer.path !== null || transfer.hasFolders === true
   }
 
   /** Returns whether the last attempt to fetch the files of a machine has failed. */
@@ -161,13 +168,9 @@ export class MovedFiles {
     // An earlier daemon may have fetched the files.
     const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
     const hasFreshCopy = run !== undefined && restarts.started(violin.id, machine.name, run)
-    losses.started(
-      violin,
-      machine,
-      run ?? { id: '', origin: null },
-      claim,
-      hasMoved || hasFreshCopy || machine.keptSince !== undefined
-    )
+    const isComplete = hasMoved || hasFreshCopy || machine.keptSince !== undefined
+    const hasFolders = isComplete || transfer?.hasFolders === true
+    losses.started(violin, machine, run ?? { id: '', origin: null }, claim, isComplete, hasFolders)
     if (transfer?.reason !== '') return
     // After a crash, the machine would start from an older copy.
     if (transfer.path !== null && machine.snapshotSeconds !== undefined)
@@ -209,7 +212,7 @@ export class MovedFiles {
     entity: SpecEntity,
     transfer: Transfer
   ): Promise<void> {
-    const { losses, nameOf, onChange, log } = this.#parts
+    const { folders, sharedFiles, losses, nameOf, onChange, log } = this.#parts
     const [violin, name] = [view.id, entity.name]
     let from: HostId | null = null
     try {
@@ -223,6 +226,12 @@ export class MovedFiles {
       if (from !== null && transfer.path === null) this.#expectLoss(view, entity, from)
       if (transfer.path === null && entity.snapshotSeconds !== undefined)
         await this.#fetchCopy(violin, entity)
+      const formerHosts = transfer.path === null ? sharedFiles.formerHosts(violin, entity) : []
+      for (from of formerHosts) {
+        if (!(await folders.fetchLeftBehind({ from, violin, entity }))) continue
+        transfer.hasFolders = true
+        break
+      }
       transfer.reason = ''
       transfer.endedAt = performance.now()
       onChange()

@@ -77,6 +77,18 @@ export class MovedFolders {
     return true
   }
 
+  /** Fetches the folders of a machine that does not run. Returns whether that host had any. Throws ViolinError. */
+  async fetchLeftBehind(move: Move): Promise<boolean> {
+    await using cleanup = new AsyncDisposableStack()
+    const copies: Finish[] = []
+    for (const name of this.#namesOf(move.violin, move.entity)) {
+      const finish = await this.#copyAhead(move, name, cleanup)
+      if (finish !== null) copies.push(finish)
+    }
+    for (const finish of copies) await finish()
+    return copies.length > 0
+  }
+
   /** Resolves after the first round; null: the former host has no such folder. */
   async #copyAhead(
     { from, violin, entity }: Move,
@@ -123,13 +135,23 @@ export class MovedFolders {
         'see violin show'
       )
     const folder = keptFilesFolder(keptFolder, violin)
-    const isStore = name === bindStoreName(entity) && this.#keepsBinds(violin)
-    if (!(isStore || this.#ownSharedNames(violin, entity).has(name)) || !existsSync(join(folder, name)))
+    if (!this.#offeredNames(violin, entity).includes(name) || !existsSync(join(folder, name)))
       throw new ViolinError('not-running-here', `${entity.name} has no such folder here`, 'see violin show')
     const frozen = firstLine(stream, AbortSignal.timeout(freezeTimeoutMs)).then(() => undefined)
     frozen.catch(() => stream.destroy())
     const copy = treeFormat('folder').pack({ folder, name }, { freeze: () => frozen })
     await sendOutput(stream, copy, sentFiles.begin(violin, entity.name))
+  }
+
+  #offeredNames(violin: ViolinId, entity: SpecEntity): string[] {
+    // A host does not fetch the file sets of a machine that it no longer runs.
+    if (entity.fileSets !== undefined) return this.#parts.sharedFiles.leftHereBy(violin, entity.name)
+    return this.#namesOf(violin, entity)
+  }
+
+  #namesOf(violin: ViolinId, entity: SpecEntity): string[] {
+    const store = this.#keepsBinds(violin) ? bindStoreName(entity) : null
+    return [...(store === null ? [] : [store]), ...this.#ownSharedNames(violin, entity)]
   }
 
   #keepsBinds(violin: ViolinId): boolean {

@@ -180,6 +180,27 @@ export class SharedFiles {
     return hasRun ? awaitedHostReason(nameOf(host)) : null
   }
 
+  /**
+   * Returns the other hosts that may have the bound folders of a machine, the likeliest first. A machine leaves its folders on
+   * its host when it stops or fails there.
+   */
+  formerHosts(violin: ViolinId, entity: SpecEntity): HostId[] {
+    const { self, notes, isLost } = this.#parts
+    if (!waitsForItsFolders(entity)) return []
+    this.#noteOtherRuns(violin)
+    const last = notes.of(violin).get(entity.name)?.host
+    // Each move begins a new generation, so a machine in its first one has no former host.
+    if (last === undefined ? entity.generation === 0 : last === self || isLost(last)) return []
+    const hosts = entity.hosts.filter((host) => host !== self && !isLost(host))
+    return hosts.toSorted((a, b) => Number(b === last) - Number(a === last))
+  }
+
+  /** Returns the names of the copies with which a machine ran last, if that was on this host. */
+  leftHereBy(violin: ViolinId, entity: string): string[] {
+    const note = this.#parts.notes.of(violin).get(entity)
+    return note?.host === this.#parts.self ? note.copies.map(({ name }) => name) : []
+  }
+
   /** Handles that a machine has stopped here, as after a move. Never rejects. */
   async stopped(violin: ViolinId, isExempt: (entity: string) => boolean): Promise<void> {
     try {

@@ -85,11 +85,9 @@ export class Moves {
       const isLostSource = ({ name }: SpecEntity, host: HostId): boolean =>
         name === entityName && host === lost
       const moved = withoutSpares(withMove(spec, entityName, target.id, source), isLostSource)
-      const takesFiles = opened !== undefined && (lost !== null || entity.stopped === true)
-      return takesFiles ? withFilesOf(moved, [entityName], opened) : moved
+      return opened !== undefined && lost !== null ? withFilesOf(moved, [entityName], opened) : moved
     })
-    if (keeper !== null && (lost !== null || stopped === true))
-      yield { kind: 'warning', text: mirrorStartWarning(entityName, peers.nameOf(keeper)) }
+    if (lost !== null) yield { kind: 'warning', text: mirrorStartWarning(entityName, peers.nameOf(lost)) }
     for (const text of displaced) yield { kind: 'warning', text }
     yield* this.#warnOfSharedFolders(before, entityName, target.id)
     yield { kind: 'step', text: `version ${violin.version} is stored` }
