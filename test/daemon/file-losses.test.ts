@@ -127,6 +127,7 @@ async function warningAfterEmptyMove(...states: string[]) {
     },
     ...{ records: { onChange() {} }, memory: { fetch() {} }, isLost: () => false, hasDiskImage: () => false },
     folders: { fetch: (_move: unknown, fetchRoot: () => Promise<boolean>) => fetchRoot() },
+    sharedFiles: { formerHosts: () => [] },
     files: {
       otherHosts: (_violin: unknown, _entity: unknown, isWanted: () => boolean) => ['old'].filter(isWanted),
       ranOn: () => states.at(-1) === 'running',

@@ -255,6 +255,12 @@ test('a host remembers its router and its exit when its interface is created aga
 })
 
 test('the route and the exit move when their offers end', async () => {
+  // The owner must approve the new route, and its daemon has just restarted.
+  await until(
+    'the connection to the owner',
+    () => home.runViolin(['ping', 'laptop']),
+    ({ status }) => status === 0
+  )
   await home.violin('network', 'join', 'net', '--route', '192.168.6.0/24')
   await laptop.violin('network', 'exit', 'allow', 'net', 'home', '--undo')
   for (const way of ways)
