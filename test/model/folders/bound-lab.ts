@@ -33,6 +33,8 @@ export class BoundLab {
     this.user = new User(folder, sources)
     const n1 = {
       kind: 'linux',
+      // The sessions of the writers and of the mirror take 24 MB of a virtual machine.
+      memory: '128MB',
       binds: Object.entries({ ...binds, tool: treeToolPath }).map((bind) => bind.join(':')),
       exec: written
         .filter(isServed)
