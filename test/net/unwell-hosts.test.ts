@@ -183,6 +183,8 @@ test('`ping` and `show` name the relay of a shortcut', async () => {
 // The reboot ends the router's meter, so this test is the last.
 test('a subnet router that reboots harms no other pair, and does not get its route back', async () => {
   await untilHealthy()
+  // The probes of routers begin up to 5 s after the traffic. A router that fails before them keeps its route longer.
+  await measure(pairs, 8_000)
   const router = lab.host((await duties['subnet router']()) ?? '')
   const others = pairs.filter((pair) => !pair.includes(router))
   await router.killAll()
