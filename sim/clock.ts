@@ -110,7 +110,8 @@ export class Clock {
   }
 
   #grow(): void {
-    const [times, orders] = [this.#times, this.#orders]
+    const times = this.#times
+    const orders = this.#orders
     this.#times = new Float64Array(2 * times.length)
     this.#orders = new Float64Array(2 * orders.length)
     this.#times.set(times)

@@ -25,15 +25,14 @@ export function startFlows(world: World): void {
         const to = targets.get(own) as Mac
         const from = random.chance(forgedShare) ? random.pick(macs) : own
         const frame: Frame = {
-          ...{
-            id: --frames,
-            lan: index,
-            source: host.index,
-            target: -1,
-            sentAt: world.clock.now,
-            reached: []
-          },
-          ...{ bytes: flowBytes(from, to), flow: { from, to } }
+          id: --frames,
+          lan: index,
+          source: host.index,
+          target: -1,
+          sentAt: world.clock.now,
+          reached: [],
+          bytes: flowBytes(from, to),
+          flow: { from, to }
         }
         world.emit({ kind: 'flow-sent', frame })
         if (from === own) lan.sendFromPort(frame, port)

@@ -62,7 +62,8 @@ class Joins {
     world.clock.at(0, () => foundNetwork(world, [this.#owner]))
     world.subscribe((event) => {
       if (event.kind !== 'record') return
-      const [host, { record }] = [world.host(event.host), event]
+      const host = world.host(event.host)
+      const { record } = event
       // The owner admits a host once it has its record.
       if (record.kind === 'host' && host === this.#owner) this.#ask(world.hostById(record.body.host))
       if (record.kind !== 'violin' || entryOf(record.body.spec, host.id) === undefined) return

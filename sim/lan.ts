@@ -138,7 +138,8 @@ export class VirtualLan implements Lan {
     const base = ownersOf(world, plan)
     const owners =
       this.owners.size === 0 ? base : new Map([base, ...this.owners.values()].flatMap((one) => [...one]))
-    const [eligible, members] = [keysOf(plan.candidates), keysOf(plan.hosts)]
+    const eligible = keysOf(plan.candidates)
+    const members = keysOf(plan.hosts)
     this.#shortcuts?.run((one) => one.setMembers(new Set([...eligible, ...members])))
     this.handle({
       kind: 'configure',

@@ -57,7 +57,8 @@ const retransmitMs = 200
 /** State of a host's processes and kernel. The kernel answers only for `running` and `dead`. */
 export type Presence = 'running' | 'suspended' | 'dead' | 'off'
 const presences: readonly Presence[] = ['dead', 'running', 'suspended', 'off']
-const [dead, running] = [0, 1]
+const dead = 0
+const running = 1
 
 /** One direction between two hosts: its row in {@link PathTable}. */
 export type PathId = Brand<number, 'Way'>

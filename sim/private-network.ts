@@ -131,7 +131,8 @@ class PrivateNetwork {
     const { clock, hosts } = this.#world
     const sent = (): number =>
       hosts.reduce((sum, host) => sum + host.sent.gossipBytes + host.sent.syncBytes, 0)
-    const [before, startedAt] = [sent(), clock.now]
+    const before = sent()
+    const startedAt = clock.now
     if (change !== null)
       this.#owner.daemon.owner.publishSpec(0, change(this.#viewOn(this.#owner).spec as Spec))
     clock.after(stepMs - 1, () => {

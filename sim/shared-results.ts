@@ -59,7 +59,8 @@ export class SharedResults {
 
   /** Returns the holders of a VIOLIN. Hosts with equal records share one set, because it can have thousands. */
   holders(set: RecordSet, violin: ViolinId, now: WallTime): ReadonlySet<HostId> {
-    const [tree, hosts] = [set.tree(violin), set.tree('hosts')]
+    const tree = set.tree(violin)
+    const hosts = set.tree('hosts')
     if (tree === null || tree.endsAt <= now) return holdersOf(set, violin, now)
     const known = this.#holders.get(tree)
     const holders = known?.hosts === hosts ? known.holders : holdersOf(set, violin, now)

@@ -181,7 +181,8 @@ export class VirtualWorld implements World {
   }
 
   createTrunk(one: number, other: number): void {
-    const [a, b] = [Math.min(one, other), Math.max(one, other)]
+    const a = Math.min(one, other)
+    const b = Math.max(one, other)
     if (this.#trunks.has(a * 65_536 + b)) return
     const trunk = new VirtualTrunk(this, this.host(a), this.host(b))
     this.#trunks.set(a * 65_536 + b, trunk)

@@ -14,10 +14,10 @@ const root = resolve(import.meta.dirname, '..')
 const compilers = { x64: 'x86_64-linux-gnu-gcc', arm64: 'aarch64-linux-gnu-gcc' } as const
 /** Without the C library and without unwind tables, a library has 3 KB. */
 const flags = [
-  ...['-O2', '-Wall', '-Wextra', '-Werror', '-shared', '-fPIC', '-nostdlib'],
-  ...['-fno-asynchronous-unwind-tables', '-fno-stack-protector', '-fno-ident'],
-  '-Wl,-s,-z,norelro,-z,noseparate-code,--build-id=none,--hash-style=gnu'
-]
+  ['-O2', '-Wall', '-Wextra', '-Werror', '-shared', '-fPIC', '-nostdlib'],
+  ['-fno-asynchronous-unwind-tables', '-fno-stack-protector', '-fno-ident'],
+  ['-Wl,-s,-z,norelro,-z,noseparate-code,--build-id=none,--hash-style=gnu']
+].flat()
 
 const scratch = process.argv.includes('--check') ? mkdtempSync(join(tmpdir(), 'violin-native-')) : null
 for (const name of globSync('src/**/*.c', { cwd: root })) {

@@ -22,7 +22,8 @@ const { values, positionals } = parseArgs({
 })
 const [topic, text] = positionals
 if (topic === undefined || text === undefined) throw new Error('node publish.ts TOPIC TEXT')
-const [count, rate] = [Number(values.count), Number(values.rate)]
+const count = Number(values.count)
+const rate = Number(values.rate)
 
 const socket = createSocket('udp4')
 socket.bind(0)

@@ -48,7 +48,8 @@ async function play(lab: Lab, image: HostImage): Promise<void> {
     run(onA as Place, ['violin', 'doctor'])
   )
   await found('level 2', onA as Place, onB as Place, 'inner.violin.yaml')
-  const [x, y] = [machine(onA as Place, 'inner', 'x'), machine(onA as Place, 'inner', 'y')]
+  const x = machine(onA as Place, 'inner', 'x')
+  const y = machine(onA as Place, 'inner', 'y')
   await level('level 2', ['10.2.1.2', '10.2.2.1'], x, y, '10.2.2.1')
 
   // A namespace has one user, but a daemon needs several for its slices. So the daemons of level 3 use the network of a
@@ -56,7 +57,8 @@ async function play(lab: Lab, image: HostImage): Promise<void> {
   const onX = await inNetworkOf(a as Place, x, 'x')
   const onY = await inNetworkOf(b as Place, machine(onB as Place, 'inner', 'y'), 'y')
   await found('level 3', onX, onY, 'innermost.violin.yaml')
-  const [p, q] = [machine(onX, 'innermost', 'p'), machine(onX, 'innermost', 'q')]
+  const p = machine(onX, 'innermost', 'p')
+  const q = machine(onX, 'innermost', 'q')
   await level('level 3', ['10.3.1.2', '10.3.2.1'], p, q, '10.3.2.1')
 }
 

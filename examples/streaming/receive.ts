@@ -62,7 +62,8 @@ function wait(): void {
   patience = setTimeout(end, report?.isFarewell === true && arrivals.arrived >= report.sent ? 0 : leftMs)
 }
 
-const [video, control] = [createSocket('udp4'), createSocket('udp4')]
+const video = createSocket('udp4')
+const control = createSocket('udp4')
 video.on('message', (bytes) => {
   const packet = readVideo(bytes)
   if (packet === null) return

@@ -27,7 +27,8 @@ const { values, positionals } = parseArgs({
 })
 const [group] = positionals
 if (group === undefined) throw new Error('node source.ts GROUP')
-const [rate, port] = [Number(values.rate), Number(values.port)]
+const rate = Number(values.rate)
+const port = Number(values.port)
 const pictures = Math.round(Number(values.seconds) * rate)
 const source = randomBytes(4).readUInt32BE()
 

@@ -14,7 +14,8 @@ export const noFalseDeath: Invariant = {
     return {
       onEvent(event) {
         if (event.kind !== 'liveness' || event.state !== 'dead') return
-        const [host, about] = [world.host(event.host), world.host(event.about)]
+        const host = world.host(event.host)
+        const about = world.host(event.about)
         if (world.clock.now - world.topologyChangedAt < stableMs || !isHealthy(world, about)) return
         if (!world.network.connects(host.index, about.index)) return
         world.violate('no-false-death', `host ${host.index} reports host ${about.index} dead, which is alive`)

@@ -222,7 +222,8 @@ class Canvas {
 
   #arrowCells({ from, to, what, status }: Message): string[] {
     const cells = this.#incarnationlines()
-    const [a, b] = [this.#center(from), this.#center(to)]
+    const a = this.#center(from)
+    const b = this.#center(to)
     const step = b > a ? 1 : -1
     // The arrow of an undelivered message ends midway.
     const end = status === 'arrived' || status === 'refused' ? b - step : b - step * 3

@@ -50,7 +50,8 @@ export interface RowSummary {
 
 /** Starts a stopwatch and returns the function that reads it. */
 export function stopwatch(): () => RunTime {
-  const [cpu, real] = [cpuMs(), performance.now()]
+  const cpu = cpuMs()
+  const real = performance.now()
   return () => ({ cpuMs: cpuMs() - cpu, realMs: performance.now() - real })
 }
 

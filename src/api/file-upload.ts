@@ -51,7 +51,8 @@ async function send(service: Uploads, contents: ReadonlyMap<string, Uint8Array>)
         const data = content.subarray(at, at + batchBytes)
         if (bytes + data.length > batchBytes || parts.length === maxBatchItems) {
           await service.putFiles({ parts })
-          ;[parts, bytes] = [[], 0]
+          parts = []
+          bytes = 0
         }
         parts.push({ hash, bytes: content.length, at, data })
         bytes += data.length

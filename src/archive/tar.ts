@@ -28,8 +28,15 @@ const maxTarHeaderBytes: number = 2 ** 20
 
 /** Kinds by the type flag of a header. */
 const kinds: Readonly<Record<string, TarEntry['kind']>> = {
-  ...{ '\0': 'file', 0: 'file', 7: 'file', 1: 'hard-link', 2: 'link', 5: 'folder' },
-  ...{ 3: 'other', 4: 'other', 6: 'other' }
+  '\0': 'file',
+  0: 'file',
+  7: 'file',
+  1: 'hard-link',
+  2: 'link',
+  5: 'folder',
+  3: 'other',
+  4: 'other',
+  6: 'other'
 }
 /** Records that GNU tar stores in entries of their own, by their type flag. */
 const longNames: Readonly<Record<string, string>> = { L: 'path', K: 'linkpath' }
@@ -107,7 +114,8 @@ function entryOf(
 /** Splits an extended header of PAX into its records, `LENGTH NAME=VALUE\n`. */
 function* recordsIn(data: Buffer): Generator<[string, Buffer], void, void> {
   for (let at = 0; at < data.length;) {
-    const [space, equals] = [data.indexOf(' ', at), data.indexOf('=', at)]
+    const space = data.indexOf(' ', at)
+    const equals = data.indexOf('=', at)
     const end = at + Number(data.toString('latin1', at, space))
     if (!(space > at && equals > space && end > equals) || data[end - 1] !== 0x0a)
       throw new Error('an extended header is damaged')

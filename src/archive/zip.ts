@@ -30,7 +30,8 @@ export function listZip(readAt: ReadAt, size: number): ZipEntry[] {
   const tail = readAt(Math.max(0, size - maxEndBytes), maxEndBytes)
   const end = tail.lastIndexOf('PK\x05\x06')
   if (end < 0 || end + 22 > tail.length) throw new Error('not a complete ZIP archive')
-  const [length, start] = [tail.readUInt32LE(end + 12), tail.readUInt32LE(end + 16)]
+  const length = tail.readUInt32LE(end + 12)
+  const start = tail.readUInt32LE(end + 16)
   if (length > maxDirectoryBytes || start + length > size)
     throw new Error('the archive is damaged or has over 4 GiB')
   const directory = readAt(start, length)
@@ -53,11 +54,9 @@ export function listZip(readAt: ReadAt, size: number): ZipEntry[] {
 function readEntry(readAt: ReadAt, header: Buffer): Buffer {
   const decompress = decompressors[header.readUInt16LE(10)]
   if (decompress === undefined) throw new Error('its compression is neither deflate nor zstd')
-  const [packed, bytes, position] = [
-    header.readUInt32LE(20),
-    header.readUInt32LE(24),
-    header.readUInt32LE(42)
-  ]
+  const packed = header.readUInt32LE(20)
+  const bytes = header.readUInt32LE(24)
+  const position = header.readUInt32LE(42)
   const local = readAt(position, 30)
   if (local.length < 30 || packed > 2 * bytes + 1_024) throw new Error('the archive is damaged')
   const start = position + 30 + local.readUInt16LE(26) + local.readUInt16LE(28)

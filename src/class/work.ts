@@ -53,7 +53,8 @@ export async function readMachine(
 /** Returns the configurations for a hand-in. A broken machine must not prevent it, so `notes` names what it lacks. */
 export async function readWork(service: Service, copy: Show): Promise<{ work: WorkFile[]; notes: string[] }> {
   const topology = await service.topology({ name: copy.id })
-  const [all, lacking]: [WorkFile[], string[]] = [[], []]
+  const all: WorkFile[] = []
+  const lacking: string[] = []
   for (const { name } of ownMachines(copy)) {
     const files = await readMachine(service, copy.id, name, configurationPaths(topology, name)).catch(
       () => null

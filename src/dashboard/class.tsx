@@ -26,7 +26,8 @@ function App(): VNode {
   return (
     <CopyPage
       key={student}
-      {...{ visit, student }}
+      visit={visit}
+      student={student}
       leave={visit.student === null ? () => enter(null) : null}
     />
   )

@@ -48,7 +48,8 @@ function replaceText(view: EditorView, text: string): void {
   const before = view.state.doc.toString()
   if (before === text) return
   const shorter = Math.min(before.length, text.length)
-  let [from, tail] = [0, 0]
+  let from = 0
+  let tail = 0
   while (from < shorter && before[from] === text[from]) from++
   while (tail < shorter - from && before.at(-1 - tail) === text.at(-1 - tail)) tail++
   view.dispatch({

@@ -17,7 +17,8 @@ export async function replaceResults<T>(
   write: (create: () => Promise<void>) => Promise<T>
 ): Promise<T> {
   const suffix = randomBytes(3).toString('hex')
-  const [former, partial] = [`${resolve(folder)}.former-${suffix}`, `${resolve(folder)}.partial-${suffix}`]
+  const former = `${resolve(folder)}.former-${suffix}`
+  const partial = `${resolve(folder)}.partial-${suffix}`
   let isReplaced = false
   const create = async (): Promise<void> => {
     if (sizeOf(folder) !== undefined) await renameDurably(resolve(folder), former)

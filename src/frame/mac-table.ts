@@ -127,7 +127,10 @@ export class MacTable {
 
   /** Doubles the table. Each set is divided into two, so all entries fit. */
   #grow(): void {
-    const [high, low, value, seen] = [this.#high, this.#low, this.#value, this.#seen]
+    const high = this.#high
+    const low = this.#low
+    const value = this.#value
+    const seen = this.#seen
     this.#sets *= 2
     this.#high = new Int32Array(this.#sets * ways)
     this.#low = new Uint32Array(this.#sets * ways)

@@ -73,7 +73,9 @@ function record(path: string, fields: Fields, data: Uint8Array): Uint8Array[] {
   const name = encoder.encode(`${path}\0`)
   if (name.length > maxPathBytes) throw new RangeError(`a path of ${name.length} bytes`)
   const { inode, mode, links, major, minor } = fields
-  const [owner, time, check] = [0, 0, 0]
+  const owner = 0
+  const time = 0
+  const check = 0
   const numbers = [
     inode,
     mode,

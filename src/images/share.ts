@@ -77,7 +77,8 @@ async function statOf(path: string): Promise<Stats | null> {
 async function isSameContent(a: string, b: string): Promise<boolean> {
   await using first = await open(a)
   await using second = await open(b)
-  const [one, two] = [Buffer.alloc(compareBytes), Buffer.alloc(compareBytes)]
+  const one = Buffer.alloc(compareBytes)
+  const two = Buffer.alloc(compareBytes)
   for (;;) {
     const [{ bytesRead }, other] = await Promise.all([first.read(one), second.read(two)])
     if (bytesRead !== other.bytesRead) return false

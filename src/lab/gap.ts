@@ -113,7 +113,8 @@ export async function pingByBroadcast(
 /** Returns the longest gap between the first reply and the last. */
 export function longestGap(arrivals: readonly Reply[]): PingGap {
   const replies = arrivals.toSorted((a, b) => a.seq - b.seq)
-  const [first, last] = [replies[0], replies.at(-1)] as [Reply, Reply]
+  const first = replies[0] as Reply
+  const last = replies.at(-1) as Reply
   // A busy guest pings less often than requested; the times of the replies show the real interval.
   const realMs = Math.max(intervalMs, (last.at - first.at) / Math.max(1, last.seq - first.seq))
   let longest = 1

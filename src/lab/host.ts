@@ -260,7 +260,8 @@ function killGroup(child: ChildProcess): void {
 
 /** Waits for the end of a child, and returns its status and output. */
 export async function outcomeOf(child: ChildProcess, input: string | Uint8Array): Promise<Outcome> {
-  const [stdout, stderr] = [collect(child.stdout as Readable), collect(child.stderr as Readable)]
+  const stdout = collect(child.stdout as Readable)
+  const stderr = collect(child.stderr as Readable)
   child.stdin?.on('error', () => undefined)
   child.stdin?.end(input)
   const { promise, resolve, reject } = Promise.withResolvers<number>()

@@ -121,7 +121,8 @@ function isJailOf(pid: number, folder: string): boolean {
   const mounts = (readProc(pid, 'mountinfo') ?? '').split('\n')
   if (!mounts.some((line) => line.includes(folder) && line.split(' ')[3]?.includes(folder))) return false
   try {
-    const [own, other] = [statSync('/'), statSync(`/proc/${pid}/root`)]
+    const own = statSync('/')
+    const other = statSync(`/proc/${pid}/root`)
     return own.dev !== other.dev || own.ino !== other.ino
   } catch (error: unknown) {
     return nullIfEnded(error) ?? false

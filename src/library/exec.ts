@@ -55,7 +55,8 @@ export async function execIn(machine: Machine, command: Command, options: ExecOp
   }
   const timeOut = (): void =>
     stop.abort(new ViolinError('timeout', `${what} did not end within ${timeoutMs} ms`, 'raise `timeoutMs`'))
-  const [stdout, stderr] = [new Collector(tooLarge), new Collector(tooLarge)]
+  const stdout = new Collector(tooLarge)
+  const stderr = new Collector(tooLarge)
   const request = { violin, entity, argv: argvOf(command) }
   const timer = timeoutMs === undefined ? undefined : setTimeout(timeOut, timeoutMs)
   let status: number

@@ -60,7 +60,8 @@ export class Traffic {
   #track(stream: Stream): void {
     const bytes = this.#bytes.get(stream.protocol) ?? { received: 0, sent: 0 }
     this.#bytes.set(stream.protocol, bytes)
-    const [dispatchEvent, send] = [stream.dispatchEvent.bind(stream), stream.send.bind(stream)]
+    const dispatchEvent = stream.dispatchEvent.bind(stream)
+    const send = stream.send.bind(stream)
     // A listener would start the stream before its protocol reads it.
     stream.dispatchEvent = (event) => {
       if (event.type === 'message') bytes.received += (event as StreamMessageEvent).data.byteLength

@@ -72,7 +72,8 @@ function readAs(open: Bytes): number {
   // Steps into each parameter of capabilities (2), and over everything else.
   let parameterEnd = 10
   for (let at = 10, step = 0; as === transitionAs && at < open.length && step < maxCapabilitySteps; step++) {
-    const [code, end] = [open.u8(at), at + 2 + open.u8(at + 1)]
+    const code = open.u8(at)
+    const end = at + 2 + open.u8(at + 1)
     const isParameter = at >= parameterEnd
     if (!isParameter && code === 65) return open.u32(at + 2)
     if (isParameter) parameterEnd = end
@@ -118,7 +119,9 @@ function listAsPath(path: Bytes): void {
 }
 
 function listFamily(value: Bytes, routesAt: number): string {
-  const [afi, safi, routes] = [value.u16(0), value.u8(2), value.slice(routesAt)]
+  const afi = value.u16(0)
+  const safi = value.u8(2)
+  const routes = value.slice(routesAt)
   if ((afi === 1 || afi === 2) && safi === 1) return listPrefixes(routes, afi)
   if (routes.length === 0) return ''
   return afi === 25 && safi === 70 ? 'EVPN routes' : `routes of AFI ${afi}, SAFI ${safi}`

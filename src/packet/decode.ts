@@ -107,7 +107,8 @@ export function decodeHeaders(frame: Uint8Array): Header[] {
       }
     }
   )
-  const [start, end] = [headers.at(-1)?.end ?? 0, frame.length]
+  const start = headers.at(-1)?.end ?? 0
+  const end = frame.length
   if (start < end)
     headers.push({ name: 'Padding', start, end, isMalformed: false, fields: fieldsIn([], start, end) })
   return headers

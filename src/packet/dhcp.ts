@@ -62,7 +62,8 @@ export function readDhcp(bytes: Bytes): Layer {
   const options = bytes.u32(236) === magicCookie ? readOptions(bytes.slice(240)) : new Map<number, Bytes>()
   const type = options.get(option.type)?.u8(0)
   const address = bytes.u32(16) === 0 ? options.get(option.requestedAddress)?.ipv4(0) : bytes.ipv4(16)
-  const [name, lease] = [options.get(option.hostName)?.text(), options.get(option.leaseTime)?.u32(0)]
+  const name = options.get(option.hostName)?.text()
+  const lease = options.get(option.leaseTime)?.u32(0)
   const kind = type === undefined ? 'BOOTP' : (types[type] ?? `type ${type}`)
   return {
     summary: joined(

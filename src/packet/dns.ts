@@ -40,7 +40,9 @@ const maxNameSteps = 48
 export function readDns(bytes: Bytes): Layer {
   bytes.fields(header)
   const { maxItems } = bytes
-  const [flags, questions, answers] = [bytes.u16(2), bytes.u16(4), bytes.u16(6)]
+  const flags = bytes.u16(2)
+  const questions = bytes.u16(4)
+  const answers = bytes.u16(6)
   const kind = flags >> 15 === 1 ? 'response' : (operations[(flags >> 11) & 0xf] ?? 'request')
   const code = flags & 0xf
   const parts: string[] = []

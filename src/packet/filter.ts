@@ -36,7 +36,8 @@ function conditionsOf(text: string): PacketFilter[] {
   for (const word of text.split(/\s+/).filter(Boolean)) {
     if (qualifiers.has(word)) before.add(word)
     else {
-      const [matches, isNegated] = [conditionOf(word, before), before.has('not')]
+      const matches = conditionOf(word, before)
+      const isNegated = before.has('not')
       conditions.push((packet) => matches(packet) !== isNegated)
       before.clear()
     }

@@ -66,7 +66,8 @@ function quoted(header: Layout): Layout {
 export function readIcmp(bytes: Bytes): Layer {
   bytes.fields({ Type: [8, types], Code: [8, bytes.u8(0) === 3 ? unreachable : {}], Checksum: [16, 'hex'] })
   bytes.fields(bodies[bytes.u8(0)] ?? {}, 4)
-  const [type, code] = [bytes.u8(0), bytes.u8(1)]
+  const type = bytes.u8(0)
+  const code = bytes.u8(1)
   // An error quotes the packet that caused it.
   const error = (text: string): Layer => ({ summary: `${text}, for a packet to ${bytes.ipv4(24)}` })
   if (type === 0 || type === 8) return echo(type === 8, bytes)
@@ -80,7 +81,8 @@ export function readIcmp(bytes: Bytes): Layer {
 export function readIcmp6(bytes: Bytes): Layer {
   bytes.fields({ Type: [8, types6], Code: [8, bytes.u8(0) === 1 ? unreachable6 : {}], Checksum: [16, 'hex'] })
   bytes.fields(bodies6[bytes.u8(0)] ?? {}, 4)
-  const [type, code] = [bytes.u8(0), bytes.u8(1)]
+  const type = bytes.u8(0)
+  const code = bytes.u8(1)
   const error = (text: string): Layer => ({ summary: `${text}, for a packet to ${bytes.ipv6(32)}` })
   if (type === 128 || type === 129) return echo(type === 128, bytes)
   if (type === 1) return error(unreachable6[code] ?? `unreachable, code ${code}`)

@@ -119,7 +119,9 @@ export function readIpv6(bytes: Bytes): Layer {
 export function readGre(bytes: Bytes): Layer {
   bytes.fields({ Flags: [16, 'hex'], Type: [16, describeEtherType] })
   const bytesOf = (flag: number): number => ((bytes.u8(0) & flag) === 0 ? 0 : 4)
-  const [checksum, key, sequence] = [bytesOf(0x80), bytesOf(0x20), bytesOf(0x10)]
+  const checksum = bytesOf(0x80)
+  const key = bytesOf(0x20)
+  const sequence = bytesOf(0x10)
   if (checksum > 0) bytes.fields({ Checksum: [16, 'hex'] }, 4)
   if (key > 0) bytes.fields({ Key: 32 }, 4 + checksum)
   if (sequence > 0) bytes.fields({ 'Sequence number': 32 }, 4 + checksum + key)

@@ -99,7 +99,8 @@ export class Bytes {
       let bit = at * 8
       for (const [name, entry] of Object.entries(layout)) {
         const [bits, format] = typeof entry === 'number' ? [entry, String] : entry
-        const [start, end] = [bit >> 3, (bit + bits + 7) >> 3]
+        const start = bit >> 3
+        const end = (bit + bits + 7) >> 3
         if (end > this.length) return
         this.field(name, this.#format(bit, bits, format), start, end - start)
         bit += bits

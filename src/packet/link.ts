@@ -85,7 +85,8 @@ export function readArp(bytes: Bytes): Layer {
     },
     8
   )
-  const [sender, target] = [bytes.ipv4(14), bytes.ipv4(24)]
+  const sender = bytes.ipv4(14)
+  const target = bytes.ipv4(24)
   const isQuestion = operation === 1 && sender !== target
   return {
     summary: isQuestion
@@ -127,7 +128,8 @@ export function readLldp(bytes: Bytes): Layer {
   const id = (value: Bytes, macSubtype: number): string =>
     value.u8(0) === macSubtype ? value.mac(1) : value.slice(1).text()
   for (let at = 0, count = 0; at < bytes.length && count < maxLldpFields; count++) {
-    const [type, length] = [bytes.u8(at) >> 1, bytes.u16(at) & 0x1ff]
+    const type = bytes.u8(at) >> 1
+    const length = bytes.u16(at) & 0x1ff
     const value = bytes.slice(at + 2, at + 2 + length)
     const field = (name: string, text: string): string => bytes.field(name, text, at, 2 + length)
     if (type === 0) break

@@ -56,7 +56,8 @@ export function readOspf(bytes: Bytes): Layer {
     Area: [32, 'ipv4'],
     Checksum: [16, 'hex']
   })
-  const [version, type] = [bytes.u8(0), bytes.u8(1)]
+  const version = bytes.u8(0)
+  const type = bytes.u8(1)
   if (version !== 2 && version !== 3) return { summary: `version ${version}` }
   const body = bytes.slice(version === 2 ? 24 : 16, bytes.u16(2))
   bytes.fields(

@@ -58,7 +58,8 @@ function linksOf({ lans, entities }: Show, id: ReadonlyMap<object, string>): Lin
   return entities.flatMap((entity) =>
     entity.nics.flatMap(({ lan: name, ips }) => {
       const lan = byName.get(name)
-      const [from, to] = [id.get(entity), lan === undefined ? undefined : id.get(lan)]
+      const from = id.get(entity)
+      const to = lan === undefined ? undefined : id.get(lan)
       return from === undefined || to === undefined
         ? []
         : [{ from, to, address: ips[0]?.split('/')[0] ?? '' }]

@@ -247,7 +247,8 @@ function addPole(
   lineYs: readonly number[]
 ): void {
   const joined = rowsOf(entity, rows)
-  const [first, last] = [joined[0] as number, joined.at(-1) as number]
+  const first = joined[0] as number
+  const last = joined.at(-1) as number
   wires.push({ entity: entity.name, path: `M${x} ${lineYs[first]}V${lineYs[last]}M${x} ${middle}H${cardX}` })
   for (let row = first + 1; row < last; row++)
     if (!joined.includes(row)) hops.push({ x, y: lineYs[row] as number })

@@ -65,14 +65,16 @@ export function seriesClass(index: number): string {
 }
 
 function seriesSvg(plot: Plot, series: Series, index: number, x: Scale, y: Scale): string {
-  const [style, name] = [seriesClass(index), escape(series.name)]
+  const style = seriesClass(index)
+  const name = escape(series.name)
   const line = (path: string): string =>
     `<path class="line ${style}" d="${path}"><title>${name}</title></path>`
   if (plot.kind === 'cdf') return line(steps(series.points, x, y))
   const isBar = plot.kind === 'bars'
   const barWidth = isBar ? (barsShare * (x.at(1) - x.at(0))) / plot.series.length : 0
   const shapes = series.points.map(([a, b], at) => {
-    const [middle, end] = [x.at(a) + (index - (plot.series.length - 1) / 2) * barWidth, y.at(b)]
+    const middle = x.at(a) + (index - (plot.series.length - 1) / 2) * barWidth
+    const end = y.at(b)
     const title = `<title>${name}: ${escape(plot.x.names?.[a] ?? formatNumber(a))}, ${formatNumber(b)}</title>`
     const spread = series.spreads?.[at] ?? 0
     return [
@@ -147,7 +149,8 @@ function scaleOf(axis: Axis, values: readonly number[], from: number, to: number
   const low = log ? map(Math.min(...finite)) : Math.min(0, ...finite)
   const high = map(Math.max(...finite))
   const range = high - low || Math.abs(high) || 1
-  const [begin, end] = [log ? low - margin * range : low, high + (high === 1 && !log ? 0 : margin * range)]
+  const begin = log ? low - margin * range : low
+  const end = high + (high === 1 && !log ? 0 : margin * range)
   return {
     at: (value) => from + ((map(value) - begin) / (end - begin)) * (to - from),
     ticks: log ? logTicks(10 ** begin, 10 ** end) : linearTicks(begin, end)

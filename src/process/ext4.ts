@@ -39,7 +39,8 @@ export async function* packDisk(folder: string, disk: string): AsyncGenerator<Bu
 async function runDebugfs(folder: string, disk: string, args: readonly string[]): Promise<void> {
   const command = inFolder(folder, [...args, disk], { program: programPath('debugfs'), needsLibraries: true })
   const child = spawn(...command, { stdio: ['ignore', 'ignore', 'pipe'], cwd: '/' })
-  let [problem, partialLine] = ['', '']
+  let problem = ''
+  let partialLine = ''
   const fail = (reason: string): void => {
     problem ||= reason
     child.kill('SIGKILL')

@@ -3,7 +3,8 @@ import { constants } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import { lastErrno, loadLibc } from './libc.ts'
 
-const [LOCK_EX, LOCK_NB] = [2, 4]
+const LOCK_EX = 2
+const LOCK_NB = 4
 let flock: ((fd: number, operation: number) => unknown) | undefined
 
 /** Locks a file exclusively. Returns false if it is locked already. Throws Error. */

@@ -52,7 +52,8 @@ export function spawnWithoutFork(
   const [path, launchArgs] = launchCommand(program, args, 1 + outputs.length, groups)
   const argv = [path, ...launchArgs]
   if (argv.some((one) => one.includes('\0'))) throw new TypeError(`an argument of ${program} has a null byte`)
-  const [actions, id] = [Buffer.alloc(structBytes), Int32Array.of(0)]
+  const actions = Buffer.alloc(structBytes)
+  const id = Int32Array.of(0)
   initActions(actions)
   addOpen(actions, 0, '/dev/null', O_RDONLY, 0)
   for (const [index, fd] of outputs.entries()) addCopy(actions, fd, 1 + index)

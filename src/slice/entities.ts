@@ -96,7 +96,9 @@ export class Entities {
   constructor(options: EntitiesOptions) {
     this.#options = options
     this.hold = new Hold({
-      ...{ kept: options.kept, log: options.log, entries: () => this.#entries.values() },
+      kept: options.kept,
+      log: options.log,
+      entries: () => this.#entries.values(),
       onChange: (entry) => {
         this.#ports.setLinks(entry)
         if (entry.run !== null) this.#updateNames(entry, entry.run)
@@ -452,15 +454,13 @@ export class Entities {
     const { identity, ...files } = filesAtStart(options.moved, spec)
     const { violin, images, acceleration } = options
     const machine = start({
-      ...{
-        violin,
-        images,
-        acceleration,
-        saved,
-        entity: spec,
-        macs: this.#ports.macsOf(spec),
-        names: this.#names
-      },
+      violin,
+      images,
+      acceleration,
+      saved,
+      entity: spec,
+      macs: this.#ports.macsOf(spec),
+      names: this.#names,
       ...files,
       ...this.#ports.wiring(entry, ports, () => run?.spec ?? spec),
       sysfs: (namespaceFd) => options.sysfs(entry.name, namespaceFd),

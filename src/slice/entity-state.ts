@@ -122,7 +122,14 @@ export function statusOf(
       : [...restart, ...killWarnings(run), ...bindWarnings(run), ...run.warnings].slice(0, maxWarnings)
   const firstProcess = run?.machine.firstProcess ?? null
   return {
-    ...{ name, state, reason, claim, superseded, again: entry.retryTimer !== null, bootMs, nics },
+    name,
+    state,
+    reason,
+    claim,
+    superseded,
+    again: entry.retryTimer !== null,
+    bootMs,
+    nics,
     ...(entry.canEnter ? { canEnter: true } : {}),
     ...(firstProcess === null ? {} : { firstProcess }),
     ...(run === null ? {} : { run: reportedRun(run) }),

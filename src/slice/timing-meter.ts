@@ -53,12 +53,17 @@ export class TimingMeter {
     if (status === null) return {}
     const total = addTiming(this.#total, { ...noTiming, ...this.#ofThreads(nowMs), ...this.#ofLinks(status) })
     this.#total = total
-    if (total.elapsedMs - this.#newer.elapsedMs >= recentMs) [this.#older, this.#newer] = [this.#newer, total]
+    if (total.elapsedMs - this.#newer.elapsedMs >= recentMs) {
+      this.#older = this.#newer
+      this.#newer = total
+    }
     return this.#threads.size === 0 ? {} : { timing: { total, recent: timingBetween(this.#older, total) } }
   }
 
   #ofLinks(status: Status): Partial<Timing> {
-    let [frames, lateMs, shortestMs] = [0, 0, Infinity]
+    let frames = 0
+    let lateMs = 0
+    let shortestMs = Infinity
     for (const { mac, lateness } of status.ports) {
       if (lateness === undefined) continue
       const added = growth(this.#ports.get(mac), lateness, ['frames', 'lateMs', 'delayMs'])
@@ -78,7 +83,8 @@ export class TimingMeter {
   }
 
   #ofThreads(nowMs: number): Partial<Timing> {
-    const [before, elapsedMs] = [this.#threads, nowMs - this.#threadsAtMs]
+    const before = this.#threads
+    const elapsedMs = nowMs - this.#threadsAtMs
     if (elapsedMs < before.size * pauseMsPerThread) return {}
     this.#threads = this.#readThreads()
     this.#threadsAtMs = nowMs

@@ -247,7 +247,8 @@ function sameAddress(text: string | undefined, address: string): boolean {
 
 /** Returns whether a machine on a vLAN may have an address. */
 function isInside(address: string, { subnet, ipv6 }: TopologyLan): boolean {
-  const [v4, v6] = [parseSubnet(subnet ?? ''), parseSubnet6(ipv6 ?? '')]
+  const v4 = parseSubnet(subnet ?? '')
+  const v6 = parseSubnet6(ipv6 ?? '')
   return isIpv6(address)
     ? v6 !== null && isHostAddress6(v6, parseIpv6(address) as bigint)
     : v4 !== null && isHostAddress(v4, parseIpv4(address) as number)

@@ -78,7 +78,8 @@ async function sample(transfer: Promise<IperfReport>, mark?: () => Promise<unkno
   const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0)
   await sleep(1_000 * startSeconds)
   await mark?.()
-  const [startMs, startIdleMs] = [performance.now(), idleMs()]
+  const startMs = performance.now()
+  const startIdleMs = idleMs()
   await sleep(1_000 * options.seconds - 200)
   const cores = cpus().length - (idleMs() - startIdleMs) / (performance.now() - startMs)
   await mark?.()

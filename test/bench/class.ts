@@ -84,7 +84,8 @@ async function measure(): Promise<Row[]> {
   const names = Array.from({ length: copies }, (_, i) => `Student ${i + 1}`)
   writeFileSync(join(cwd, 'roster.csv'), ['name', ...names].join('\n'))
   const timed = async (...args: string[]): Promise<{ seconds: number; busy: number; stdout: string }> => {
-    const [began, before] = [performance.now(), processorSeconds(lab)]
+    const began = performance.now()
+    const before = processorSeconds(lab)
     const { stdout } = succeeded(await host.runViolin(['class', ...args], { cwd, timeoutMs }))
     return { seconds: (performance.now() - began) / 1000, busy: processorSeconds(lab) - before, stdout }
   }

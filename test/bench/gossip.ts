@@ -240,10 +240,8 @@ async function compare(records: number): Promise<Result> {
       number[]
     ]
     const off = at(ours, 0.5) / at(theirs, 0.5) - 1
-    const [realName, virtualName] = [
-      `${hosts} real nodes: ${who} a record after`,
-      `${hosts} virtual hosts: ${who} a record after`
-    ]
+    const realName = `${hosts} real nodes: ${who} a record after`
+    const virtualName = `${hosts} virtual hosts: ${who} a record after`
     rows.push(
       { name: realName, unit: 'ms', values: theirs, ...about },
       { name: virtualName, unit: 'ms', values: ours, ratioTo: { [realName]: 1 + off }, ...about },

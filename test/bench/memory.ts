@@ -64,7 +64,8 @@ async function startNebula(): Promise<Member> {
     const { namespace, address } = lab.host(name)
     return { host: namespace, underlayIp: address, number }
   }
-  const [left, server] = [hostOf('left', 1), hostOf('server', 2)]
+  const left = hostOf('left', 1)
+  const server = hostOf('server', 2)
   const nebula = stack.use(new Nebula())
   await nebula.start([left, server])
   const streams = { TCP: { from: left.host, to: server.host, ip: nebula.ip(server) } }

@@ -39,7 +39,8 @@ export async function packetStream(
   seconds: number
 ): Promise<{ readonly perSecond: number; readonly loss: number }> {
   const open = (namespace: string) => inNetworkNamespace(`/run/netns/${namespace}`, () => openUdp(0, 0))
-  const [sender, receiver] = [open(from), open(to)]
+  const sender = open(from)
+  const receiver = open(to)
   const run = (end: Omit<PacketEnd, 'stop' | 'bytes'>): { end(): Promise<PacketCount> } => {
     const stop = new Int32Array(new SharedArrayBuffer(4))
     const worker = new Worker(new URL('./packet-end.ts', import.meta.url), {

@@ -24,7 +24,8 @@ const timeoutMs = 10_000
 /** Returns the measured rate in Mbit/s; 0 if there is none. */
 function measure(): number {
   using nodes = new Nodes()
-  const [left, right] = [nodes.add('Left'), nodes.add('Right')]
+  const left = nodes.add('Left')
+  const right = nodes.add('Right')
   nodes.connect(left, right, true)
   nodes.run(virtualMs)
   const startMs = performance.now() - virtualMs

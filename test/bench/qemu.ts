@@ -56,10 +56,10 @@ async function boot(number: number, model: NicModel, parts: Parts): Promise<Qemu
   const machine = resources.use(
     new QemuMachine({
       nics: [
-        ...nicArguments(network.qemuPort(folder, number, { model, slot: 8 }), 'tcg'),
-        ...['-netdev', `tap,id=tap,ifname=tap${number},script=no,downscript=no`],
-        ...['-device', `${card},netdev=tap,addr=9,romfile=,mac=${macOf(100 + number)}`]
-      ],
+        nicArguments(network.qemuPort(folder, number, { model, slot: 8 }), 'tcg'),
+        ['-netdev', `tap,id=tap,ifname=tap${number},script=no,downscript=no`],
+        ['-device', `${card},netdev=tap,addr=9,romfile=,mac=${macOf(100 + number)}`]
+      ].flat(),
       namespace,
       files: iperfFiles()
     })
@@ -120,16 +120,17 @@ async function compare(model: NicModel): Promise<Row[]> {
   }
   for (let run = 0; run < runs; run++)
     for (const medium of run % 2 === 0 ? [own, peer] : [peer, own]) await measure(client, medium)
-  const [tcp, cpu, ping] = [
-    row(`${peer.name}, TCP`, 'Mb/s', peer.mbps),
-    row(`${peer.name}, processor`, 's/GB', peer.secondsPerGB),
-    row(`${peer.name}, ping`, 'ms', peer.pingMs)
-  ]
+  const tcp = row(`${peer.name}, TCP`, 'Mb/s', peer.mbps)
+  const cpu = row(`${peer.name}, processor`, 's/GB', peer.secondsPerGB)
+  const ping = row(`${peer.name}, ping`, 'ms', peer.pingMs)
   const goal = model === 'virtio' ? { atLeast: Math.round(tcp.median) } : undefined
   return [
-    ...[compared(row(`${own.name}, TCP`, 'Mb/s', own.mbps, goal), [tcp]), tcp],
-    ...[compared(row(`${own.name}, processor`, 's/GB', own.secondsPerGB), [cpu]), cpu],
-    ...[compared(row(`${own.name}, ping`, 'ms', own.pingMs), [ping]), ping]
+    compared(row(`${own.name}, TCP`, 'Mb/s', own.mbps, goal), [tcp]),
+    tcp,
+    compared(row(`${own.name}, processor`, 's/GB', own.secondsPerGB), [cpu]),
+    cpu,
+    compared(row(`${own.name}, ping`, 'ms', own.pingMs), [ping]),
+    ping
   ]
 }
 

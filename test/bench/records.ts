@@ -26,7 +26,9 @@ interface Exchange {
 
 function exchange(a: RecordSet, b: RecordSet): Exchange {
   const began = performance.now()
-  let [bytes, recordBytes, rounds] = [0, 0, 0]
+  let bytes = 0
+  let recordBytes = 0
+  let rounds = 0
   let request: Uint8Array | null = syncRequest(a, ['mesh'], start)
   while (request !== null) {
     const answered = answerSync(b, request, start, access)

@@ -156,7 +156,8 @@ function byNarada(underlay: Underlay, source: number, random: () => number): Cop
     }
   }
   for (let step = 0; step < narada.rounds * hosts.length; step++) {
-    const [host, other] = [any(), any()]
+    const host = any()
+    const other = any()
     const isNew = host !== other && mesh.get(host)?.has(other) === false
     if (isNew && utility(mesh, underlay, host, other) > narada.added * hosts.length)
       connect(mesh, host, other)

@@ -14,7 +14,8 @@ const options = readOptions({
 })
 
 await using world = new World('vr-')
-const [client, server] = [world.add(), world.add()]
+const client = world.add()
+const server = world.add()
 world.connect(client, server)
 const others = Array.from({ length: 99 }, (_, index): AccessRule => ({
   from: ['m1'],

@@ -113,7 +113,8 @@ sleep 1000
 `,
     devices: [`${path}:3`]
   })
-  const [input, output] = [device.openPort(1), device.openPort(2)]
+  const input = device.openPort(1)
+  const output = device.openPort(2)
   input.write('go\n')
   await once(output, 'readable')
   const startMs = performance.now()

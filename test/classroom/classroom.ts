@@ -96,7 +96,10 @@ const checks = [
 /** Returns the results of a copy that passes its first checks. */
 export function resultsOf(passed: number): CheckResult[] {
   return checks.map(([name, maxPoints, detail, hint], place) => ({
-    ...{ name, maxPoints, attempts: 1, durationMs: 1 },
+    name,
+    maxPoints,
+    attempts: 1,
+    durationMs: 1,
     ...(place < passed
       ? { status: 'passed', points: maxPoints, hint: null, detail: 'it answered' }
       : { status: place === 3 && passed < 3 ? 'skipped' : 'failed', points: 0, hint, detail })
@@ -142,9 +145,13 @@ export async function openRoom(
   const content = classOf(names)
   await writeClass(dir, content)
   const certificate = await selfSignedCertificate(dir, '127.0.0.1', Date.now())
-  const [calls, sessions]: [string[], Duplex[]] = [[], []]
+  const calls: string[] = []
+  const sessions: Duplex[] = []
   const options: ClassServerOptions = {
-    ...{ dir, name: content.name, certificate, listen: { host: '127.0.0.1', port: 0 } },
+    dir,
+    name: content.name,
+    certificate,
+    listen: { host: '127.0.0.1', port: 0 },
     service: recordedDaemon(
       content.students.map((one) => copyOf(one, changes)),
       calls,
@@ -157,7 +164,12 @@ export async function openRoom(
   let server = await serveClass(options)
   stack.defer(() => server[Symbol.asyncDispose]())
   const room: Room = {
-    ...{ dir, content, calls, sessions, nowMs: Date.now(), origin: `https://127.0.0.1:${server.port}` },
+    dir,
+    content,
+    calls,
+    sessions,
+    nowMs: Date.now(),
+    origin: `https://127.0.0.1:${server.port}`,
     links: new LinkFiles(classFolder(dir, content.name)),
     check: async () => resultsOf(2),
     task: '',

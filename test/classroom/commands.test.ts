@@ -42,7 +42,9 @@ describe('the commands for links', () => {
     const violin = (await bench.service.show({ name: 'net' })).id
     await writeClass(bench.dir, {
       ...classOf([]),
-      ...{ name, delimiter: ';', exercise: { file: bench.file, variables: {}, checks } },
+      name,
+      delimiter: ';',
+      exercise: { file: bench.file, variables: {}, checks },
       students: students.map((one) => (one.id === 's1' ? { ...one, violin } : one))
     })
   }
@@ -114,7 +116,8 @@ describe('the commands for links', () => {
   it('use the teacher’s certificate, and reject a key of another one', async () => {
     await using stack = new AsyncDisposableStack()
     await addClass('own')
-    const [own, other] = [join(bench.dir, 'own.pem'), join(bench.dir, 'other.pem')]
+    const own = join(bench.dir, 'own.pem')
+    const other = join(bench.dir, 'other.pem')
     const certificate = await selfSignedCertificate(join(bench.dir, 'elsewhere'), '127.0.0.1', Date.now())
     await writeFile(own, certificate.cert)
     await writeFile(other, (await selfSignedCertificate(bench.dir, 'lab.example.edu', Date.now())).key)

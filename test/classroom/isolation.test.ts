@@ -27,15 +27,13 @@ const otherPaths = [
     `/class/${method}`
   ]),
   ...['start', 'read', 'plan', 'draw', 'save', 'apply'].map((action) => `/topology/${action}`),
-  ...[
-    '/',
-    '/key',
-    '/session',
-    '/class/constructor',
-    '/class/__proto__',
-    '/class/progress?',
-    '/class/copy/../progress'
-  ]
+  '/',
+  '/key',
+  '/session',
+  '/class/constructor',
+  '/class/__proto__',
+  '/class/progress?',
+  '/class/copy/../progress'
 ].filter((path) => !ownPaths.includes(path))
 const foreignNames = ['bob', 'Bob', 'bob@example.edu', 'ospf-bob', 'id-ospf-bob', 'alice/../bob', 'nobody']
 const forbidden = /bob|secret|id-ospf|violin-classroom/i
@@ -95,7 +93,8 @@ describe('the link of a student', () => {
   })
 
   it('is needed for each route, which only the own page can call', async () => {
-    const [teacher, body] = [await room.tokenOf(null), { student: 'alice' }]
+    const teacher = await room.tokenOf(null)
+    const body = { student: 'alice' }
     for (const path of ownPaths) {
       for (const token of ['x', alice.slice(1), '../class'])
         assert.equal((await room.send(path, token, body)).status, 401, path)

@@ -87,7 +87,8 @@ test('the process with the listening socket has no privileges, no file of the ho
 })
 
 test('the broker answers only with a link of this class, and only about its copies', async () => {
-  const [key, otherKey] = [await teacherKey('ospf'), await teacherKey('other')]
+  const key = await teacherKey('ospf')
+  const otherKey = await teacherKey('other')
   const send = (message: object): Promise<string> => call(`${JSON.stringify(message)}\n`)
   const route = { kind: 'route', key, path: '/class/visit', student: '' }
   const shell = { kind: 'console', key, student: 'alice', entity: 'a', rows: 24, columns: 80 }

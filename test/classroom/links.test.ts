@@ -44,8 +44,10 @@ describe('a link', { concurrency: true }, () => {
     it(`that ${ending} opens nothing, and only its consoles and captures close`, async () => {
       await using stack = new AsyncDisposableStack()
       const room = await openRoom(stack, ['Alice', 'Bob'])
-      const [alice, bob] = [await room.tokenOf('alice'), await room.tokenOf('bob')]
-      const [ended, other] = [await openConsole(room, alice, 'alice'), await openConsole(room, bob, 'bob')]
+      const alice = await room.tokenOf('alice')
+      const bob = await room.tokenOf('bob')
+      const ended = await openConsole(room, alice, 'alice')
+      const other = await openConsole(room, bob, 'bob')
       const sessionEnded = once(room.sessions[0] ?? assert.fail(), 'close')
       const capture = await room.open(captureOf(alice, 'alice'))
       await capture.until(/pc1:eth0/)
@@ -88,7 +90,8 @@ describe('the limits of a link', () => {
   it('refuse further consoles until one closes, and leave the machine open to the teacher', async () => {
     await using stack = new AsyncDisposableStack()
     const room = await openRoom(stack, ['Alice', 'Bob'])
-    const [alice, teacher] = [await room.tokenOf('alice'), await room.tokenOf(null)]
+    const alice = await room.tokenOf('alice')
+    const teacher = await room.tokenOf(null)
     const open: TestSocket[] = []
     while (open.length < maxMachineConsoles) open.push(await openConsole(room, alice, 'alice'))
     assert.match(

@@ -36,7 +36,8 @@ test('hand-ins of the same moment all stay, byte for byte, also through a backup
   const { dir, add } = await openClass()
   const sent = Array.from({ length: 12 }, () => randomBytes(300))
   await Promise.all(sent.map((data) => add('ada', 'hand-in', data)))
-  const [saved, other] = [await saveClasses(dir), await openClass()]
+  const saved = await saveClasses(dir)
+  const other = await openClass()
   assert.deepEqual(await other.classes.takeOver(saved), ['ospf'])
   assert.deepEqual(await other.files.list('ada'), [])
   await other.classes.service.removeStudents({ name: 'ospf', students: ['ada', 'bob'] })

@@ -10,7 +10,8 @@ const bench = await startBench()
 after(() => bench[Symbol.asyncDispose]())
 
 test('prints a table with hints, writes JUnit XML, and exits with 1 after a failure', async () => {
-  const [file, xml] = [join(bench.dir, 'secret.yaml'), join(bench.dir, 'out/checks.xml')]
+  const file = join(bench.dir, 'secret.yaml')
+  const xml = join(bench.dir, 'out/checks.xml')
   await writeFile(
     file,
     `vars: { who: a }

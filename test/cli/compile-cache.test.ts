@@ -52,7 +52,8 @@ test('the cache is off if others can write to a folder of its path', () => {
 })
 
 test('root uses no folder of another user, also behind a link', needs('root'), () => {
-  const [own, foreign] = [newHome(), newHome()]
+  const own = newHome()
+  const foreign = newHome()
   chownSync(foreign, 65_534, 65_534)
   assert.ok(!usesCache(foreign))
   assert.deepEqual(readdirSync(foreign), [])

@@ -28,7 +28,8 @@ test('a save keeps the line ends, and of two from the same content only the firs
   const file = new EditedFile(join(folder, 'net.yaml'))
   const { stamp, text: read } = file.read()
   assert.equal(read, text)
-  const [first, second] = [file.save('# one\n', stamp), file.save('# two\n', stamp)]
+  const first = file.save('# one\n', stamp)
+  const second = file.save('# two\n', stamp)
   await assert.rejects(second, /net.yaml changed on disk/)
   assert.equal(await readFile(file.path, 'utf8'), '# one\r\n')
   await file.save('# three\n', await first)

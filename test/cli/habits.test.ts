@@ -153,8 +153,19 @@ describe('a suggestion', async () => {
 
 it("Docker's flags of exec become words before the command", () => {
   assert.deepEqual(standardArguments(splitWords('exec -it -e A=1 -w /srv web ls -w 9')), [
-    ...['exec', '-it', 'web', '--', 'env', 'A=1'],
-    ...['sh', '-c', 'cd "$0" && exec "$@"', '/srv', 'ls', '-w', '9']
+    'exec',
+    '-it',
+    'web',
+    '--',
+    'env',
+    'A=1',
+    'sh',
+    '-c',
+    'cd "$0" && exec "$@"',
+    '/srv',
+    'ls',
+    '-w',
+    '9'
   ])
 })
 

@@ -52,7 +52,9 @@ const labMark = '.violin-lab-0123abcd'
 function session(run: string, { argv }: SessionRequest): Promise<Duplex> {
   const words = argv.map((word) => word.replace(/^\/run\/violin\//, `${run}/`))
   const child = spawn(busyboxPath, words, { stdio: ['pipe', 'pipe', 'ignore'] })
-  const [readable, writable, decoder] = [new PassThrough(), new PassThrough(), new SessionDecoder()]
+  const readable = new PassThrough()
+  const writable = new PassThrough()
+  const decoder = new SessionDecoder()
   child.stdin.on('error', () => undefined)
   writable.on('data', (chunk: Buffer) => {
     for (const { type, payload } of decoder.push(chunk))
@@ -89,7 +91,9 @@ function labOf(t: TestContext, first: Texts, owner?: number) {
   const root = mkdtempSync(join(tmpdir(), 'violin-lab-'))
   t.after(() => rmSync(root, { recursive: true }))
   chmodSync(root, 0o755)
-  const [lab, ours, theirs] = [join(root, 'lab'), join(root, 'lab/shared'), join(root, 'copy')]
+  const lab = join(root, 'lab')
+  const ours = join(root, 'lab/shared')
+  const theirs = join(root, 'copy')
   for (const folder of [ours, theirs]) write(folder, first)
   if (owner !== undefined) chownSync(lab, owner, owner)
   write(theirs, { [labMark]: '' })
@@ -172,7 +176,8 @@ test('a file that is open for writing stays that file, and the edits in its dire
   const first = { 'a/my log': 'line', 'a/conf': 'first', 'a/old': 'first', 'b/conf': 'first' }
   const { ours, theirs, pass, rejected } = labOf(t, first)
   await pass()
-  const [writer, reader] = [openSync(join(theirs, 'a/my log'), 'a'), openSync(join(theirs, 'b/conf'), 'r')]
+  const writer = openSync(join(theirs, 'a/my log'), 'a')
+  const reader = openSync(join(theirs, 'b/conf'), 'r')
   t.after(() => [writer, reader].map(closeSync))
   const edits = { 'a/my log': '', 'a/conf': 'user', 'a/new': 'user' }
   write(ours, { ...edits, 'b/conf': 'user' })

@@ -36,11 +36,9 @@ test(
       layers: [await layerOf([['etc/motd', 'hello']])],
       config: {}
     })
-    const [own, remote, wrong] = [
-      'own:1',
-      `${registry.host}/lab/web:1.2`,
-      `${registry.host}/lab/web:9`
-    ] as const
+    const own = 'own:1'
+    const remote = `${registry.host}/lab/web:1.2`
+    const wrong = `${registry.host}/lab/web:9`
     const unreachable = ['127.0.0.1:1/a:1', '127.0.0.1:1/b:1']
     const service = daemonWith(own)
     const missing = await pullImages({ service, dir })([own, remote, wrong, ...unreachable])

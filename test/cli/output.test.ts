@@ -238,7 +238,12 @@ describe('with --json a command prints one document', () => {
   it('hosts', async () => {
     const rows = json(await bench.violin(['hosts', '--json'])) as Record<string, unknown>[]
     assert.deepEqual(Object.keys(rows[0] ?? {}), [
-      ...['architecture', 'acceleration', 'hasUsers', 'role', 'hasBackup', 'isAbsent'],
+      'architecture',
+      'acceleration',
+      'hasUsers',
+      'role',
+      'hasBackup',
+      'isAbsent',
       'id',
       'name',
       'state',

@@ -8,7 +8,8 @@ import { onTerminal, startBench } from './violin.ts'
 process.env['CI'] = ''
 const bench = await startBench()
 after(() => bench[Symbol.asyncDispose]())
-const [profile, inside] = [join(realpathSync(bench.dir), 'profile'), join(bench.dir, 'inside')]
+const profile = join(realpathSync(bench.dir), 'profile')
+const inside = join(bench.dir, 'inside')
 writeFileSync(profile, 'private')
 
 /** Returns the folder of the topology. */

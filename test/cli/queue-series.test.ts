@@ -13,8 +13,14 @@ const counters = (
   sojournUs: number,
   drops: number
 ): Parameters<typeof sampleBetween>[1] => ({
-  ...{ direction: 'send', frames: 4, bytes: 400, marks: 0 },
-  ...{ sentFrames, sentBytes: 100 * sentFrames, sojournUs, drops }
+  direction: 'send',
+  frames: 4,
+  bytes: 400,
+  marks: 0,
+  sentFrames,
+  sentBytes: 100 * sentFrames,
+  sojournUs,
+  drops
 })
 
 /** The machine restarts before the last reading. */

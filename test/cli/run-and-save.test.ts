@@ -45,7 +45,8 @@ steps:
 })
 
 test('a run on a host that falls behind warns and marks its values, and fails with --strict', async (t) => {
-  const [file, folder] = [join(bench.dir, 'late.yaml'), join(bench.dir, 'late')]
+  const file = join(bench.dir, 'late.yaml')
+  const folder = join(bench.dir, 'late')
   const step = "{ name: ping, exec: a, run: 'echo seq=1 time=2 ms; echo seq=2 time=4 ms # ${aqm}' }"
   await writeFile(
     file,
@@ -86,7 +87,8 @@ test('a run on a host that falls behind warns and marks its values, and fails wi
 })
 
 test('--force replaces only results, and only when the VIOLIN runs', async () => {
-  const [file, folder] = [join(bench.dir, 'taken.yaml'), join(bench.dir, 'former')]
+  const file = join(bench.dir, 'taken.yaml')
+  const folder = join(bench.dir, 'former')
   await writeFile(file, 'name: t\ntopology: net.violin.yaml\nrepeat: 2\nsteps: [{ exec: a, run: echo 1 }]\n')
   await mkdir(folder)
   await writeFile(join(folder, 'summary.csv'), 'mine')

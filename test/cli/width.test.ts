@@ -37,7 +37,8 @@ describe('in 80 columns', () => {
   it('fits the overview in 24 lines, whose topics lead to all commands', async () => {
     const textOf = async (...args: string[]): Promise<string> => (await overview(args))?.text ?? ''
     const verbsIn = (text: string): string[] => text.match(/(?<=^  )[a-z]+/gm) ?? []
-    const [text, all] = [await textOf('--help'), verbsIn(await textOf('--help-all'))]
+    const text = await textOf('--help')
+    const all = verbsIn(await textOf('--help-all'))
     assertFits(text)
     assert.ok(text.split('\n').length <= 24)
     const topics = /^Topics: (.*)/m.exec(text)?.[1]?.split(' ') ?? []

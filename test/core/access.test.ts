@@ -203,7 +203,8 @@ test('`routes:` permits only offers within the subnets of their router, also in 
 })
 
 test('a member has a use for a route only if a rule connects it or its site with that subnet', () => {
-  const [own, far] = ['192.168.7.0/24', '172.30.0.0/24']
+  const own = '192.168.7.0/24'
+  const far = '172.30.0.0/24'
   for (const [access, expected] of [
     ['rules: [{ from: members, to: [members, internet] }]', false],
     [`rules: [{ from: cafe, to: ${far} }]`, false],

@@ -90,7 +90,8 @@ function simulate(placement?: Spec['placement']): {
   const indexes = new Map(hosts.map((host, i) => [host, i]))
   let changes: PathChange[] = []
   let spec = twoLans(placement)
-  let [sum, best] = [0, 0]
+  let sum = 0
+  let best = 0
   const adaptation = new Adaptation()
   const moves = new Map<string, number[]>()
   for (let minute = 0; minute < minutes; minute++) {

@@ -52,11 +52,10 @@ function costOf(
 ): number | null {
   const rooms = new Map(Array.from(places.rooms, ([host, room]) => [host, { ...room }]))
   for (const [name, { memoryMiB, apart, runsOn }] of places.movable) {
-    const [from, to] = [places.hosts.get(name), hosts.get(name)] as [HostId, HostId]
-    const [before, after] = [rooms.get(from), rooms.get(to)] as [
-      { freeMiB: number; load: number },
-      { freeMiB: number; load: number }
-    ]
+    const from = places.hosts.get(name) as HostId
+    const to = hosts.get(name) as HostId
+    const before = rooms.get(from) as { freeMiB: number; load: number }
+    const after = rooms.get(to) as { freeMiB: number; load: number }
     before.load--
     before.freeMiB += memoryMiB
     after.load++
@@ -76,7 +75,8 @@ function costOf(
     cost += bySwitchDelay(ports, roundTrip)[0]?.ms ?? 0
   }
   for (const [a, b] of places.near) {
-    const [one, other] = [hosts.get(a), hosts.get(b)] as [HostId, HostId]
+    const one = hosts.get(a) as HostId
+    const other = hosts.get(b) as HostId
     if (one !== other) cost += nearCostMs(roundTrip(one, other))
   }
   return cost

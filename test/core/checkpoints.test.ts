@@ -30,7 +30,11 @@ function applied(words: Partial<TopologyEntity>, before: Spec | null = null, sub
 
 const spec = applied({ keep: true })
 const checkpoint: Checkpoint = {
-  ...{ name: 'clean', id: '1-0123456789abcdef', at: 0, topology: '', stopped: [] },
+  name: 'clean',
+  id: '1-0123456789abcdef',
+  at: 0,
+  topology: '',
+  stopped: [],
   parts: [{ host: id('A'), bytes: 1, machines: ['x'] }]
 }
 const saved = withCheckpoint(spec, checkpoint)

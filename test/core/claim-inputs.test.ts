@@ -11,7 +11,9 @@ import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { specEntity } from './topologies.ts'
 
-const [self, other, third] = ['self', 'other', 'third'] as HostId[] as [HostId, HostId, HostId]
+const self = 'self' as HostId
+const other = 'other' as HostId
+const third = 'third' as HostId
 /** Returns the first claim of a generation; generations are 2¹⁶ apart. */
 const claimIn = (generation: number): number => generation * 0x1_0000 + 1
 const view: HostView = {

@@ -44,7 +44,8 @@ function written(plan: GroupPlan | null): string[] {
 test('version 1: a VIOLIN has a group in the hierarchy of each controller', () => {
   const support: GroupSupport = { ...none, version1: ['cpu', 'memory', 'pids'] }
   const plan = planGroups(support, ids, limits)
-  const [host, violin] = ['violin-abcdefghijkl', 'a1a1a1a1a1a1a1a1']
+  const host = 'violin-abcdefghijkl'
+  const violin = 'a1a1a1a1a1a1a1a1'
   assert.deepEqual(written(plan), [
     `cpu/${host}/cpu.shares = 3072`,
     `cpu/${host}/cpu.cfs_quota_us = 150000`,
@@ -76,8 +77,10 @@ test('version 2: systemd creates a scope for each VIOLIN, in a slice with the li
 
 test('version 2: each owner has a slice unit, and other owners leave the host a reserve', () => {
   const support = { ...none, version2: all, hasSystemd: true }
-  const [own, owner] = [ownerPath(ids.host, ids.host), ownerPath(ids.host, 'Member' as HostId)]
-  const [host, unset] = ['violin-abcdefghijkl', { ...limits, memoryMiB: null }]
+  const own = ownerPath(ids.host, ids.host)
+  const owner = ownerPath(ids.host, 'Member' as HostId)
+  const host = 'violin-abcdefghijkl'
+  const unset = { ...limits, memoryMiB: null }
   const plan = planUnits(
     support,
     { ...ids, owner, all: [own, owner, owner] },

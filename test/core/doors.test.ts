@@ -116,10 +116,12 @@ test('routes lead to an open jetway only, and change when another is opened', ()
     ['default via 10.0.2.1'],
     ['default via 10.0.2.3']
   ])
-  const [first, both] = [withJetwayEnabled(shut, 'out1', true), withJetwayEnabled(settle(file), 'out1', true)]
+  const first = withJetwayEnabled(shut, 'out1', true)
+  const both = withJetwayEnabled(settle(file), 'out1', true)
   assert.deepEqual([routesOf(first, 'r'), routesOf(both, 'r')], Array(2).fill(['default via 10.0.2.2']))
   assert.deepEqual(withJetwayEnabled(both, 'out1', false), settle(file))
-  const [b, door] = [entity('b', 'host', 'lan2'), jetway('out1', 'lan2')]
+  const b = entity('b', 'host', 'lan2')
+  const door = jetway('out1', 'lan2')
   const alone = settle(topology(b, door))
   assert.deepEqual(routesOf(alone, 'b'), [])
   assert.deepEqual(routesOf(withJetwayEnabled(alone, 'out1', true), 'b'), ['default via 10.0.2.2'])
@@ -414,7 +416,8 @@ test('each link to a jetway has its own addresses, none of them used by cloud me
 
 test('networks of either family overlap if they share an address', () => {
   const at = (a: string, b: string): boolean => {
-    const [one, other] = [parseNetwork(a), parseNetwork(b)]
+    const one = parseNetwork(a)
+    const other = parseNetwork(b)
     assert.ok(one !== null && other !== null)
     return overlaps(one, other)
   }

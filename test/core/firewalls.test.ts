@@ -24,7 +24,8 @@ test('finds the rule that drops a probe, also if the kernel reuses the id of a t
 test('prints the commands for jetways in the program that manages the rule', () => {
   const remedy = (passage: Passage, location: string | null, ...chains: string[]): string =>
     describeBlocker(passage, { location, rule: 'policy drop', chains }).split('allow it: ')[1] ?? ''
-  const [iptables, firewalld] = ['ip filter FORWARD', 'inet firewalld filter_FORWARD']
+  const iptables = 'ip filter FORWARD'
+  const firewalld = 'inet firewalld filter_FORWARD'
   assert.equal(remedy(nat, iptables, 'DOCKER-USER', 'ufw-user-forward'), 'ufw route prepend allow in on vj+')
   assert.match(remedy(bridged, iptables, 'ufw-user-forward'), /allow in on br0 out on br0$/)
   assert.match(remedy(nat, iptables, 'ufw-before-forward'), /^iptables -I FORWARD -i vj\+ -j ACCEPT; /)

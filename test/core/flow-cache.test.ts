@@ -38,7 +38,8 @@ function createHost(size: number, hasCache = true) {
   })
   const port = (index: number) => ports[index] as Port
   function send(source: number, target: number) {
-    const [from, to] = [port(source), port(target)]
+    const from = port(source)
+    const to = port(target)
     const cached = kernel.forward(from, from.mac, to.mac, 100)
     log.push(`to ${(cached ?? to).mac}`)
     if (cached !== undefined) return 'kernel'

@@ -6,9 +6,12 @@ import type { SharedState } from '#core/records/sharing/shared-state.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
-const [used, other] = ['a'.repeat(64), 'b'.repeat(64)] as [ImageHash, ImageHash]
-const [runs, stranger] = ['runs', 'stranger'] as [HostId, HostId]
-const [owner, thief] = ['owner', 'thief'] as [PublicKey, PublicKey]
+const used = 'a'.repeat(64) as ImageHash
+const other = 'b'.repeat(64) as ImageHash
+const runs = 'runs' as HostId
+const stranger = 'stranger' as HostId
+const owner = 'owner' as PublicKey
+const thief = 'thief' as PublicKey
 const spec = { entities: [{ image: { name: 'lab', hash: used } }] } as unknown as Spec
 const violin = { spec, owner, holders: new Set([runs]) }
 const unknown: ImageOrigin = { isPublic: false, isOwn: false, owners: new Set() }

@@ -187,7 +187,8 @@ test('a blocked owner stays blocked if it is also allowed, by host or by key', (
 
 test('an owner is allowed if all keys of the VIOLIN are, and blocked if one of them is', () => {
   const standard = machine(1024)
-  const [own, other] = ['key of x', 'key of y'] as PublicKey[] as [PublicKey, PublicKey]
+  const own = 'key of x' as PublicKey
+  const other = 'key of y' as PublicKey
   const claim = { ...claimOf('a', 'x', []), owners: [own, other] }
   assert.match(ownerRefusal(claim, { ...standard, allow: [other] }) ?? '', /does not allow/)
   assert.equal(ownerRefusal(claim, { ...standard, allow: [own, other] }), null)
@@ -203,7 +204,8 @@ test('a host limits the number of namespaces', () => {
 })
 
 test('running entities keep their memory when a VIOLIN with a lower id arrives', () => {
-  const [a, b] = [claimOf('a', 'x', [entity('one', 200)]), claimOf('b', 'x', [entity('two', 200)])]
+  const a = claimOf('a', 'x', [entity('one', 200)])
+  const b = claimOf('b', 'x', [entity('two', 200)])
   assert.deepEqual([...refusals([a, b], machine(1024)).keys()], ['b'])
   assert.deepEqual([...refusals([a, { ...b, running: true }], machine(1024)).keys()], ['a'])
 })
@@ -217,7 +219,8 @@ test('a namespace with routing daemons counts more memory than an idle one', () 
 })
 
 test('a shared VIOLIN gets only what the operator permits to every owner', () => {
-  const [a, b] = [claimOf('v', 'a', []), claimOf('v', 'b', [])]
+  const a = claimOf('v', 'a', [])
+  const b = claimOf('v', 'b', [])
   const shared = { ...a, others: [b] }
   assert.equal(ownerRefusal(shared, { allow: ['a', 'key of b'], refuse: [] }), null)
   for (const allow of [['a'], ['b']])

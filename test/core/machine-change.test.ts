@@ -11,12 +11,11 @@ const file = (path: string, text: string): SliceEntity['files'][number] => ({
   data: Buffer.from(text)
 })
 const nic = (name: string, lan: string): SliceEntity['nics'][number] => ({ name, lan, ips: [] })
-const [eth0, eth1] = [nic('eth0', 'lan1'), nic('eth1', 'lan2')]
-const [frr, vtysh, motd] = [
-  file(frrPath, 'one'),
-  file('/etc/frr/vtysh.conf', 'one'),
-  file('/etc/motd', 'one')
-]
+const eth0 = nic('eth0', 'lan1')
+const eth1 = nic('eth1', 'lan2')
+const frr = file(frrPath, 'one')
+const vtysh = file('/etc/frr/vtysh.conf', 'one')
+const motd = file('/etc/motd', 'one')
 const runs: SliceEntity = {
   ...specEntity('x', {
     kind: 'router',

@@ -121,7 +121,8 @@ test('a mapped route has two private subnets of one size, which no other route o
 })
 
 test('each subnet keeps its own router while that offers it', () => {
-  const [kept, moved] = ['192.168.7.0/24', '192.168.8.0/24']
+  const kept = '192.168.7.0/24'
+  const moved = '192.168.8.0/24'
   const routes = [
     { to: kept, via: 'b' },
     { to: moved, via: 'a' }

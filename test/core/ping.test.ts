@@ -13,7 +13,11 @@ const reply = { kind: 'reply', rttMs: 1, isSourceDown: false, isDown: false, den
 
 function failureOf(changes: Partial<PingEvidence>): string | null {
   const failure = findPingFailure({
-    ...{ spec: specOf([vswitch]), self, peer, vswitch, remote: null },
+    spec: specOf([vswitch]),
+    self,
+    peer,
+    vswitch,
+    remote: null,
     route: { lan: 'lan1', source: port('h2'), destination: port('h3') },
     outcome: { kind: 'no-reply' },
     hasTrunk: () => true,

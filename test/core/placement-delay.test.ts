@@ -26,7 +26,8 @@ function relativeDelay(start: Coordinate, rounds: number): number {
   const hosts: PlacementHost[] = world.map(([name], i) => host(name, { coordinate: coordinates[i] ?? null }))
   const indexes = new Map(hosts.map(({ id }, i) => [id, i]))
   const roundTrip: RoundTrip = (a, b) => rows[indexes.get(a) ?? 0]?.[indexes.get(b) ?? 0] ?? 0
-  let [sum, least] = [0, 0]
+  let sum = 0
+  let least = 0
   for (let i = 0; i < networks; i++) {
     const homes = [0, 1].map(() => world[Math.floor(random() * world.length)]?.[0] ?? '')
     const users = [0, 1, 2, 3].map((n) => entity(`user${n}`, ['a'], { on: homes[n % 2] as string }))

@@ -218,7 +218,9 @@ test('the server of a vLAN learns of new machines without a restart', () => {
   const served = lans.map((one) => ({ ...one, services: { dhcp: '', dns: '' } }))
   const kinds = (from: Topology, to: Topology): string[] =>
     plan(settle(from, hosts), to).map(({ kind, name }) => `${kind} ${name}`)
-  const [r, x, y] = [router('r', ['a']), entity('x', ['a']), entity('y', ['a'])]
+  const r = router('r', ['a'])
+  const x = entity('x', ['a'])
+  const y = entity('y', ['a'])
   const before = topology(served, [r, x])
   assert.deepEqual(kinds(before, topology(served, [r, x, y])), ['keep a', 'change r', 'keep x', 'add y'])
   // The vHost gets the address of its DNS server in the same way.

@@ -271,7 +271,8 @@ test('routing protocols are active on vLANs with a bridge', () => {
     given(resolve(doored(routing, 'bridge')), 'r')['/etc/frr/frr.conf'] ?? ''
   for (const routing of ['ospf', 'isis', 'rip'] as const) {
     assert.doesNotMatch(confOf(routing), /passive/)
-    const [shut, open] = [given(resolve(chain(routing)), 'r')['/etc/frr/frr.conf'] ?? '', confOf(routing)]
+    const shut = given(resolve(chain(routing)), 'r')['/etc/frr/frr.conf'] ?? ''
+    const open = confOf(routing)
     const direct = (text: string): number => text.match(/network point-to-point/g)?.length ?? 0
     assert.equal(direct(open), direct(shut))
   }
@@ -354,7 +355,8 @@ test('with BGP and RIP, a vHost announces its anycast addresses only', () => {
   }
   const four = 'ip prefix-list own seq 1 permit 10.99.0.1/32\nip prefix-list own seq 2 permit 10.99.0.2/32\n'
   const six = 'ipv6 prefix-list own seq 1 deny any\n'
-  const [bgp, rip] = [of('bgp'), of('rip')]
+  const bgp = of('bgp')
+  const rip = of('rip')
   for (const conf of [bgp, rip]) assert.ok(conf.includes(four) && conf.includes(six), conf)
   const neighbours = [...bgp.matchAll(/^ {2}neighbor (\S+) activate$/gm)].map(([, address]) => address)
   // There are two routers in both address families, and one of them is on both vLANs.
@@ -397,8 +399,8 @@ test('a NAT router translates only traffic to its outer vLAN', () => {
   const made = given(resolve({ ...wanted, entities }), 'r')
   assert.match(made['/etc/violin/nat.nft'] ?? '', /oifname \{ "eth1" \} masquerade/)
   assert.match(made['start'] ?? '', /nft -f \/etc\/violin\/nat\.nft/)
-  const [driver, image] = ['uml', 'router'] as const
-  const machine = entities.map((one) => (one.name === 'r' ? { ...one, driver, image } : one))
+  const words = { driver: 'uml', image: 'router' } as const
+  const machine = entities.map((one) => (one.name === 'r' ? { ...one, ...words } : one))
   const commands = (given(resolve({ ...wanted, entities: machine }), 'r')['start'] ?? '').split('\n')
   for (const program of ['iptables', 'ip6tables'])
     assert.ok(commands.includes(`${program} -t nat -A POSTROUTING -o eth1 -j MASQUERADE`), program)

@@ -10,7 +10,8 @@ import { listenMs, Wire } from '#core/wires/wire.ts'
 
 const hosts = [1, 2, 3].map((number) => `${number}`.padStart(16, '0')) as [HostKey, HostKey, HostKey]
 const [one, two, three] = hosts
-const [left, right] = ['02:00:00:00:00:01', '02:00:00:00:00:02'] as [Mac, Mac]
+const left = '02:00:00:00:00:01' as Mac
+const right = '02:00:00:00:00:02' as Mac
 
 class Network {
   now = 0 as Instant

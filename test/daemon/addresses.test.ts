@@ -16,7 +16,9 @@ test('a host without a network keeps its last public addresses instead of loopba
     await publishHostRecord({ ...host, identity }, records, { addresses, draining: false, left: false })
     return records.view.members.get(id)?.body.addresses
   }
-  const [wide, own, other] = ['/ip4/0.0.0.0/tcp/4780', '/ip4/192.0.2.1/tcp/4780', '/ip4/192.0.2.9/tcp/4780']
+  const wide = '/ip4/0.0.0.0/tcp/4780'
+  const own = '/ip4/192.0.2.1/tcp/4780'
+  const other = '/ip4/192.0.2.9/tcp/4780'
   const loopback = ['/ip4/127.0.0.1/tcp/4780', '/ip6/::1/tcp/4780']
   // The host has no former addresses, and other hosts of this machine can use loopback.
   assert.deepEqual(await publish(wide, loopback), loopback)

@@ -139,7 +139,8 @@ for (const isOwnerMemorySet of [true, false])
     options,
     async (context) => {
       const { start } = hostWithOwners(context, { ...free, ownerMemoryMiB: 64, isOwnerMemorySet })
-      const [other, ...same] = [await start('b1', 200), await start('a1', 200), await start('a2', 200)]
+      const other = await start('b1', 200)
+      const same = [await start('a1', 200), await start('a2', 200)]
       assert.deepEqual([await countAlive(other), await countAlive(...same)], [1, isOwnerMemorySet ? 1 : 2])
     }
   )

@@ -6,7 +6,8 @@ import { type Coordinate, distanceMs } from '#core/layout/placement/coordinate.t
 import { Coordinates } from '#daemon/peers/coordinates.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 
-const [purdue, athens] = ['purdue', 'athens'] as HostId[] as [HostId, HostId]
+const purdue = 'purdue' as HostId
+const athens = 'athens' as HostId
 
 test('hosts learn their distance from the shortest of recent round trips', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })

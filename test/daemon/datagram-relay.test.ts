@@ -17,7 +17,9 @@ import { SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { openUdp } from '#syscalls/sockets/udp.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 
-const [home, cafe, office] = ['home', 'cafe', 'office'] as unknown as [HostId, HostId, HostId]
+const home = 'home' as HostId
+const cafe = 'cafe' as HostId
+const office = 'office' as HostId
 const loopback = parseIpv4('127.0.0.1') as number
 const anyPort = [{ first: 0, last: 0 }]
 
@@ -110,7 +112,8 @@ interface End {
 
 /** Sends in both directions until datagrams arrive in both: the first ones only tell where their sender is. */
 async function exchange(t: TestContext, one: End, other: End): Promise<void> {
-  const [there, back] = [datagram(other.index, 'there'), datagram(one.index, 'back')]
+  const there = datagram(other.index, 'there')
+  const back = datagram(one.index, 'back')
   const timer = setInterval(() => {
     one.slice.send(there, one.port, one.slice.address().address)
     other.slice.send(back, other.port, other.slice.address().address)
@@ -127,9 +130,11 @@ async function exchange(t: TestContext, one: End, other: End): Promise<void> {
 
 test('a member relays between two slices, and tells each end the address of the other', async (t) => {
   const daemons = new Daemons(t)
-  const [one, other] = [daemons.start(home), daemons.start(cafe)]
+  const one = daemons.start(home)
+  const other = daemons.start(cafe)
   daemons.start(office)
-  const [near, far] = [await openSlice(t), await openSlice(t)]
+  const near = await openSlice(t)
+  const far = await openSlice(t)
   const { port } = await one.ask(office, 7, 8, false)
   assert.equal((await other.ask(office, 8, 7, false)).port, port)
   await exchange(t, { slice: near, port, index: 7 }, { slice: far, port, index: 8 })
@@ -138,9 +143,11 @@ test('a member relays between two slices, and tells each end the address of the 
 
 test('a member forwards datagrams that the kernel delivers together', async (t) => {
   const daemons = new Daemons(t)
-  const [one, other] = [daemons.start(home), daemons.start(cafe)]
+  const one = daemons.start(home)
+  const other = daemons.start(cafe)
   daemons.start(office)
-  const [near, far] = [openUdp(0, 0, loopback), await openSlice(t)]
+  const near = openUdp(0, 0, loopback)
+  const far = await openSlice(t)
   t.after(() => close(near.fd))
   const { port } = await one.ask(office, 7, 8, false)
   await other.ask(office, 8, 7, false)
@@ -172,9 +179,11 @@ test('a member forwards datagrams that the kernel delivers together', async (t) 
 
 test('a member without permission tells addresses only', async (t) => {
   const daemons = new Daemons(t)
-  const [one, other] = [daemons.start(home), daemons.start(cafe)]
+  const one = daemons.start(home)
+  const other = daemons.start(cafe)
   daemons.start(office, false)
-  const [near, far] = [await openSlice(t), await openSlice(t)]
+  const near = await openSlice(t)
+  const far = await openSlice(t)
   const { port } = await one.ask(office, 7, 8, false)
   await other.ask(office, 8, 7, false)
   far.on('message', () => assert.fail('it relays'))
@@ -193,9 +202,11 @@ for (const [what, end] of [
 ] as const)
   test(`two daemons carry the datagrams of their slices over ${what}`, async (t) => {
     const daemons = new Daemons(t)
-    const [one, other] = [daemons.start(home), daemons.start(cafe)]
+    const one = daemons.start(home)
+    const other = daemons.start(cafe)
     daemons.start(office)
-    const [near, far] = [await openSlice(t), await openSlice(t)]
+    const near = await openSlice(t)
+    const far = await openSlice(t)
     if (end !== null) {
       await one.ask(end, 7, 8, false)
       await other.ask(end, 8, 7, false)
@@ -207,7 +218,8 @@ for (const [what, end] of [
 
 test('a relay is idle after a slice has closed its port', async (t) => {
   const daemons = new Daemons(t)
-  const [one, other] = [daemons.start(home), daemons.start(cafe)]
+  const one = daemons.start(home)
+  const other = daemons.start(cafe)
   const gone = createSocket('udp4').bind(0, '127.0.0.1')
   await once(gone, 'listening')
   const far = await openSlice(t)
@@ -233,9 +245,11 @@ for (const [what, end] of [
   test(`plain connections carry the datagrams of ${what} without their streams`, async (t) => {
     const daemons = new Daemons(t)
     daemons.hasPlain = true
-    const [one, other] = [daemons.start(home), daemons.start(cafe)]
+    const one = daemons.start(home)
+    const other = daemons.start(cafe)
     daemons.start(office)
-    const [near, far] = [await openSlice(t), await openSlice(t)]
+    const near = await openSlice(t)
+    const far = await openSlice(t)
     if (end !== null) {
       await one.ask(end, 7, 8, false)
       await other.ask(end, 8, 7, false)
@@ -254,9 +268,11 @@ for (const [what, end] of [
 
 test('a member relays between a slice with IPv4 only and one with IPv6 only', async (t) => {
   const daemons = new Daemons(t)
-  const [one, other] = [daemons.start(home), daemons.start(cafe)]
+  const one = daemons.start(home)
+  const other = daemons.start(cafe)
   daemons.start(office)
-  const [near, far] = [await openSlice(t), await openSlice(t, '::1')]
+  const near = await openSlice(t)
+  const far = await openSlice(t, '::1')
   const { port } = await one.ask(office, 7, 8, false)
   await other.ask(office, 8, 7, false)
   await exchange(t, { slice: near, port, index: 7 }, { slice: far, port, index: 8 })

@@ -32,8 +32,12 @@ const zone = zoneOf(spec, namesOf(spec))
 
 const port = 15_353
 const loopback = (last: number): string => `127.${64 + (process.pid >> 16)}.${process.pid & 0xff}.${last}`
-const [address, upstream, dead] = [loopback(1), loopback(2), loopback(3)]
-const [device, member, stranger] = [loopback(4), loopback(5), loopback(6)]
+const address = loopback(1)
+const upstream = loopback(2)
+const dead = loopback(3)
+const device = loopback(4)
+const member = loopback(5)
+const stranger = loopback(6)
 
 /** Answers `N.example` with N addresses. */
 const answerExample: Forward = (message) => {

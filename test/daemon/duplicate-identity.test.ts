@@ -58,7 +58,8 @@ test('a host that must republish its record repeatedly warns once of a duplicate
 })
 
 test('a host may not leave for a clone of itself, but after a restore', async () => {
-  const [restored, cloned] = [new Corrections(), new Corrections()]
+  const restored = new Corrections()
+  const cloned = new Corrections()
   await warningsAfter(1, restored)
   restored.assertUnique()
   await warningsAfter(2, cloned)

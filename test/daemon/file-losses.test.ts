@@ -118,14 +118,15 @@ async function warningAfterEmptyMove(...states: string[]) {
       }
     })
   const moved = new MovedFiles({
-    ...{
-      losses,
-      folder: join(folder.path, 'moved'),
-      log: silentLog,
-      nameOf: String,
-      onChange: fetched.resolve
-    },
-    ...{ records: { onChange() {} }, memory: { fetch() {} }, isLost: () => false, hasDiskImage: () => false },
+    losses,
+    folder: join(folder.path, 'moved'),
+    log: silentLog,
+    nameOf: String,
+    onChange: fetched.resolve,
+    records: { onChange() {} },
+    memory: { fetch() {} },
+    isLost: () => false,
+    hasDiskImage: () => false,
     folders: { fetch: (_move: unknown, fetchRoot: () => Promise<boolean>) => fetchRoot() },
     sharedFiles: { formerHosts: () => [] },
     files: {

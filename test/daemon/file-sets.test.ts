@@ -67,7 +67,8 @@ async function untilConfigured(name: string): Promise<unknown> {
 }
 
 test('a slice gets the same machine when its files leave the record, and when they return', async () => {
-  const [small, large] = [configured('forms', [100, 100]), configured('forms', [100, 50_000])]
+  const small = configured('forms', [100, 100])
+  const large = configured('forms', [100, 50_000])
   assert.equal(recordVersionOf(await apply(small)).version, 1)
   const machine = await untilConfigured('forms')
   assert.deepEqual(await restarted(large), [large.entities[1]?.name])

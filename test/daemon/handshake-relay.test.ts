@@ -294,7 +294,9 @@ test('relays only between hosts of the VIOLIN that are not connected', async () 
 })
 
 test('a nonce is valid once, for a limited time, and for its sender and relay only', () => {
-  const [host, relay, other] = [new Host(), new Host(), new Host()]
+  const host = new Host()
+  const relay = new Host()
+  const other = new Host()
   const guard = new RelayedHalfGuard()
   const request = (answers: string, from = host): RelayedKeyShare =>
     signHalf({ violin, from: from.id, to: other.id, half: null, answers }, from.signer)
@@ -313,7 +315,8 @@ test('a nonce is valid once, for a limited time, and for its sender and relay on
 })
 
 test('a signature covers every part of a half', () => {
-  const [host, other] = [new Host(), new Host()]
+  const host = new Host()
+  const other = new Host()
   const { half } = createKeyShare([{ ip: '10.0.0.1', port: 1 }], null)
   const message = signHalf({ violin, from: host.id, to: other.id, half, answers: null }, host.signer)
   assert.ok(isSignedByAuthor(message))

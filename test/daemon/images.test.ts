@@ -32,7 +32,8 @@ import { layerOf } from '../images/saved-image.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 
 const pieces = 7
-const [here, there] = ['here' as HostId, 'there' as HostId]
+const here = 'here' as HostId
+const there = 'there' as HostId
 
 interface World {
   readonly image: ImageHash
@@ -105,11 +106,9 @@ async function world(context: TestContext): Promise<World> {
     return answer(body, from, signal)
   })
   const holdFrom = (first: number): HeldPieces => {
-    const [isAsked, dropped, end] = [
-      Promise.withResolvers<void>(),
-      Promise.withResolvers<void>(),
-      Promise.withResolvers<void>()
-    ]
+    const isAsked = Promise.withResolvers<void>()
+    const dropped = Promise.withResolvers<void>()
+    const end = Promise.withResolvers<void>()
     end.promise.catch(() => undefined)
     hold = async (piece, signal) => {
       if (piece === null || piece < first) return

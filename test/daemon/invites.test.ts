@@ -188,7 +188,8 @@ test('an admin that was off when an invite ended asks the others who had joined 
     shift(ms)
     await honest.joinTimes.check()
   }
-  const [late, later] = [admit(1), admit(2)]
+  const late = admit(1)
+  const later = admit(2)
   await publishAdmitted(insider, 'late', late)
   await until([honest, founder], () => hosts.every(({ records }) => records.view.members.size === 5))
   assert.deepEqual([await isRenewed(insider, late), await isRenewed(insider, timely)], [false, true])

@@ -23,7 +23,8 @@ function large(on: string): Topology {
 test('no main thread places or verifies a large VIOLIN, and its versions arrive', async (t) => {
   await using stack = new AsyncDisposableStack()
   const [owner, other] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
-  const [verify, sha256] = [t.mock.method(crypto, 'verify'), t.mock.method(crypto, 'sha256')]
+  const verify = t.mock.method(crypto, 'verify')
+  const sha256 = t.mock.method(crypto, 'sha256')
   assert.ok((await owner.topologies.plan(large('two'))).steps.length >= 150)
   await collect(owner.topologies.apply(large('two'), false, 20_000))
   await until([other], () => other.records.view.violins.size === 1)
@@ -60,7 +61,8 @@ test('a thread that crashes fails its task, and the next task gets a new thread'
 })
 
 test('other work runs between the turns of a long list', async (t) => {
-  let [now, hasRun] = [0, false]
+  let now = 0
+  let hasRun = false
   t.mock.method(performance, 'now', () => now)
   setImmediate(() => (hasRun = true))
   const seen = await mapInTurns([30, 30, 30], (ms) => {

@@ -9,7 +9,9 @@ import { sendOutput } from '#process/sessions/send-output.ts'
 
 test('a received copy takes space from the trash as it grows, and not for its largest possible size', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-streams-'))
-  const [path, stream, mebibyte] = [join(folder.path, 'copy'), new PassThrough(), 2 ** 20]
+  const path = join(folder.path, 'copy')
+  const stream = new PassThrough()
+  const mebibyte = 2 ** 20
   const freedUpToMiB: number[] = []
   const free = async (bytes: number) => void freedUpToMiB.push((statSync(path).size + bytes) / mebibyte)
   await Promise.all([

@@ -12,7 +12,8 @@ import { formatMetrics, type HostMetrics } from '#daemon/metrics.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
 
-const [self, peer] = ['A', 'B'] as [HostId, HostId]
+const self = 'A' as HostId
+const peer = 'B' as HostId
 const traffic = { rxFrames: 1, txFrames: 2, rxBytes: 100, txBytes: 200 }
 const drops = [{ reason: 'no-receiver', frames: 3 }]
 

@@ -22,10 +22,13 @@ test('a jail of the same user can open the device only after it was shown', asyn
   const daemon = join(mkdtempSync(join(tmpdir(), 'violin-view-')), 'daemon')
   mkdirSync(daemon)
   createQemuView(daemon)
-  const jail = spawn('bwrap', [
-    ...['--unshare-all', '--die-with-parent', '--ro-bind', busyboxPath, '/busybox', '--dev', '/dev'],
-    ...['--ro-bind', daemon, '/daemon', ...qemuViewArguments('/daemon', '/dev/zero'), '/busybox', 'sh']
-  ])
+  const jail = spawn(
+    'bwrap',
+    [
+      ['--unshare-all', '--die-with-parent', '--ro-bind', busyboxPath, '/busybox', '--dev', '/dev'],
+      ['--ro-bind', daemon, '/daemon', ...qemuViewArguments('/daemon', '/dev/zero'), '/busybox', 'sh']
+    ].flat()
+  )
   context.after(async () => {
     await once(jail.stdin.end(), 'close')
     rmSync(join(daemon, '..'), { recursive: true })

@@ -38,7 +38,8 @@ test('closing waits for the running update, and skips the next', async () => {
 test('a subject that fails or hangs delays no other, and its retries come ever later', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const steps = { hangs: () => new Promise(() => undefined), fails: () => Promise.reject(new Error('full')) }
-  const [started, reported]: [string[], string[]] = [[], []]
+  const started: string[] = []
+  const reported: string[] = []
   let now = 0
   const update = (): void => {
     for (const [name, step] of Object.entries(steps).filter(([one]) => loop.isDue(one))) {

@@ -220,7 +220,10 @@ function change(node: Node, founding: FoundingBlock, name: string, version = 1):
   const until = (now + dayMs) as WallTime
   const { chain, signer } = node.host
   const draft: RecordDraft = {
-    ...{ kind: 'violin', version, issuedAt: now, expiresAt: until },
+    kind: 'violin',
+    version,
+    issuedAt: now,
+    expiresAt: until,
     body: { founding, spec, ended: null },
     chain: issueOwnerChain(chain, signer, first.owner.publicKey, until, crypto)
   }

@@ -17,7 +17,8 @@ import { startHost } from './hosts.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'violin-recovery-'))
 after(() => rm(folder, { recursive: true }))
-const [dir, file] = [join(folder, 'host'), join(folder, 'file')]
+const dir = join(folder, 'host')
+const file = join(folder, 'file')
 const options = { file, passphrase: null, force: false, state: null }
 const founded = await foundMesh(dir, {
   name: 'princeton',
@@ -89,7 +90,8 @@ test('a restored host has the keys and settings of the file, and the addresses o
   const listen = ['/ip4/127.0.0.1/tcp/4999']
   await restoreHost(target, { file, content, listen })
   await assert.rejects(restoreHost(target, { file, content }), /already contains a host/)
-  const [restored, original] = [await loadIdentity(target), await loadIdentity(dir)]
+  const restored = await loadIdentity(target)
+  const original = await loadIdentity(dir)
   assert.deepEqual(
     [restored.id, restored.listen, restored.networkKey],
     [founded.id, listen, original.networkKey]

@@ -3,7 +3,8 @@ import { test } from 'node:test'
 import { RelayOutlet } from '#daemon/relay/relay-outlet.ts'
 
 test('what waits for a slow connection is at most half a second old', () => {
-  let [passedBytes, unsentBytes] = [0, 0]
+  let passedBytes = 0
+  let unsentBytes = 0
   const outlet = new RelayOutlet(({ length }) => {
     passedBytes += length
     unsentBytes += length

@@ -10,7 +10,9 @@ import { entityState } from '#daemon/status/show.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import type { HostStatus } from '#daemon/status/statuses.ts'
 
-const [A, B, C] = ['A', 'B', 'C'] as [HostId, HostId, HostId]
+const A = 'A' as HostId
+const B = 'B' as HostId
+const C = 'C' as HostId
 type Says = readonly [HostId, number, RunState]
 
 /** An entity whose hosts are A, B and C. */

@@ -354,8 +354,10 @@ test(
 )
 
 test('entities on two hosts reach each other through a trunk', withTaps, async (context) => {
-  const [left, right] = [await Host.make(context, self), await Host.make(context, peer)]
-  const [one, other] = [await left.slices.ensure(first), await right.slices.ensure(first)]
+  const left = await Host.make(context, self)
+  const right = await Host.make(context, peer)
+  const one = await left.slices.ensure(first)
+  const other = await right.slices.ensure(first)
   const lans = [{ name: 'lan1', subnet: '192.168.5.0/24', hosts: [peer, self] }]
   const part = { name: 'demo', version: 1, lans, names: [] }
   await one.configure({ ...part, entities: [entity('a', 1)], peers: [peer] })
@@ -406,8 +408,10 @@ async function joinTrunk(
 }
 
 test('of two copies of an entity, only the port with the higher claim is open', withTaps, async (context) => {
-  const [left, right] = [await Host.make(context, self), await Host.make(context, peer)]
-  const [one, other] = [await left.slices.ensure(first), await right.slices.ensure(first)]
+  const left = await Host.make(context, self)
+  const right = await Host.make(context, peer)
+  const one = await left.slices.ensure(first)
+  const other = await right.slices.ensure(first)
   const hosts = [self, peer]
   const ports = [
     { entity: 'a', nic: 'eth0', hosts },
@@ -556,7 +560,8 @@ test('a slice sees neither the identity of its host nor other slices', withTaps,
   await mkdir(join(host.folder, 'identity'))
   const key = join(host.folder, 'identity', 'host.key')
   await writeFile(key, 'secret', { mode: 0o644 })
-  const [one, other] = [await host.slices.ensure(first), await host.slices.ensure(second)]
+  const one = await host.slices.ensure(first)
+  const other = await host.slices.ensure(second)
   assert.notEqual(one.user, other.user)
   const at = (slice: Slice, path: string): string => join(`/proc/${slice.pid}/root`, path)
   assert.ok(existsSync(at(one, '/slice/control.sock')))

@@ -14,7 +14,8 @@ import { StateWaiter } from '#daemon/status/state-waiter.ts'
 import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
 
 const violin = 'ab'.repeat(32) as ViolinId
-const [one, two] = ['one', 'two'] as [HostId, HostId]
+const one = 'one' as HostId
+const two = 'two' as HostId
 
 test('a change of the record wakes a caller that follows the state of hosts', async () => {
   const silence = (): void => undefined

@@ -21,7 +21,8 @@ function permits(filter: Uint8Array, architecture: number, number: number, argum
   const view = new DataView(filter.buffer)
   let loaded = 0
   for (let at = 0; ; at += 8) {
-    const [code, value] = [view.getUint16(at, true), view.getUint32(at + 4, true)]
+    const code = view.getUint16(at, true)
+    const value = view.getUint32(at + 4, true)
     if (code === 0x06) return value === 0x7fff0000
     if (code === 0x20) loaded = data.get(value) as number
     else at += 8 * view.getUint8(at + ((code === 0x15 ? loaded === value : loaded >= value) ? 2 : 3))

@@ -9,7 +9,9 @@ import { TrunkPathFinder } from '#daemon/trunks/trunk-paths.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 
-const [cafe, home, office] = ['cafe', 'home', 'office'] as unknown as [HostId, HostId, HostId]
+const cafe = 'cafe' as HostId
+const home = 'home' as HostId
+const office = 'office' as HostId
 const violin = 'a'.repeat(64) as ViolinId
 const half = (
   index: number

@@ -11,7 +11,8 @@ test('a report gives up on a busy slice at the first sample, while other request
   t.after(() => watchdog.close())
   const answer = Promise.withResolvers<string>()
   const request = (): Promise<string> => answer.promise
-  const [report, other] = [watchdog.unlessLate(request), watchdog.unlessSilent(request)]
+  const report = watchdog.unlessLate(request)
+  const other = watchdog.unlessSilent(request)
   t.mock.timers.tick(sampleEveryMs)
   await assert.rejects(report, { code: 'timeout' })
   await assert.rejects(watchdog.unlessLate(request), { code: 'timeout' })
@@ -27,7 +28,8 @@ test('a brief report gives up before the first sample, and the slice does not co
   t.after(() => watchdog.close())
   const answer = Promise.withResolvers<string>()
   const request = (): Promise<string> => answer.promise
-  const [brief, prompt] = [watchdog.unlessLate(request, 'brief'), watchdog.unlessLate(request)]
+  const brief = watchdog.unlessLate(request, 'brief')
+  const prompt = watchdog.unlessLate(request)
   t.mock.timers.tick(briefWaitMs)
   await assert.rejects(brief, { code: 'timeout' })
   await assert.rejects(watchdog.unlessLate(request, 'brief'), { code: 'timeout' })

@@ -27,7 +27,9 @@ const site = '192.168.7.1'
 await shell(h2, `echo 1 >/proc/sys/net/ipv4/ip_forward; ip address add ${site}/24 dev lo`)
 await h2.violin('network', 'join', 'home', '--route', '192.168.7.0/24')
 await h3.violin('network', 'join', 'home', '--accept-routes')
-const [a1, a2, a3] = ['10.84.3.1', '10.84.3.2', '10.84.3.3']
+const a1 = '10.84.3.1'
+const a2 = '10.84.3.2'
+const a3 = '10.84.3.3'
 const exported = await h1.violin('network', 'export', 'home')
 
 /** Starts a program, and returns a function for its output so far. */
@@ -146,10 +148,8 @@ test('the exported file changes nothing, and a file without rules keeps them', a
 test('a member cannot use the address or the MAC of another, in packets or in ARP', async () => {
   const neighbour = (): Promise<string> => shell(h2, `ip neighbour show ${a1} | cut -d' ' -f5`)
   await reaches(h1, a2, 22)
-  const [adminMac, serverMac] = [
-    await neighbour(),
-    (await shell(h2, 'ip -br link show violin0')).split(/ +/)[2]
-  ]
+  const adminMac = await neighbour()
+  const serverMac = (await shell(h2, 'ip -br link show violin0')).split(/ +/)[2]
   const send = (from: string, port: number, text: string): Promise<unknown> =>
     h3.run([
       process.execPath,
@@ -195,7 +195,8 @@ test('a change ends the connections that it forbids, and no others', async () =>
       '-ec',
       `exec 3<>/dev/tcp/${a2}/${port}; while echo on >&3; read <&3; do echo; sleep 0.1; done`
     )
-  const [kept, ended] = [talk(80), talk(8080)]
+  const kept = talk(80)
+  const ended = talk(8080)
   await until('echoes', ended, ({ length }) => length > 2)
   // The server may now open every connection to its client, which must not keep the former one alive.
   await enforce('{ from: h3, to: h2, ports: 8080, action: deny }', '{ from: h2, to: h3 }', ...usualRules)
@@ -204,7 +205,8 @@ test('a change ends the connections that it forbids, and no others', async () =>
     () => rulesOn(h2),
     (now) => (now?.rules[0]?.frames ?? 0) > 0
   )
-  const [keptBefore, endedBefore] = [(await kept()).length, await ended()]
+  const keptBefore = (await kept()).length
+  const endedBefore = await ended()
   await until('more echoes', kept, ({ length }) => length > keptBefore + 10)
   assert.equal(await ended(), endedBefore)
 })

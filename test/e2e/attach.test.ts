@@ -12,7 +12,8 @@ import { apply, inside, meshOf, refused, remove, show, succeeded, until } from '
 
 const lab = await meshOf('h1', 'h2')
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
 
 const topology = (more = ''): string => `
 name: net

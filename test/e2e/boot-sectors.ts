@@ -38,7 +38,8 @@ export async function importCounter(host: LabHost, name: string, fills = false):
 export async function bootsOf(host: LabHost, name: string): Promise<number> {
   const command = host.violinArgv('console', `${name}/vm`).join(' ')
   const child = host.spawn(['script', '-qefc', command, '/dev/null'])
-  const [word, ended] = [String(performance.now()), once(child, 'close')]
+  const word = String(performance.now())
+  const ended = once(child, 'close')
   let text = ''
   for await (const chunk of child.stdout ?? []) {
     const wasBooted = /#\d/.test(text)

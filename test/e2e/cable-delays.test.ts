@@ -64,7 +64,8 @@ async function check(input: string, diagnostic: (text: string) => void): Promise
   const others = cables.filter(({ name }) => !named.includes(name))
   const errorsMs: number[] = []
   for (const cable of others) {
-    const [statedMs, ms] = [2 * cable.delayMs, await roundTripMs(cable)]
+    const statedMs = 2 * cable.delayMs
+    const ms = await roundTripMs(cable)
     assert.ok(Math.abs(ms - statedMs) <= toleranceMs(cable), `${cable.name}: ${ms} ms instead of ${statedMs}`)
     errorsMs.push(Math.abs(ms - statedMs))
   }

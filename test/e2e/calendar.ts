@@ -15,7 +15,8 @@ globalThis.Date = class extends Real {
 export function setDay(host: LabHost, day: number): void {
   const folder = join(host.folder, '..', 'calendar')
   mkdirSync(folder, { recursive: true })
-  const [clock, program] = [join(folder, `clock-${day}.mjs`), join(folder, `violin-${day}.mjs`)]
+  const clock = join(folder, `clock-${day}.mjs`)
+  const program = join(folder, `violin-${day}.mjs`)
   writeFileSync(clock, shift(day * 24 * 3600_000))
   writeFileSync(
     program,

@@ -15,7 +15,8 @@ import { apply, inside, sharedMesh, refused, remove, show } from './world.ts'
 const lab = await sharedMesh()
 const work = mkdtempSync(join(tmpdir(), 'violin-capture-'))
 after(() => rmSync(work, { recursive: true, force: true }))
-const [here, there] = [lab.host('p1'), lab.host('p2')]
+const here = lab.host('p1')
+const there = lab.host('p2')
 
 await apply(
   here,

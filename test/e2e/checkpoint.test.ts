@@ -27,7 +27,8 @@ import {
 } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
-const [home, other] = [lab.host('p1'), lab.host('p2')]
+const home = lab.host('p1')
+const other = lab.host('p2')
 const smallDisk = join(other.folder, 'checkpoints')
 mkdirSync(smallDisk)
 execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=400m', 'tmpfs', smallDisk])

@@ -42,7 +42,8 @@ test(`random corrections lose no row, owner, mode or link (TEST_SEED=${seed})`, 
   const names = ['edited', 'linked', 'owned', 'plain']
   const texts: Record<string, string> = { 'www/page': '0' }
   for (const name of names) Object.assign(texts, { [`own/${name}`]: '0', [`common/${name}`]: '0' })
-  let [pc, shared] = ['pc', '/shared: common']
+  let pc = 'pc'
+  let shared = '/shared: common'
   const writeAll = (): void => {
     const common = `lan: l, files: { /own: own, ${treeToolPath}: tool }, shared: { ${shared} }`
     write(texts)

@@ -69,7 +69,8 @@ for (const [former, name] of [
 
 test('a new machine gets the folder of its host, and folders on one host are joined', async () => {
   const { host } = await placeOf('mate')
-  const [near, far] = [`{ lan: l, on: ${host} }`, `{ lan: l, on: ${await otherHost('mate')} }`]
+  const near = `{ lan: l, on: ${host} }`
+  const far = `{ lan: l, on: ${await otherHost('mate')} }`
   await update(`c: ${far}, mate: ${near}`)
   for (const name of ['c', 'mate']) await sh(name, `echo ${name} >/shared/own`)
   await update(`c: ${far}, added: ${near}, mate: ${near}`)

@@ -97,8 +97,10 @@ for (const number of [2, 3])
     )
     assert.equal(await sh('bob/pc', 'cat /etc/answer*'), `version ${number}`)
     assert.deepEqual((await sh('ada/pc', 'ip addr; ip route')).match(/(?<=inet )10\S+|^10\S+ via/gm), [
-      ...[`10.0.0.1${number}/24`, `10.5.0.${number}/24`],
-      ...['10.7.0.2/24', '10.8.0.0/16 via']
+      `10.0.0.1${number}/24`,
+      `10.5.0.${number}/24`,
+      '10.7.0.2/24',
+      '10.8.0.0/16 via'
     ])
     const ospf = async (machine: string, command: string) =>
       (await sh(machine, command)).match(/network \S+|redistribute/g)

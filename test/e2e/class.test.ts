@@ -9,7 +9,8 @@ import { exec, inside, meshOf, refused, show, succeeded, until } from './world.t
 
 const lab = await meshOf('teacher', 'laptop')
 after(() => lab[Symbol.asyncDispose]())
-const [teacher, laptop] = [lab.host('teacher'), lab.host('laptop')]
+const teacher = lab.host('teacher')
+const laptop = lab.host('laptop')
 const cwd = join(teacher.folder, '../work')
 mkdirSync(cwd)
 const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text)

@@ -7,7 +7,9 @@ import { apply, meshOf, refused, remove, succeeded, until, workload } from './wo
 
 const lab = await meshOf('h1', 'h2', 'h3')
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
+const h3 = lab.host('h3')
 
 const topology = `
 name: net

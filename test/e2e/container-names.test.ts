@@ -11,7 +11,8 @@ import { nearMs, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
 const lanServer = await startExampleServer(h1, '0.0.0.0', '192.0.2.1')
 after(() => lanServer.close())
 const system = await ResolvedHost.create(h2, h1.address)

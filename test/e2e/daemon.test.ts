@@ -127,11 +127,12 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
   mkdirSync(folder)
   chownSync(folder, nobody, nobody)
   chmodSync(folder, 0o700)
-  const as = (...args: readonly string[]): string[] => [
-    ...['setpriv', '--reuid', String(nobody), '--regid', String(nobody), '--clear-groups', '--no-new-privs'],
-    ...['--bounding-set=-all', '--inh-caps=-all', '--'],
-    ...second.violinArgv(...args, '--dir', folder)
-  ]
+  const as = (...args: readonly string[]): string[] =>
+    [
+      ['setpriv', '--reuid', String(nobody), '--regid', String(nobody), '--clear-groups', '--no-new-privs'],
+      ['--bounding-set=-all', '--inh-caps=-all', '--'],
+      second.violinArgv(...args, '--dir', folder)
+    ].flat()
   const run = (...args: readonly string[]): Promise<string> =>
     second.run(as(...args)).then((outcome) => succeeded(outcome).stdout)
   await run('init', '--name', 'mine', '--listen', '/ip4/127.0.0.1/tcp/4781')

@@ -9,7 +9,8 @@ import { apply, inside, meshOf, remove, show, succeeded, until } from './world.t
 
 const lab = await meshOf('office', 'guest')
 after(() => lab[Symbol.asyncDispose]())
-const [office, guest] = [lab.host('office'), lab.host('guest')]
+const office = lab.host('office')
+const guest = lab.host('guest')
 const warning = 'to make room, office stops theirs@guest/m4; it loses its files'
 
 function topology(name: string, machines: string): string {

@@ -169,7 +169,8 @@ test('an entity does not fail over while other hosts reach its host', async () =
   if ((await whereX()) !== 'p2') succeeded(await home.runViolin(['migrate', 'net/x', '--to', 'p2']))
   await inside(home, 'net/x', 'touch', '/tmp/mark')
   const x = (await show(home, 'net')).entities.find(({ name }) => name === 'x')
-  const [runs, next] = [lab.host('p2'), lab.host(x?.hosts[1] as string)]
+  const runs = lab.host('p2')
+  const next = lab.host(x?.hosts[1] as string)
   const third = lab.hosts.find((host) => host !== runs && host !== next) as LabHost
   // Uses a path that is not cut.
   succeeded(await home.runViolin(['migrate', 'net/lan1', '--to', third.name]))
@@ -193,7 +194,8 @@ test('an entity does not fail over while other hosts reach its host', async () =
 })
 
 test('a move waits for the daemon of the former host, and delivers every file beside vanishing ones', async () => {
-  const [former, target] = [lab.host('p2'), lab.host('p3')]
+  const former = lab.host('p2')
+  const target = lab.host('p3')
   if ((await whereX()) !== 'p2') succeeded(await home.runViolin(['migrate', 'net/x', '--to', 'p2']))
   const files =
     'for i in $(seq 40) "space "; do echo $i >"f$i"; done; ln f1 hard; head -c 3000000 /dev/urandom >big'
@@ -265,7 +267,8 @@ test('a machine reports its lost files after its host has refused it, and after 
   const v = async () => (await show(home, 'net')).entities.find(({ name }) => name === 'v')
   const runsBeside = (former: LabHost) =>
     until('v on another host', v, (row) => row?.state === 'running' && row.host !== former.name, takeoverMs)
-  const [refuses, dies] = [lab.host('p2'), lab.host('p3')]
+  const refuses = lab.host('p2')
+  const dies = lab.host('p3')
   const restartWith = async (settings: string): Promise<void> => {
     writeFileSync(join(refuses.folder, 'settings.json'), settings)
     await refuses.stopDaemon()
@@ -292,7 +295,8 @@ test('entities with `restart: on-failure` or `never` do not fail over', async ()
     home,
     `${topology}  y: { lan: lan1, restart: on-failure }\n  z: { lan: lan1, restart: never }\n`
   )
-  const [drained, dies] = [lab.host('p2'), lab.host('p3')]
+  const drained = lab.host('p2')
+  const dies = lab.host('p3')
   // So the killed host is the second in their lists.
   for (const to of [dies, drained])
     for (const name of ['x', 'y', 'z'])

@@ -14,12 +14,10 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   await internet[Symbol.asyncDispose]()
 })
-export const [home, office, laptop, phone] = [
-  lab.host('home'),
-  lab.host('office'),
-  lab.host('laptop'),
-  lab.host('phone')
-]
+export const home = lab.host('home')
+export const office = lab.host('office')
+export const laptop = lab.host('laptop')
+export const phone = lab.host('phone')
 export const wan = {
   home: await internet.connect(home, '198.51.100'),
   office: await internet.connect(office, '192.0.2'),

@@ -38,7 +38,8 @@ export class Internet implements AsyncDisposable {
   /** Gives a host default routes of both families, and no other way to the other hosts. */
   async connect(host: LabHost, subnet: string): Promise<Uplink> {
     const link = this.#links++
-    const [device, prefix] = [`wan${link}`, `2001:db8:${link + 1}:`]
+    const device = `wan${link}`
+    const prefix = `2001:db8:${link + 1}:`
     host.disconnect()
     await sh(
       host,

@@ -98,7 +98,8 @@ hosts:
 `
 
 test('a host without a path to the vSwitch is relayed by a third one, unless its operator forbids it', async () => {
-  const [user, far] = [lab.host('s1'), lab.host('p2')]
+  const user = lab.host('s1')
+  const far = lab.host('p2')
   const ways = [
     [lab.host('p1'), far],
     [far, lab.host('p1')]

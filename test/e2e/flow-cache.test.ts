@@ -40,7 +40,8 @@ test('a machine with users of its own gets cached flows', () => assertCached(hos
 
 test('counters include cached frames, also those of a removed flow', async () => {
   for (const end of [() => net.show(), () => net.setLink('a:eth0', { delay: '1ms' })]) {
-    const [sender, receiver] = [await countersOf('a'), await countersOf('b')]
+    const sender = await countersOf('a')
+    const receiver = await countersOf('b')
     await sh('a', 'ping -qAc1000 -s958 b')
     await end()
     const frames = (await countersOf('a')).txFrames - sender.txFrames
@@ -79,7 +80,8 @@ test('no frame is lost or doubled while flows enter and leave the cache', async 
         'awk \'/^Icmp: [A-Z]/ { while ($i != "OutEchos") i++ } /^Icmp: [0-9]/ { print $i }\' /proc/net/snmp'
       )
     )
-  const [sentBefore, receivedBefore] = [await sent(), await echoesAt('b')]
+  const sentBefore = await sent()
+  const receivedBefore = await echoesAt('b')
   const stream = await net.spawn('a', ['ping', '-q', '-i', '0.002', '-w', '60', 'b'])
   for (let i = 0; i < 10; i++) {
     await net.setLink('b:eth0', { delay: '1ms' })

@@ -25,7 +25,8 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   rmSync(work, { recursive: true, force: true })
 })
-const [here, there] = [lab.host('here'), lab.host('there')]
+const here = lab.host('here')
+const there = lab.host('there')
 
 writeFileSync(join(work, 'motd.txt'), 'welcome\n')
 writeFileSync(
@@ -116,7 +117,13 @@ pgrep -x busybox >/dev/null; echo $?
 ps >/dev/null; echo $?
 `
     assert.deepEqual((await inside(here, `net/${router}`, 'sh', '-c', script)).split('\n'), [
-      ...['/bin/sh', '/bin/sh', '0', 'kdig', 'ICMP echo re', '0', '0']
+      '/bin/sh',
+      '/bin/sh',
+      '0',
+      'kdig',
+      'ICMP echo re',
+      '0',
+      '0'
     ])
   })
 

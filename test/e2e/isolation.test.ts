@@ -8,7 +8,8 @@ import { apply, exec, inside, meshOf, remove, show, workload } from './world.ts'
 
 const lab = await meshOf('h1', 'h2')
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
 
 const topology = (name: string): string => `
 name: ${name}

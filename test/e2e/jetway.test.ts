@@ -20,7 +20,8 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   await outside[Symbol.asyncDispose]()
 })
-const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
 const wan = outside.connect(h2)
 outside.bridge(h2, 'br0', '10.8.1.200/24')
 const clean = await traces()

@@ -27,7 +27,8 @@ const untilAlive = (wanted: string): Promise<unknown> =>
 const usedToken = await inviteOf(first)
 
 test('a mesh with another host is not given up, even if that host never started', async () => {
-  const [idle, foreign] = [join(first.folder, '..', 'idle'), join(first.folder, '..', 'foreign')]
+  const idle = join(first.folder, '..', 'idle')
+  const foreign = join(first.folder, '..', 'foreign')
   assert.match(
     await first.violin('join', usedToken, '--name', 'idle', '--dir', idle),
     /\nnext: run `violin daemon`\n?$/

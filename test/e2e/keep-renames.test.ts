@@ -9,7 +9,8 @@ import { inside, meshOf, show, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
-const [home, other] = [lab.host('p1'), lab.host('p2')]
+const home = lab.host('p1')
+const other = lab.host('p2')
 const service = connectApi(home.api)
 
 /** Each start of the machine adds its name to a kept file. */

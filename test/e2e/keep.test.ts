@@ -11,7 +11,8 @@ import { apply, exec, inside, killSlices, meshOf, refused, remove, show, succeed
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
-const [home, other] = [lab.host('p1'), lab.host('p2')]
+const home = lab.host('p1')
+const other = lab.host('p2')
 const names = ['n', 'u']
 
 function topology(

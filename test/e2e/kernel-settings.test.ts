@@ -8,7 +8,8 @@ import { apply, inside, meshOf, succeeded } from './world.ts'
 
 const lab = await meshOf('home', 'other')
 after(() => lab[Symbol.asyncDispose]())
-const [home, other] = [lab.host('home'), lab.host('other')]
+const home = lab.host('home')
+const other = lab.host('other')
 await giveRouterImage(home.folder)
 
 function topologyOf(driver: string, routerNics = '{ lan: a }'): string {

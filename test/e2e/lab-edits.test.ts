@@ -81,7 +81,8 @@ test('nodes and links that are added, removed or reordered leave the other nodes
 
 test('a node gains and loses its second link while it runs, and forwards between both', async () => {
   const nodes = ['a: {}', 'b: {}', 'c: {}']
-  const [one, two] = [['a:eth1, b:eth1'], ['a:eth1, b:eth1', 'b:eth2, c:eth1']]
+  const one = ['a:eth1, b:eth1']
+  const two = ['a:eth1, b:eth1', 'b:eth2, c:eth1']
   const state = (): Promise<string> => shell('second/b', 'ls /tmp/mark && ip route show default')
   await applyContainerlab('second', nodes, one)
   await shell('second/b', 'touch /tmp/mark')

@@ -16,7 +16,8 @@ after(async () => {
   await mesh[Symbol.asyncDispose]()
   rmSync(work, { recursive: true, force: true })
 })
-const [home, other] = [mesh.host('home'), mesh.host('other')]
+const home = mesh.host('home')
+const other = mesh.host('other')
 
 /** A lab named `net`, whose files the host `home` has. */
 async function startLab(t: TestContext, driver: string, files: Readonly<Record<string, string>>) {

@@ -38,7 +38,8 @@ after(async () => {
   await mesh[Symbol.asyncDispose]()
   rmSync(work, { recursive: true, force: true })
 })
-const [home, other] = [mesh.host('home'), mesh.host('other')]
+const home = mesh.host('home')
+const other = mesh.host('other')
 for (const host of mesh.hosts) await host.violin('image', 'import', join(work, 'db.tar'))
 
 const psql = (query: string) => ['sh', '-c', '/usr/lib/postgresql/*/bin/psql -U postgres -Atc "$0"', query]

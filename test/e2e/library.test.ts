@@ -101,7 +101,9 @@ assert net.check({"up": {"from": "a", "reachable": "b"}})["passed"]`
 })
 
 test('real answers match the schemas of the OpenAPI file', async () => {
-  const [violin, name, timeoutMs] = ['net', 'net', 60_000]
+  const violin = 'net'
+  const name = 'net'
+  const timeoutMs = 60_000
   const all = async (rows: AsyncIterable<unknown>): Promise<void> => {
     for await (const _ of rows);
   }

@@ -17,7 +17,8 @@ async function hasSent(host: LabHost): Promise<boolean> {
 
 test('a host with `mdns` off neither asks nor answers, and stays in its mesh', async () => {
   await using lab = await meshOf('silent', 'usual')
-  const [silent, usual] = [lab.host('silent'), lab.host('usual')]
+  const silent = lab.host('silent')
+  const usual = lab.host('usual')
   assert.match(await silent.violin('settings', 'set', 'mdns', 'false'), /it applies after a restart/)
   for (const host of lab.hosts) {
     await host.stopDaemon()

@@ -11,12 +11,10 @@ import { arrives, greet, plugInto } from './site.ts'
 import { apply, nearMs, until } from './world.ts'
 
 const lab = await Lab.create(['home', 'nas', 'printer', 'camera'].map((name) => ({ name, delayMs: nearMs })))
-const [home, nas, printer, camera] = [
-  lab.host('home'),
-  lab.host('nas'),
-  lab.host('printer'),
-  lab.host('camera')
-]
+const home = lab.host('home')
+const nas = lab.host('nas')
+const printer = lab.host('printer')
+const camera = lab.host('camera')
 const docker = await ServerRoot.create(nas)
 after(async () => {
   await docker[Symbol.asyncDispose]()
@@ -30,7 +28,8 @@ for (const { folder } of [home, nas]) {
   writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: null, exit: true }))
 }
 
-const [atHome, atNas] = ['10.84.3.1', '10.84.3.2']
+const atHome = '10.84.3.1'
+const atNas = '10.84.3.2'
 const serve = (name: string, flags: string) =>
   docker.sh(`docker run -d --name ${name} ${flags} busybox sh -c 'mkdir /cgi-bin
     printf "#!/bin/sh\\necho; echo \\$REMOTE_ADDR" >/cgi-bin/who; chmod +x /cgi-bin/who; exec httpd -f -p 0.0.0.0:80'`)

@@ -8,7 +8,8 @@ import { Lab } from '#lab/lab.ts'
 import { jails, nearMs, refused, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
 for (const { folder } of lab.hosts) mkdirSync(folder, { recursive: true, mode: 0o700 })
 execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=400m,nr_inodes=10000', 'tmpfs', h2.folder])
 // The lab finds the jails of a host by the path of its folder within the file system.

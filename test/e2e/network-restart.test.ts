@@ -14,7 +14,9 @@ import { killSlices, nearMs, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
+const h3 = lab.host('h3')
 const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
 function writeSettings(host: LabHost, more: object = {}): void {
   mkdirSync(host.folder, { recursive: true, mode: 0o700 })

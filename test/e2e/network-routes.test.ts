@@ -15,10 +15,16 @@ const lab = await Lab.create(
   ['lap', 'r1', 'r2', 'till', 'desk', 'phone'].map((name) => ({ name, delayMs: nearMs }))
 )
 after(() => lab[Symbol.asyncDispose]())
-const [lap, r1, r2] = [lab.host('lap'), lab.host('r1'), lab.host('r2')]
-const [till, desk] = [lab.host('till'), lab.host('desk')]
-const [lan, atTill, atDesk] = ['192.168.5.0/24', '192.168.5.9', '192.168.6.9']
-const [viaR1, viaR2] = [/via 10\.84\.3\.2 /, /via 10\.84\.3\.3 /]
+const lap = lab.host('lap')
+const r1 = lab.host('r1')
+const r2 = lab.host('r2')
+const till = lab.host('till')
+const desk = lab.host('desk')
+const lan = '192.168.5.0/24'
+const atTill = '192.168.5.9'
+const atDesk = '192.168.6.9'
+const viaR1 = /via 10\.84\.3\.2 /
+const viaR2 = /via 10\.84\.3\.3 /
 
 const unwrapped = (text: string) => text.replaceAll(/\s+/g, ' ')
 const enter = async (host: LabHost, ...flags: string[]) =>

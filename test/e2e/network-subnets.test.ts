@@ -9,7 +9,8 @@ import { apply, meshOf, succeeded, until } from './world.ts'
 
 const lab = await meshOf('owner', 'member')
 after(() => lab[Symbol.asyncDispose]())
-const [owner, member] = [lab.host('owner'), lab.host('member')]
+const owner = lab.host('owner')
+const member = lab.host('member')
 const hostsFile = join(member.folder, 'hosts')
 
 const shown = async (): Promise<NetworkShow> => (await member.json('network', 'show', 'home')) as NetworkShow

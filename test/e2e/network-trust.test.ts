@@ -6,7 +6,8 @@ import { apply, meshOf, until } from './world.ts'
 
 const lab = await meshOf('laptop', 'ci')
 after(() => lab[Symbol.asyncDispose]())
-const [laptop, ci] = [lab.host('laptop'), lab.host('ci')]
+const laptop = lab.host('laptop')
+const ci = lab.host('ci')
 
 const answers = async (address: string): Promise<boolean> =>
   (await ci.run(['ping', '-c', '1', '-W', '2', address])).status === 0
@@ -54,7 +55,8 @@ test("the operator's own translation from the member's address to another one wo
 
 test('a route that hides the gateway is reported, and is installed only if the rules permit it', async () => {
   const subnet = '172.30.0.0/24'
-  const [gateway, router] = ['192.168.44.1', '10.70.2.2']
+  const gateway = '192.168.44.1'
+  const router = '10.70.2.2'
   const leadsThrough = (hop: string): Promise<unknown> =>
     until(
       `a route through ${hop}`,

@@ -10,7 +10,10 @@ import { nearMs, refused, show, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2, h3, h4] = [lab.host('h1'), lab.host('h2'), lab.host('h3'), lab.host('h4')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
+const h3 = lab.host('h3')
+const h4 = lab.host('h4')
 const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
 
 /** Switches a host off, and empties its folder. */

@@ -11,7 +11,9 @@ import { nearMs, refused, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['closed', 'open', 'guest'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
-const [closed, open, guest] = [lab.host('closed'), lab.host('open'), lab.host('guest')]
+const closed = lab.host('closed')
+const open = lab.host('open')
+const guest = lab.host('guest')
 
 const wrongKey = '00'.repeat(32)
 const keyOf = (host: LabHost): string => join(host.folder, 'identity', 'network.key')

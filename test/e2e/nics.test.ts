@@ -6,7 +6,8 @@ import { vmDriver } from './drivers.ts'
 import { exec, inside, sharedMesh, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await sharedMesh()
-const [here, there] = [lab.host('p1'), lab.host('p2')]
+const here = lab.host('p1')
+const there = lab.host('p2')
 
 const topology = `
 name: net

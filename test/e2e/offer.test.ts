@@ -10,7 +10,9 @@ import { apply, inside, meshOf, refused, remove, show, succeeded, until } from '
 
 const lab = await meshOf('h1', 'h2', 'h3')
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
+const h3 = lab.host('h3')
 
 const topology = `
 name: net
@@ -146,7 +148,8 @@ test('a VIOLIN can consist only of attached hosts', async () => {
   await h1.violin('apply', vpn, '--timeout', '10s')
   await h1.violin('wait', 'vpn', '--for', 'running', '--timeout', '10s')
   await h1.violin('offer', 'vpn/home', '--to', 'h2')
-  const [first, second] = [await attached(h1, 'vpn/home'), await attached(h2, 'vpn/home')]
+  const first = await attached(h1, 'vpn/home')
+  const second = await attached(h2, 'vpn/home')
   succeeded(await h2.run(['ping', '-c', '2', '-W', '5', '10.41.0.1']))
   for (const { child, ended } of [second, first]) {
     process.kill(-(child.pid as number), 'SIGINT')

@@ -9,7 +9,9 @@ import { inside, meshOf, refused, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('office', 'cloud', 'laptop')
 after(() => lab[Symbol.asyncDispose]())
-const [office, cloud, laptop] = [lab.host('office'), lab.host('cloud'), lab.host('laptop')]
+const office = lab.host('office')
+const cloud = lab.host('cloud')
+const laptop = lab.host('laptop')
 
 const topology = (name: string, on: string): string =>
   `name: ${name}\ndriver: netns\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts: { a: { lan: lan1, on: ${on} } }\n`

@@ -29,7 +29,8 @@ export class Outside implements AsyncDisposable {
     host: LabHost,
     subnet = `192.0.${2 + this.#links}`
   ): { readonly host: string; readonly gateway: string } {
-    const [inner, outer] = [`wan${this.#links}`, `to${this.#links}`]
+    const inner = `wan${this.#links}`
+    const outer = `to${this.#links}`
     this.#links++
     ip(
       '-n',
@@ -55,7 +56,8 @@ export class Outside implements AsyncDisposable {
 
   /** Creates a bridge from a host to this network, with an address for each side; `address` is the one here. */
   bridge(host: LabHost, name: string, address: string): void {
-    const [port, outer] = [`port${this.#links}`, `lan${this.#links}`]
+    const port = `port${this.#links}`
+    const outer = `lan${this.#links}`
     this.#links++
     ip('-n', host.namespace, 'link', 'add', name, 'type', 'bridge')
     ip(

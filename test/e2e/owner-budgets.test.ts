@@ -16,7 +16,8 @@ after(async () => {
 })
 disks.attach(lab)
 await lab.foundMesh()
-const [laptop, member] = [lab.host('laptop'), lab.host('member')]
+const laptop = lab.host('laptop')
+const member = lab.host('member')
 
 const topology = (name: string, count: number): string =>
   `name: ${name}\ndriver: netns\nlans: { l: {} }\nhosts: { m: { lan: l, on: laptop, keep: true, count: ${count} } }\n`

@@ -9,7 +9,9 @@ import { apply, exec, inside, meshOf, refused, remove, show, succeeded, until } 
 
 const lab = await meshOf('owner', 'runner', 'other')
 after(() => lab[Symbol.asyncDispose]())
-const [owner, runner, other] = [lab.host('owner'), lab.host('runner'), lab.host('other')]
+const owner = lab.host('owner')
+const runner = lab.host('runner')
+const other = lab.host('other')
 
 const topology = `
 name: net

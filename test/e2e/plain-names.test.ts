@@ -8,7 +8,8 @@ import { inside, meshOf, refused, succeeded } from './world.ts'
 
 const lab = await meshOf('laptop', 'ci')
 after(() => lab[Symbol.asyncDispose]())
-const [laptop, ci] = [lab.host('laptop'), lab.host('ci')]
+const laptop = lab.host('laptop')
+const ci = lab.host('ci')
 const cwd = join(laptop.folder, '../work')
 const config = join(cwd, 'app.conf')
 const run = (line: string): Promise<Outcome> => laptop.runViolin(line.split(' '), { cwd })

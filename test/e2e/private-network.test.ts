@@ -11,7 +11,9 @@ import { nearMs, refused, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
+const h3 = lab.host('h3')
 const ownNames = '127.0.0.1 localhost\n'
 const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
 for (const host of lab.hosts) {

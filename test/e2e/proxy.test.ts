@@ -22,7 +22,9 @@ require('http').createServer().on('connect', ({ url, headers }, client) => {
 
 test('daemons and frames pass an HTTP proxy where nothing else passes', async (context) => {
   await using lab = await Lab.create(['open', 'proxy', 'closed'].map((name) => ({ name, delayMs: nearMs })))
-  const [open, gate, closed] = [lab.host('open'), lab.host('proxy'), lab.host('closed')]
+  const open = lab.host('open')
+  const gate = lab.host('proxy')
+  const closed = lab.host('closed')
   for (const { folder } of [open, closed]) {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: null }))

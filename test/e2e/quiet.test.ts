@@ -16,7 +16,9 @@ for (const { folder } of lab.hosts) {
   writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: join(folder, 'hosts') }))
 }
 await lab.foundMesh()
-const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
+const h3 = lab.host('h3')
 await h1.violin('network', 'create', 'home')
 for (const host of [h2, h3]) await host.violin('network', 'join', 'home')
 

@@ -12,13 +12,17 @@ import { Lab } from '#lab/lab.ts'
 import { apply, nearMs, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
-const [h1, h2, h3, h4] = [lab.host('h1'), lab.host('h2'), lab.host('h3'), lab.host('h4')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
+const h3 = lab.host('h3')
+const h4 = lab.host('h4')
 const stick = mkdtempSync(join(tmpdir(), 'violin-stick-'))
 after(async () => {
   await lab[Symbol.asyncDispose]()
   rmSync(stick, { recursive: true })
 })
-const [file, secondFile] = [join(stick, 'h1'), join(stick, 'h2')]
+const file = join(stick, 'h1')
+const secondFile = join(stick, 'h2')
 
 /** Switches a host off, and empties its folder. */
 async function wipe(host: LabHost): Promise<void> {

@@ -14,7 +14,8 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   rmSync(installed, { recursive: true })
 })
-const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+const h1 = lab.host('h1')
+const h2 = lab.host('h2')
 
 const topology = `
 name: net

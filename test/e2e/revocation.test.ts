@@ -16,12 +16,10 @@ const silenceMs = 3_000
 
 const lab = await meshOf('founder', 'good', 'other', 'bad')
 after(() => lab[Symbol.asyncDispose]())
-const [founder, good, other, bad] = [
-  lab.host('founder'),
-  lab.host('good'),
-  lab.host('other'),
-  lab.host('bad')
-]
+const founder = lab.host('founder')
+const good = lab.host('good')
+const other = lab.host('other')
+const bad = lab.host('bad')
 
 const topology = `
 name: net

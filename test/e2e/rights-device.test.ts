@@ -21,7 +21,8 @@ after(async () => {
   await device.down()
   await lab[Symbol.asyncDispose]()
 })
-const [portalAddress, metricsPort] = ['10.84.3.1', '9464']
+const portalAddress = '10.84.3.1'
+const metricsPort = '9464'
 mkdirSync(portal.folder, { recursive: true, mode: 0o700 })
 const settings = { hostsFile: null, metrics: `127.0.0.1:${metricsPort}` }
 writeFileSync(join(portal.folder, 'settings.json'), JSON.stringify(settings))

@@ -14,7 +14,8 @@ const packages = 'docker.io docker-compose ufw firewalld dbus iptables iproute2 
 /** Returns the folder of the root, whose /busybox.tar is a container image. */
 async function cachedRoot(): Promise<string> {
   const folder = await cached('server', packages, async (path) => {
-    const [root, image] = [join(path, 'root'), join(path, 'image')]
+    const root = join(path, 'root')
+    const image = join(path, 'image')
     await Promise.all([
       bootstrap('essential', 'bookworm', packages, root),
       bootstrap('extract', 'bookworm', ['busybox'], image)
@@ -86,9 +87,20 @@ export class ServerRoot implements AsyncDisposable {
   /** Starts no service. The first call on a computer builds the root, which takes a minute. */
   static async create(host: LabHost): Promise<ServerRoot> {
     const argv = [
-      ...['nsenter', `--net=/run/netns/${host.namespace}`],
-      ...['unshare', '--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child'],
-      ...['sh', '-ec', setUp, 'sh', await cachedRoot()]
+      'nsenter',
+      `--net=/run/netns/${host.namespace}`,
+      'unshare',
+      '--mount',
+      '--pid',
+      '--ipc',
+      '--uts',
+      '--fork',
+      '--kill-child',
+      'sh',
+      '-ec',
+      setUp,
+      'sh',
+      await cachedRoot()
     ]
     const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' }
     const child = spawn('sh', ['-c', inControlGroups, 'sh', ...argv], { detached: true, env })

@@ -119,7 +119,10 @@ routers:
   s: { nics: [{ lan: up, ip: 10.0.2.9, ipv6: 'fd00:2::9' }, { lan: far }] }
   t: { nics: [{ lan: down, ip: 10.0.3.9, ipv6: 'fd00:3::9' }, { lan: far }] }
 `
-    const [overS, overT, overS6, overT6] = ['10.0.2.9', '10.0.3.9', 'fd00:2::9', 'fd00:3::9']
+    const overS = '10.0.2.9'
+    const overT = '10.0.3.9'
+    const overS6 = 'fd00:2::9'
+    const overT6 = 'fd00:3::9'
     /** Returns the router after r, with Debian's traceroute, because that of busybox sends no TCP. */
     const second = async (from: string, ...how: readonly string[]): Promise<string | undefined> => {
       const probing = ['traceroute.db', '-n', '-q', '1', '-w', '3', '-f', '2', '-m', '2', ...how]

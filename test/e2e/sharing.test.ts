@@ -12,7 +12,10 @@ import { apply, exec, inside, meshOf, refused, remove, until } from './world.ts'
 // `runner` founds the mesh and runs all machines.
 const lab = await meshOf('runner', 'ada', 'bob', 'eve')
 after(() => lab[Symbol.asyncDispose]())
-const [runner, ada, bob, eve] = [lab.host('runner'), lab.host('ada'), lab.host('bob'), lab.host('eve')]
+const runner = lab.host('runner')
+const ada = lab.host('ada')
+const bob = lab.host('bob')
+const eve = lab.host('eve')
 
 const topology = (...names: string[]): string => `
 name: net

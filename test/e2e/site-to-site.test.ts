@@ -13,8 +13,12 @@ import { apply, nearMs, succeeded, until } from './world.ts'
 const lab = await Lab.create(
   ['home', 'cafe', 'office', 'till', 'desk', 'guest', 'phone'].map((name) => ({ name, delayMs: nearMs }))
 )
-const [home, cafe, office] = [lab.host('home'), lab.host('cafe'), lab.host('office')]
-const [till, desk, guest] = [lab.host('till'), lab.host('desk'), lab.host('guest')]
+const home = lab.host('home')
+const cafe = lab.host('cafe')
+const office = lab.host('office')
+const till = lab.host('till')
+const desk = lab.host('desk')
+const guest = lab.host('guest')
 const phone = new Device(lab.host('phone'))
 after(async () => {
   await phone.down()

@@ -66,7 +66,8 @@ export const addresses = { left: '10.84.9.1', server: '10.84.9.2', right: '10.84
 
 /** Creates a private network in which `left` and `right` reach each other only through the server. */
 export async function joinAroundServer(lab: Lab, server: SmallServer): Promise<void> {
-  const [left, right] = [lab.host('left'), lab.host('right')]
+  const left = lab.host('left')
+  const right = lab.host('right')
   for (const host of lab.hosts) host.presetSettings({ hostsFile: join(host.folder, 'hosts') })
   await left.violin('network', 'create', 'home', '--name', 'left', '--subnet', '10.84.9.0/24')
   const token = await lab.invite(2)

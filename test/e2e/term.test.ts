@@ -50,7 +50,8 @@ checks:
 `
   )
 }
-const [address, route] = ['ip addr add 10.1.0.9/24 dev eth0', 'ip route add default via 10.1.0.1']
+const address = 'ip addr add 10.1.0.9/24 dev eth0'
+const route = 'ip route add default via 10.1.0.1'
 
 /** Each student gets one link for the whole term. */
 const links = new Map<string, string>()
@@ -120,7 +121,8 @@ test('a reboot costs no points, and the pages return by themselves', async () =>
   await host.killAll()
   await host.startDaemon()
   await allRun()
-  const [before, graded] = [read('grades.csv'), await run('class grade net -o grades.csv')]
+  const before = read('grades.csv')
+  const graded = await run('class grade net -o grades.csv')
   refused(graded, /grades.csv was not replaced/)
   assert.match(graded.stderr, /ada: 0\/10 now, but 10\/10 in the hand-in/)
   assert.equal(read('grades.csv'), before)

@@ -16,7 +16,8 @@ after(async () => {
   rmSync(folder, { recursive: true })
   await lab[Symbol.asyncDispose]()
 })
-const [owner, other] = [lab.host('p1'), lab.host('p2')]
+const owner = lab.host('p1')
+const other = lab.host('p2')
 const file = join(folder, 'net.violin.yaml')
 
 const large = randomBytes(12 * 2 ** 20 + 17)

@@ -18,7 +18,8 @@ after(async () => {
 })
 disks.attach(lab)
 await lab.foundMesh()
-const [home, cwd] = [lab.host('p1'), disks.path('p1')]
+const home = lab.host('p1')
+const cwd = disks.path('p1')
 
 /** Leaves the reserve of 256 MiB, but not the headroom of the trash. */
 const nearlyFullMiB = 268

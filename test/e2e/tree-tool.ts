@@ -75,9 +75,11 @@ export function hashAttribute(content: string): string {
 /** Returns a sentence for each path that differs. */
 export function treeDifferences(expected: Tree, found: Tree): string[] {
   return [...new Set([...expected.keys(), ...found.keys()])].flatMap((path) => {
-    const [was, is] = [expected.get(path), found.get(path)]
+    const was = expected.get(path)
+    const is = found.get(path)
     if (was === undefined || is === undefined) return [`'${path}' is ${was ? 'missing' : 'unexpected'}`]
-    const [lost, gained] = [was.filter((one) => !is.includes(one)), is.filter((one) => !was.includes(one))]
+    const lost = was.filter((one) => !is.includes(one))
+    const gained = is.filter((one) => !was.includes(one))
     return lost.length + gained.length === 0 ? [] : [`'${path}' has [${gained.join()}], not [${lost.join()}]`]
   })
 }

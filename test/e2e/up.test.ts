@@ -52,7 +52,13 @@ test('`up` of an ordinary user takes another port than the first host', async ()
   mkdirSync(folder)
   chownSync(folder, nobody, nobody)
   const as = (...args: readonly string[]): string[] => [
-    ...['setpriv', '--reuid', String(nobody), '--regid', String(nobody), '--clear-groups', '--'],
+    'setpriv',
+    '--reuid',
+    String(nobody),
+    '--regid',
+    String(nobody),
+    '--clear-groups',
+    '--',
     ...host.violinArgv(...args, '--dir', folder)
   ]
   refused(await host.run(as('up', '-'), { input: pair }), /netns driver.*; use `--driver uml`/)

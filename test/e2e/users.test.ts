@@ -32,7 +32,8 @@ after(async () => {
   rmSync(work, { recursive: true })
   await lab[Symbol.asyncDispose]()
 })
-const [home, other] = [lab.host('p1'), lab.host('p2')]
+const home = lab.host('p1')
+const other = lab.host('p2')
 
 function topology(hosts: string, name = 'net'): string {
   const defaults = 'defaults: { driver: netns, users: true }'

@@ -13,13 +13,16 @@ import { apply, exec, inside, nearMs, refused, remove, show, succeeded, until, w
 
 const lab = await Lab.create(['home', 'guest'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
-const [home, guest] = [lab.host('home'), lab.host('guest')]
+const home = lab.host('home')
+const guest = lab.host('guest')
 
 // An account of every distribution, whose user and group have different numbers.
 const account = 'games'
 const [uid, gid] = ['-u', '-g'].map((flag) => Number(execFileSync('id', [flag, account]))) as [number, number]
-const [firstUser, firstGroup] = [3_000_000, 4_000_000]
-const [subuid, subgid] = [join(guest.folder, '..', 'subuid'), join(guest.folder, '..', 'subgid')]
+const firstUser = 3_000_000
+const firstGroup = 4_000_000
+const subuid = join(guest.folder, '..', 'subuid')
+const subgid = join(guest.folder, '..', 'subgid')
 writeFileSync(subuid, '')
 writeFileSync(subgid, `${account}:${firstGroup}:65536\n`)
 mkdirSync(guest.folder, { recursive: true, mode: 0o700 })

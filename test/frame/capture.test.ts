@@ -108,7 +108,8 @@ test('a capture ring returns frames in order and counts dropped ones', () => {
   fc.assert(
     fc.property(operations, (all) => {
       const memory = captureMemory()
-      const [writer, reader] = [new CaptureWriter(memory), new CaptureReader(memory)]
+      const writer = new CaptureWriter(memory)
+      const reader = new CaptureReader(memory)
       const index = writer.interfaceIndex(0x0200, 9)
       const source = new Uint8Array(9216)
       const expected: { length: number; serial: number }[] = []
@@ -149,7 +150,8 @@ test('a capture ring returns frames in order and counts dropped ones', () => {
 
 test('notifies a reader once per rearm', () => {
   const memory = captureMemory()
-  const [writer, reader] = [new CaptureWriter(memory), new CaptureReader(memory)]
+  const writer = new CaptureWriter(memory)
+  const reader = new CaptureReader(memory)
   assert.deepEqual([writer.shouldNotify(), writer.shouldNotify()], [true, false])
   reader.rearm()
   assert.equal(writer.shouldNotify(), true)
@@ -188,7 +190,8 @@ test('between two threads, each frame arrives whole and once or is counted', asy
     })
   })
   const reader = new CaptureReader(memory)
-  let [count, last] = [0, -1]
+  let count = 0
+  let last = -1
   for (;;) {
     const { ended: isLast } = state
     for (let record = reader.peek(); record !== null; record = reader.peek()) {

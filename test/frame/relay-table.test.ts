@@ -8,7 +8,9 @@ import {
 } from '#frame/trunk/relay-table.ts'
 
 /** Hosts, and their addresses. */
-const [home, cafe, stranger] = [1, 2, 3]
+const home = 1
+const cafe = 2
+const stranger = 3
 
 /** A table with a pair of slices: index 7 at home, 8 in the cafe. Both have sent a datagram. */
 function pair(): RelayTable {

@@ -87,7 +87,8 @@ test('repairs with any content are ignored or give datagrams within the limit', 
 
 test('a cleared encoder starts a block without traces of the former one', () => {
   const encoder = new RepairEncoder(memory, view, maxBytes)
-  const [long, short] = [datagram(7, new Uint8Array(90).fill(7)), datagram(8, Uint8Array.of(8))]
+  const long = datagram(7, new Uint8Array(90).fill(7))
+  const short = datagram(8, Uint8Array.of(8))
   encoder.add(place(long), long.length)
   encoder.clear()
   encoder.add(place(short), short.length)

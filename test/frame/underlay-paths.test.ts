@@ -208,7 +208,8 @@ test('probes relays only while the direct path is not confirmed', () => {
 
 test('prefers direct paths, then relays, then the tunnel, whatever their round trips', () => {
   const network = new Network()
-  const [tunnel, relay] = [{ ip: 0x7f000001, port: 4780 }, far]
+  const tunnel = { ip: 0x7f000001, port: 4780 }
+  const relay = far
   network.rtt.set(tunnel.ip, 1).set(relayIp, 10).set(relay.ip, 100)
   network.paths.addPath(pathKind.tunnelled, tunnel.ip, tunnel.port, 0)
   network.run(1_000)

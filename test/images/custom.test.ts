@@ -34,7 +34,8 @@ function refusal(own: Partial<CustomImage>): string {
 }
 
 test('a custom image has the packages and files of its base, and its own', async (t) => {
-  const [work, root] = [folder(t), folder(t)]
+  const work = folder(t)
+  const root = folder(t)
   mkdirSync(join(work, 'tools/deep'), { recursive: true })
   writeFileSync(join(work, 'tools/deep/run'), 'run', { mode: 0o755 })
   writeFileSync(join(root, 'of-base'), '')
@@ -51,7 +52,9 @@ test('a custom image has the packages and files of its base, and its own', async
 })
 
 test('copying files into an image does not follow links out of it', async (t) => {
-  const [work, root, outside] = [folder(t), folder(t), folder(t)]
+  const work = folder(t)
+  const root = folder(t)
+  const outside = folder(t)
   writeFileSync(join(work, 'file'), 'mine')
   symlinkSync(outside, join(root, 'run'))
   writeFileSync(join(outside, 'other'), 'theirs')

@@ -88,7 +88,8 @@ test('a compressed disk is the same image, and a truncated one is refused', asyn
 })
 
 test('holes are neither stored nor transferred, also after an interruption', async () => {
-  const [first, second] = [newStore(), newStore()]
+  const first = newStore()
+  const second = newStore()
   const { hash } = await add(first, 'system.img')
   await assert.rejects(pull(first, hash, second, 20), /interrupted/)
   assert.deepEqual(await pull(first, hash, second), new Set([0, 20, 40]))
@@ -120,7 +121,8 @@ for (const [kind, options] of Object.entries(otherFiles))
   test(`refuses a disk that names a ${kind} file, also from another host`, async () => {
     const refusal = { code: 'refused', message: new RegExp(`the disk names a ${kind} file`) }
     qemuImg('create', '-f', 'qcow2', ...options, `${kind}.qcow2`, '1M')
-    const [hostile, store] = [newStore(), newStore()]
+    const hostile = newStore()
+    const store = newStore()
     await assert.rejects(add(store, `${kind}.qcow2`), refusal)
     assert.deepEqual(readdirSync(store.folder), [])
 
@@ -156,7 +158,8 @@ test('says how to convert the disks of other programs', async () => {
 })
 
 test('a container archive that takes many reads is imported whole', async () => {
-  const [content, store] = [randomBytes(3 * 2 ** 20), newStore()]
+  const content = randomBytes(3 * 2 ** 20)
+  const store = newStore()
   writeFileSync(
     join(folder, 'web.tar'),
     await dockerArchive({ layers: [await layerOf([['data', content]])] })

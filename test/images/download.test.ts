@@ -70,15 +70,20 @@ test('gives apt the proxies in the form that it reads', () => {
 test('downloads through HTTP and SOCKS proxies, and trusts the CAs of the system', async (t) => {
   using proxy = await startProxy()
   const answer: RequestListener = ({ url }, response) => void response.end(url)
-  const [plain, secure] = [await serve(t, answer), await serve(t, answer, trusted)]
+  const plain = await serve(t, answer)
+  const secure = await serve(t, answer, trusted)
   for (const value of [`me:a%40b@${proxy.host}`, `socks5h://${proxy.host}`, `socks5h://me:pw@${proxy.host}`])
     for (const origin of [`https://files.test:${secure}`, `http://files.test:${plain}`]) {
       const { body } = await download(`${origin}/a?b`, { signal: t.signal, env: { all_proxy: value } })
       assert.equal(await text(body), '/a?b')
     }
   assert.deepEqual(proxy.requests, [
-    ...['CONNECT files.test me:a@b', 'GET files.test me:a@b', 'SOCKS files.test', 'SOCKS files.test'],
-    ...['SOCKS files.test me:pw', 'SOCKS files.test me:pw']
+    'CONNECT files.test me:a@b',
+    'GET files.test me:a@b',
+    'SOCKS files.test',
+    'SOCKS files.test',
+    'SOCKS files.test me:pw',
+    'SOCKS files.test me:pw'
   ])
   await assert.rejects(
     download(`https://other.test:${secure}`, { signal: t.signal, env: { all_proxy: proxy.host } }),

@@ -66,7 +66,8 @@ export interface Certificate {
 
 /** Writes a self-signed certificate for a name to `NAME.crt` in a folder. */
 export function makeCertificate(folder: string, name: string): Certificate {
-  const [cert, key] = [join(folder, `${name}.crt`), join(folder, `${name}.key`)]
+  const cert = join(folder, `${name}.crt`)
+  const key = join(folder, `${name}.key`)
   const request = `req -x509 -newkey ed25519 -nodes -subj /CN=${name} -addext subjectAltName=DNS:${name}`
   execFileSync('openssl', [...request.split(' '), '-out', cert, '-keyout', key], { stdio: 'ignore' })
   return { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') }

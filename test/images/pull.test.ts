@@ -38,7 +38,8 @@ interface World {
 async function world(context: TestContext): Promise<World> {
   const folder = mkdtempSync(join(tmpdir(), 'violin-pull-'))
   context.after(() => rmSync(folder, { recursive: true, force: true }))
-  const [source, target] = [new ImageStore(join(folder, 'source')), new ImageStore(join(folder, 'target'))]
+  const source = new ImageStore(join(folder, 'source'))
+  const target = new ImageStore(join(folder, 'target'))
   const staging = await source.staging()
   const root = join(staging, 'root')
   mkdirSync(join(root, 'usr/bin'), { recursive: true })
@@ -77,7 +78,8 @@ function fetching(
 }
 
 function assertSameImage(world: World): void {
-  const [from, to] = [world.source.rootOf(world.image), world.target.rootOf(world.image)]
+  const from = world.source.rootOf(world.image)
+  const to = world.target.rootOf(world.image)
   assert.equal(lstatSync(join(to, 'usr/same')).ino, lstatSync(join(to, 'usr/bin/large')).ino)
   assert.deepEqual(
     timed.map((path) => lstatSync(join(to, path)).mtimeMs),

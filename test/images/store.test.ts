@@ -38,7 +38,8 @@ const small = (root: string): void => {
 
 test('stores equal trees once, read-only', async (t) => {
   const store = storeIn(t)
-  const [one, two] = [await make(store, small), await make(store, small)]
+  const one = await make(store, small)
+  const two = await make(store, small)
   assert.equal(one, two)
   const root = store.rootOf(one)
   assert.equal(readFileSync(join(root, 'sbin/sh'), 'utf8'), '#!')

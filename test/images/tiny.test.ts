@@ -69,7 +69,8 @@ function fakeSystem(folder: string): GuestSystem & { readonly kernel: KernelFile
 test('follows an upgrade, while slices keep their files and those of release 0.2.0 their initrd', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
-  const [tiny, slice] = [join(folder, 'tiny'), join(folder, 'slice')]
+  const tiny = join(folder, 'tiny')
+  const slice = join(folder, 'slice')
   const system = fakeSystem(join(folder, 'system'))
   assert.equal(linkTiny(tiny, slice), null)
   mkdirSync(tiny)
@@ -92,7 +93,9 @@ test('follows an upgrade, while slices keep their files and those of release 0.2
 test('gives a running slice the kernel for QEMU that came later, and keeps its other files', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
-  const [tiny, slice, pc] = [join(folder, 'tiny'), join(folder, 'slice'), join(folder, 'pc')]
+  const tiny = join(folder, 'tiny')
+  const slice = join(folder, 'slice')
+  const pc = join(folder, 'pc')
   const system = fakeSystem(join(folder, 'system'))
   await buildTiny(tiny, system)
   linkTiny(tiny, slice)

@@ -63,7 +63,8 @@ test('a host with a cut link is unreachable until the link is restored', async (
 test('killAll ends all processes of one host only', async () => {
   await using lab = await Lab.create(places)
   const [h1, h2] = lab.hosts as [Lab['hosts'][number], Lab['hosts'][number]]
-  const [dies, lives] = [h1.spawn(['sleep', '1000']), h2.spawn(['sleep', '1000'])]
+  const dies = h1.spawn(['sleep', '1000'])
+  const lives = h2.spawn(['sleep', '1000'])
   await Promise.all([once(dies, 'spawn'), once(lives, 'spawn')])
   const died = once(dies, 'exit')
   while (h1.processes().length === 0 || h2.processes().length === 0) await setImmediate()
@@ -106,7 +107,8 @@ test(
 
 /** Returns the id and the membership of a host that founded a mesh. */
 function foundingHost(): { readonly id: HostId; readonly membership: Uint8Array } {
-  const [root, host] = [signerOf(freshSeed()), signerOf(freshSeed())]
+  const root = signerOf(freshSeed())
+  const host = signerOf(freshSeed())
   const endsAt = (Date.now() + membershipLifetimeMs) as WallTime
   const chain = issueFoundingChain(root, host.publicKey, endsAt, crypto)
   return { id: hostIdOf(host.publicKey), membership: chain.bytes }
@@ -136,7 +138,8 @@ test('sweep removes a lab whose owner and keeper were killed', async () => {
 })
 
 test('`lab down` needs a name if several labs run, and removes that lab only', async () => {
-  const [first, second] = [await Lab.create(places), await Lab.create(places)]
+  const first = await Lab.create(places)
+  const second = await Lab.create(places)
   first.keepAfterExit()
   second.keepAfterExit()
   const lingers = (lab: Lab): boolean =>
@@ -181,7 +184,8 @@ async function labWithForgedState(stack: AsyncDisposableStack): Promise<{
 }> {
   const temporary = await mkdtemp(join(tmpdir(), 'violin-lab-test-'))
   stack.defer(() => rm(temporary, { recursive: true, force: true }))
-  const [labs, victim] = [join(temporary, 'violin-labs'), join(temporary, 'victim')]
+  const labs = join(temporary, 'violin-labs')
+  const victim = join(temporary, 'victim')
   const lab = join(labs, 'abcdef')
   await mkdir(lab, { recursive: true })
   await mkdir(victim)

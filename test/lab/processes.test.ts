@@ -11,7 +11,8 @@ import { busyboxPath } from '#process/guest-system.ts'
 
 test("a user's mount in the folder of a host does not make a process part of that host", async (context) => {
   const lab = mkdtempSync(join(tmpdir(), 'violin-scope-'))
-  const [below, outside] = [join(lab, 'h1/disk'), join(lab, 'outside')]
+  const below = join(lab, 'h1/disk')
+  const outside = join(lab, 'outside')
   for (const folder of [below, outside]) mkdirSync(folder, { recursive: true })
   context.after(() => rmSync(lab, { recursive: true }))
   const selected = () =>

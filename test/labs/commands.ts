@@ -159,7 +159,8 @@ function readInterfaces(machine: Machine, words: readonly string[], origin: stri
   for (const stanza of text.split(/^\s*iface\s+/m).slice(1)) {
     const options = stanza.split(/\s+/)
     const [label = ''] = options
-    const [address, gateway] = [after(options, 'address'), after(options, 'gateway')]
+    const address = after(options, 'address')
+    const gateway = after(options, 'gateway')
     if (!started.includes(label)) continue
     set(machine, `mtu ${label}`, /^\s*mtu\s+(\d+)/m.exec(stanza)?.[1], origin)
     if (address !== undefined) {

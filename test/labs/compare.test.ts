@@ -99,10 +99,8 @@ test('a warning follows from a missing program only if the output of its machine
   readScript(machine, 'switch &\nuntil pgrep switch; do sleep 1; done', (line) => `pc.startup:${line}`)
   const failed = (command: string): string => `pc: pc.startup:1: a command ended with status 1: ${command}`
   const follows = (note: string, line: string): boolean => consequencesOf(machine, [line], [note]).length > 0
-  const [waits, edit] = [
-    'pc: pc.startup still runs after 20 s',
-    failed('sed -i s/a/b/ /etc/squid/squid.conf')
-  ]
+  const waits = 'pc: pc.startup still runs after 20 s'
+  const edit = failed('sed -i s/a/b/ /etc/squid/squid.conf')
   assert.ok(follows(waits, 'pc.startup: line 2: switch: command not found'))
   assert.ok(!follows(waits, 'pc.startup: line 2: other: command not found'))
   assert.ok(follows(edit, 'sed: /etc/squid/squid.conf: No such file or directory'))

@@ -29,7 +29,8 @@ const { values, positionals } = parseArgs({
     out: { type: 'string', default: '.scratch/labs.json' }
   }
 })
-const [jobs, seconds] = [Number(values.jobs), Number(values.seconds)]
+const jobs = Number(values.jobs)
+const seconds = Number(values.seconds)
 const size = Number(values.sample ?? 1)
 const [folder] = positionals
 if (folder === undefined || !([jobs, size].every((one) => Number.isInteger(one) && one > 0) && seconds > 0))

@@ -108,7 +108,8 @@ function readContainerlab(path: string): Machine[] {
         : ends.find(([node = '']) => node === 'host' || kindOf(node) === 'host')?.[1]
     const bridge = ends.find(([node = '']) => !machines.has(node))?.[0]
     for (const [node = '', nic = ''] of ends) {
-      const [machine, origin] = [machines.get(node), at('links', index)]
+      const machine = machines.get(node)
+      const origin = at('links', index)
       if (machine !== undefined) addInterface(machine, nic, bridge ?? `link ${index}`, origin)
       if (hostEnd !== undefined) machine?.facts.set(`host ${nic} ${hostEnd}`, { value: present, origin })
       if (bridge === undefined && endpoint === undefined)

@@ -66,7 +66,8 @@ export async function runLab(run: Run, original: string, machines?: readonly Mac
   const notes: string[] = []
   const differences: Difference[] = []
   const logs: Record<string, readonly string[]> = {}
-  let [expected, failure]: [readonly Machine[], string | null] = [[], null]
+  let expected: readonly Machine[] = []
+  let failure: string | null = null
   let driver: LabResult['driver'] = 'netns'
   try {
     expected = machines ?? readLab(original)

@@ -27,7 +27,9 @@ const base = await cached('container', packages, (folder) =>
 )
 
 const lab = await Lab.create(['server', 'laptop', 'phone'].map((name) => ({ name, delayMs: nearMs })))
-const [server, laptop, phone] = [lab.host('server'), lab.host('laptop'), lab.host('phone')]
+const server = lab.host('server')
+const laptop = lab.host('laptop')
+const phone = lab.host('phone')
 const root = await ServerRoot.create(server)
 after(async () => {
   await root[Symbol.asyncDispose]()

@@ -55,8 +55,12 @@ const variants: Readonly<Record<string, Variant>> = {
   debian13: {
     system: { suite: 'trixie', emulator: 'qemu' },
     steps: [
-      ...[steps.install, ...limits, steps.upgradeUnderMachines],
-      ...[steps.privateNetwork, steps.besideBwrapProfile, steps.purge]
+      steps.install,
+      ...limits,
+      steps.upgradeUnderMachines,
+      steps.privateNetwork,
+      steps.besideBwrapProfile,
+      steps.purge
     ]
   },
   debian12: {
@@ -127,7 +131,8 @@ async function playMesh(name: string, system: System): Promise<void> {
   await using stack = new AsyncDisposableStack()
   const cable = stack.use(temporaryFolder()).path
   const create = async (end: number): Promise<Machine> => {
-    const [local, remote] = [join(cable, `${end}`), join(cable, `${3 - end}`)]
+    const local = join(cable, `${end}`)
+    const remote = join(cable, `${3 - end}`)
     const link = { local, remote, mac: `02:00:00:00:00:0${end}` }
     return stack.use(await Machine.create(system, { log: logOf(`${name}-${end}`), link }))
   }

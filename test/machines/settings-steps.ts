@@ -53,7 +53,8 @@ export const changedHost: Step = {
   title: 'machines start with the same kernel settings after all inheritable ones of the host have changed',
   async run(machine) {
     const readNamespace = (): Promise<string> => machine.run(`unshare --net sh -c '${printSettings}'`)
-    const [before, plain] = [await readMachines(machine), await readNamespace()]
+    const before = await readMachines(machine)
+    const plain = await readNamespace()
     await machine.run(changeHostSettings)
     const inherited = differences(plain, await readNamespace())
     assert.ok(inherited.length > 250, `a plain namespace inherits only ${inherited.length} changes`)

@@ -4,7 +4,8 @@ import { dialableAddresses, ownAddresses } from '#mesh/addresses.ts'
 import { localAddresses } from '#mesh/interfaces.ts'
 
 test('returns loopback addresses only if there are no others', () => {
-  const [near, far] = ['/ip4/127.0.0.1/tcp/4780', '/ip6/2001:db8::1/tcp/4780']
+  const near = '/ip4/127.0.0.1/tcp/4780'
+  const far = '/ip6/2001:db8::1/tcp/4780'
   assert.deepEqual(dialableAddresses([near, far]), [far])
   assert.deepEqual(dialableAddresses([near, '/ip6/::1/tcp/4780']), [near, '/ip6/::1/tcp/4780'])
   assert.deepEqual(dialableAddresses([]), [])

@@ -13,7 +13,8 @@ test('a time-out does not expire while this process works, and expires when it i
   const keepAlive = setInterval(() => undefined, 1_000)
   t.after(() => clearInterval(keepAlive))
   await setTimeout(1)
-  const [signal, plain] = [answerTimeout(500), AbortSignal.timeout(500)]
+  const signal = answerTimeout(500)
+  const plain = AbortSignal.timeout(500)
   work(600)
   await once(plain, 'abort')
   await setImmediate()

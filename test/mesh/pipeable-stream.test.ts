@@ -31,7 +31,8 @@ test('a stream that ended without data yields nothing', async () => {
 
 test('each side sends and ends independently', async () => {
   const [near, far] = await streamPair()
-  const [a, b] = [pipeableStream(near, 100), pipeableStream(far, 100)]
+  const a = pipeableStream(near, 100)
+  const b = pipeableStream(far, 100)
   await a.sink([bytes('ask'), bytes('ed')])
   assert.equal(await all(b), 'asked')
   await b.sink([bytes('answered')])

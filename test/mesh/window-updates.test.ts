@@ -12,7 +12,8 @@ const headerBytes = 12
 async function framesInReturn(count: number, bytes: number): Promise<number> {
   const [outbound, inbound] = multiaddrConnectionPair({ delay: 0 })
   const muxers = withFewWindowUpdates(yamux({ enableKeepAlive: false })())
-  const [sender, receiver] = [muxers.createStreamMuxer(outbound), muxers.createStreamMuxer(inbound)]
+  const sender = muxers.createStreamMuxer(outbound)
+  const receiver = muxers.createStreamMuxer(inbound)
   let returnedBytes = 0
   outbound.addEventListener('message', ({ data }) => (returnedBytes += data.byteLength))
   const opened = once(receiver, 'stream')
@@ -32,6 +33,7 @@ test('small messages get no window update, after the one that accepts their stre
 })
 
 test('small messages continue beyond the first window, with one update for many', async () => {
-  const [count, bytes] = [600, 1_024]
+  const count = 600
+  const bytes = 1_024
   assert.equal(await framesInReturn(count, bytes), 1 + Math.floor((count * bytes) / minUpdateBytes))
 })

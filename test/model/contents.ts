@@ -56,7 +56,8 @@ export function syncOf({ entry }: Machine): string {
 
 /** Ends the writer of a running machine, and reads its files. */
 export async function readContents(world: World, machine: Machine): Promise<Contents> {
-  const [host, target] = [world.lab.host(owner), pathOf(machine)]
+  const host = world.lab.host(owner)
+  const target = pathOf(machine)
   await installTool(world, machine)
   const { integrity, keys } = await checkDatabase(host, target, databasePath)
   const names = await inside(host, target, 'sh', '-ec', `mkdir -p $0; ${syncOf(machine)}; ls $0`, busyFolder)

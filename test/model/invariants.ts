@@ -105,7 +105,8 @@ export const effects: typeof recovery = {
 export const history: Readonly<Record<string, (now: Observation, model: Model, step: Step) => Violations>> = {
   *'restarts are predicted'({ inside, show }, { machines }, { before }) {
     for (const { name, allowed } of machines) {
-      const [was, is] = [before.inside.get(name), inside.get(name)]
+      const was = before.inside.get(name)
+      const is = inside.get(name)
       if (was === undefined || is === undefined) continue
       if (was.boot !== is.boot && allowed.restart === 'no') yield `${name} restarted`
       if (was.boot === is.boot && allowed.restart === 'must') yield `${name} did not restart`

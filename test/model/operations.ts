@@ -373,7 +373,8 @@ function save({ random, model, world, machine }: Context): Action {
 function settings(context: Context): Action {
   const { random, world } = context
   const host = restrictable(context)
-  const [vms, relay] = [random.below(2), random.chance(0.5)]
+  const vms = random.below(2)
+  const relay = random.chance(0.5)
   host.settings = host.settings.vms === undefined ? { vms, relay } : { relay }
   for (const machine of machinesOn(context, host.name)) if (host.settings.vms !== undefined) allowEnd(machine)
   world.writeSettings(host)

@@ -17,7 +17,9 @@ import { foundedNames } from './rogue/violins.ts'
 
 const lab = await meshOf('victim', 'honest', 'member')
 after(() => lab[Symbol.asyncDispose]())
-const [victim, honest, member] = [lab.host('victim'), lab.host('honest'), lab.host('member')]
+const victim = lab.host('victim')
+const honest = lab.host('honest')
+const member = lab.host('member')
 
 const program = fileURLToPath(new URL('rogue/main.ts', import.meta.url))
 /** Duration of each attack, in seconds. */

@@ -26,7 +26,8 @@ const sites = await Sites.create([
 const members = ['office', 'cloud', 'nas'].map((name) => sites.lab.host(name))
 const [office, cloud, nas] = members as [LabHost, LabHost, LabHost]
 const web = sites.lab.host('web')
-const [phone, laptop] = [new Device(sites.lab.host('phone')), new Device(sites.lab.host('laptop'))]
+const phone = new Device(sites.lab.host('phone'))
+const laptop = new Device(sites.lab.host('laptop'))
 after(async () => {
   await Promise.allSettled([phone.down(), laptop.down(), ...members.map((host) => host.stopDaemon())])
   await sites[Symbol.asyncDispose]()

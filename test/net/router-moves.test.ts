@@ -24,8 +24,11 @@ const sites = await Sites.create([
 ])
 after(() => sites[Symbol.asyncDispose]())
 const { lab } = sites
-const [laptop, web, till] = [lab.host('laptop'), lab.host('web'), lab.host('till')]
-const [shop, home] = [lab.host('shop'), lab.host('home')]
+const laptop = lab.host('laptop')
+const web = lab.host('web')
+const till = lab.host('till')
+const shop = lab.host('shop')
+const home = lab.host('home')
 const routers = [shop, home]
 const lan = '192.168.5.0/24'
 const servers = { route: '192.168.5.9', exit: sites.outsideAddress(web) }

@@ -23,7 +23,9 @@ const sites = await Sites.create([
 ])
 after(() => sites[Symbol.asyncDispose]())
 const { lab } = sites
-const [office, phone, till] = [lab.host('office'), lab.host('phone'), lab.host('till')]
+const office = lab.host('office')
+const phone = lab.host('phone')
+const till = lab.host('till')
 const members = lab.hosts.filter((host) => host !== till)
 const routers = [lab.host('shop'), lab.host('home')]
 const addressOf = (host: LabHost) => (host === till ? '192.168.5.9' : `10.84.3.${members.indexOf(host) + 1}`)

@@ -21,7 +21,11 @@ test(
       env
     })
     assert.deepEqual(stdout.trim().split('\n'), [
-      ...['no namespaces', 'no fixed addresses', 'no programs in shared memory', 'no tun', 'loopback'],
+      'no namespaces',
+      'no fixed addresses',
+      'no programs in shared memory',
+      'no tun',
+      'loopback',
       'CapEff:\t00000000a80425fb'
     ])
     assert.equal(status, 7)

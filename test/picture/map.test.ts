@@ -77,7 +77,8 @@ test('placed nodes stay, and a new node goes beside its neighbour', () => {
   const placed = new Map([...placesOf(ring)].filter(([id]) => id !== 'web'))
   const places = placesOf(ring, placed)
   for (const [id, place] of placed) assert.deepEqual(places.get(id), place)
-  const [web, r3] = [places.get('web') as Point, places.get('r3') as Point]
+  const web = places.get('web') as Point
+  const r3 = places.get('r3') as Point
   const distance = Math.hypot(web.x - r3.x, web.y - r3.y)
   assert.ok(distance > 100 && distance < 250, String(distance))
 })

@@ -40,7 +40,12 @@ const edit = fc.tuple(path, path, fc.nat(40), fc.nat(9)).map(([one, other, pages
   const ifPlain = `[ ! -p ${one} ] &&`
   const write = `${ifPlain} yes ${pages} | head -c 70001 | dd of=${one} bs=4096 seek=${pages} conv=notrunc`
   return [
-    ...[write, write, `mkdir -p ${one}`, `rm -r ${one}`, `mv -T ${one} ${other}`, `ln -Tf ${one} ${other}`],
+    write,
+    write,
+    `mkdir -p ${one}`,
+    `rm -r ${one}`,
+    `mv -T ${one} ${other}`,
+    `ln -Tf ${one} ${other}`,
     `ln -Tsf ${other} ${one}`,
     `${ifPlain} truncate -s ${pages * 5000} ${one}`,
     `${ifPlain} fallocate -p -o ${pages * 4096} -l 16384 ${one}`,

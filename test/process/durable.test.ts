@@ -40,7 +40,8 @@ async function runIsolated(folder: string, setup: string, code: string): Promise
 
 test('a replaced file keeps its mode, its owner and the links to it', asRoot, async (t) => {
   const folder = createFolder(t)
-  const [file, link] = [join(folder, 'file'), join(folder, 'sub/link')]
+  const file = join(folder, 'file')
+  const link = join(folder, 'sub/link')
   mkdirSync(join(folder, 'sub'))
   symlinkSync('../file', link)
   await replaceFile(link, 'first', 0o600)

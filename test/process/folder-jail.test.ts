@@ -9,7 +9,8 @@ import { forMachines, needs } from '../abilities.ts'
 
 test('the event loop runs between the starts of commands', needs(...forMachines), async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-jail-'))
-  let [inThisTurn, mostInOneTurn] = [0, 0]
+  let inThisTurn = 0
+  let mostInOneTurn = 0
   subscribe('child_process', () => {
     mostInOneTurn = Math.max(mostInOneTurn, ++inThisTurn)
     setImmediate(() => (inThisTurn = 0))

@@ -20,7 +20,9 @@ function folderWith(name: string, program: string): string {
 }
 
 test('finds a program in the first folder that has an executable file of its name', () => {
-  const [plain, first, second] = [folderWith('plain', 'ip'), folderWith('a', 'ip'), folderWith('b', 'ip')]
+  const plain = folderWith('plain', 'ip')
+  const first = folderWith('a', 'ip')
+  const second = folderWith('b', 'ip')
   chmodSync(join(plain, 'ip'), 0o644)
   assert.equal(findProgram('ip', ['', '.', join(base, 'absent'), plain, first, second]), join(first, 'ip'))
   assert.equal(findProgram('nft', [first]), null)

@@ -54,7 +54,8 @@ test('waits while a descendant works, up to a limit', async (context) => {
 })
 
 test('fires soon after the work stops', async (context) => {
-  const [busy, hanging] = [await start(context, busyChild), await start(context, idle)]
+  const busy = await start(context, busyChild)
+  const hanging = await start(context, idle)
   const firedAt = firingTime(context, busy, (nowMs) => (nowMs < 3 * timeoutMs ? busy : hanging))
   assert.ok(firedAt > 3 * timeoutMs && firedAt <= 3 * timeoutMs + 5_000, `${firedAt}`)
 })

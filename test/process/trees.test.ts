@@ -62,7 +62,8 @@ test('a walk of 2,000 levels keeps few descriptors, and leaves none', async (t) 
   using top = TreeFolder.root(root)
   const open = (): number => readdirSync('/proc/self/fd').length
   const before = open()
-  let [most, entries] = [0, 0]
+  let most = 0
+  let entries = 0
   const enter = (): boolean => {
     most = Math.max(most, open())
     return ++entries > 0
@@ -157,7 +158,11 @@ async function watchRenaming(
   const root = scratch(t)
   const usage = await measureAtStart(root, 'guest', 16)
   for (let file = 0; file < sizeMiB; file++) writeBelow(root, 'guest/0', `${file}`)
-  let [nowMs, names, checks, pauses, isPaused] = [0, 0, 0, 0, false]
+  let nowMs = 0
+  let names = 0
+  let checks = 0
+  let pauses = 0
+  let isPaused = false
   t.mock.method(performance, 'now', () => (nowMs += stepMs))
   const rename = (): void => {
     if (!isPaused) renameSync(join(root, `guest/${names}`), join(root, `guest/${++names}`))

@@ -16,7 +16,8 @@ import { debianDisk } from './debian-disk.ts'
 const timeoutMs = 1_800_000
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
-const [home, other] = [lab.host('p1'), lab.host('p2')]
+const home = lab.host('p1')
+const other = lab.host('p2')
 for (const host of lab.hosts) await giveRouterImage(host.folder)
 
 /** The usual timers of OSPF. With BFD, emulated routers on a busy computer lose each other without any checkpoint. */
@@ -145,7 +146,8 @@ for (const [name, words] of Object.entries(receivers))
 /** Changes the version of QEMU in a host's part of a checkpoint, and all hashes with it. */
 function forgeVersion(part: string): void {
   const sha256 = (text: string): string => createHash('sha256').update(text, 'latin1').digest('hex')
-  const [archive, list] = [join(part, 'receiver.memory'), join(part, 'part.json')]
+  const archive = join(part, 'receiver.memory')
+  const list = join(part, 'part.json')
   const before = readFileSync(archive, 'latin1')
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-forged-'))
   execFileSync(copyTreePath, ['receive', folder.path], { input: readFileSync(archive) })

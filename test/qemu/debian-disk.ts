@@ -7,13 +7,40 @@ import { execute } from '../machines/execute.ts'
 import { bootstrap, cached } from '../machines/systems.ts'
 
 const packages = [
-  ...['init', 'udev', 'dbus', 'kmod', 'procps', 'login', 'passwd', 'iproute2', 'linux-image-cloud-amd64'],
+  'init',
+  'udev',
+  'dbus',
+  'kmod',
+  'procps',
+  'login',
+  'passwd',
+  'iproute2',
+  'linux-image-cloud-amd64',
   // The class SYSTEM_BOOT, without AppArmor, whose profiles take long to compile in an emulated machine.
-  ...['sudo', 'libpam-systemd', 'systemd-resolved', 'libnss-myhostname', 'netplan.io', 'polkitd'],
-  ...['unattended-upgrades', 'zstd', 'iptables', 'iputils-ping', 'netbase', 'systemd-timesyncd'],
+  'sudo',
+  'libpam-systemd',
+  'systemd-resolved',
+  'libnss-myhostname',
+  'netplan.io',
+  'polkitd',
+  'unattended-upgrades',
+  'zstd',
+  'iptables',
+  'iputils-ping',
+  'netbase',
+  'systemd-timesyncd',
   // The classes CLOUD and GENERIC.
-  ...['openssh-server', 'cloud-initramfs-growroot', 'cloud-init', 'cloud-guest-utils'],
-  ...['grub-pc-bin', 'grub-efi-amd64-bin', 'dosfstools', 'mtools', 'fdisk', 'e2fsprogs', 'frr']
+  'openssh-server',
+  'cloud-initramfs-growroot',
+  'cloud-init',
+  'cloud-guest-utils',
+  'grub-pc-bin',
+  'grub-efi-amd64-bin',
+  'dosfstools',
+  'mtools',
+  'fdisk',
+  'e2fsprogs',
+  'frr'
 ]
 
 /** Runs in the new system, and leaves the start of the disk in /head: the boot loaders and the table of partitions. */
@@ -47,7 +74,8 @@ mcopy -i /head@@1M /tmp/BOOTX64.EFI ::/EFI/BOOT/`
 /** Returns the path of the image, a qcow2 file. */
 export async function debianDisk(): Promise<string> {
   const build = async (folder: string): Promise<void> => {
-    const [root, raw] = [join(folder, 'root'), join(folder, 'disk.raw')]
+    const root = join(folder, 'root')
+    const raw = join(folder, 'disk.raw')
     await bootstrap('apt', 'bookworm', packages, root)
     await execute('chroot', [root, 'sh', '-c', makeHead])
     await execute('mv', [join(root, 'head'), raw])

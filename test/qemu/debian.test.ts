@@ -82,7 +82,8 @@ test('exec keeps the streams and the status apart, and cp copies in both directi
   const script = 'cat; echo aside >/dev/stderr; exit 7'
   const outcome = await home.runViolin(['exec', 'os/vm', '--', 'sh', '-c', script], { input: 'typed\n' })
   assert.deepEqual([outcome.stdout, outcome.stderr, outcome.status], ['typed\n', 'aside\n', 7])
-  const [sent, received] = [join(home.folder, 'sent'), join(home.folder, 'received')]
+  const sent = join(home.folder, 'sent')
+  const received = join(home.folder, 'received')
   writeFileSync(sent, randomBytes(4 * 2 ** 20))
   await home.violin('cp', sent, 'os/vm:/root/file')
   await home.violin('cp', 'os/vm:/root/file', received)

@@ -11,7 +11,8 @@ const lab = await meshOf('p1')
 const home = lab.host('p1')
 await home.stopDaemon()
 
-const [layers, cache] = [join(home.folder, 'layers'), join(home.folder, 'cache')]
+const layers = join(home.folder, 'layers')
+const cache = join(home.folder, 'cache')
 // The mirror is a closed port of the host's own network namespace.
 const hide = `mkdir ${layers}; mount -t tmpfs none ${layers}; cd ${layers}; mkdir upper work
 mount -t overlay -o lowerdir=${systemFolder},upperdir=upper,workdir=work none ${systemFolder}

@@ -40,7 +40,8 @@ echo 'alice ALL=NOPASSWD: /usr/bin/id' >/etc/sudoers.d/alice
 /** Returns the path of the image, an archive as `docker save` writes it. */
 export async function systemdImage(): Promise<string> {
   const build = async (folder: string): Promise<void> => {
-    const [root, layer] = [join(folder, 'root'), join(folder, 'layer.tar')]
+    const root = join(folder, 'root')
+    const layer = join(folder, 'layer.tar')
     await bootstrap('apt', 'bookworm', packages, root)
     await execute('chroot', [root, 'sh', '-c', addServices])
     await execute('tar', ['-C', root, '--xattrs', '--numeric-owner', '-cf', layer, '.'])

@@ -69,7 +69,8 @@ for (const driver of ['uml', 'qemu'])
     })
 
     test('`cp` and `console` reach the system', async () => {
-      const [sent, back] = [join(home.folder, 'sent'), join(home.folder, `back-${driver}`)]
+      const sent = join(home.folder, 'sent')
+      const back = join(home.folder, `back-${driver}`)
       writeFileSync(sent, 'content')
       await violin('cp', sent, 's/m:/srv/copied')
       await violin('cp', 's/m:/srv/copied', back)

@@ -22,7 +22,8 @@ import type { Column } from './table.ts'
 /** A line without `violin`, and how to try it. */
 type Command = readonly [line: string, attempt: Attempt]
 
-const [ctrlC, leaveConsole] = ['\u0003', '\u001D']
+const ctrlC = '\u0003'
+const leaveConsole = '\u001D'
 
 /** In this order, the commands of a column can be repeated. */
 export const commandAttempts: Readonly<Record<Column, readonly Command[]>> = {
@@ -162,8 +163,16 @@ export const roleCommands: readonly string[] = ['init', 'join', 'daemon', 'resto
 
 /** These write local files or start hosts of their own. They ask no member for anything. */
 export const localCommands: readonly string[] = [
-  ...['import', 'image build', 'image import', 'kernel build'],
-  ...['demo', 'lab up', 'lab link', 'lab off', 'lab on', 'lab down']
+  'import',
+  'image build',
+  'image import',
+  'kernel build',
+  'demo',
+  'lab up',
+  'lab link',
+  'lab off',
+  'lab on',
+  'lab down'
 ]
 
 /** Writes the files that the commands of the column `own VIOLINs` read. */

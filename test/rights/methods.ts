@@ -24,7 +24,8 @@ import type { Column } from './table.ts'
 /** A method with several rights has an entry for each, with a remark after its name. */
 type Attempts = { readonly [M in keyof Service | `${keyof Service} ${string}`]?: Attempt }
 
-const [name, violin] = ['lab', 'lab']
+const name = 'lab'
+const violin = 'lab'
 const entity = { violin, entity: 'a', timeoutMs }
 const content = { hash: hash('sha256', 'text'), bytes: 4, at: 0, data: Buffer.from('text') }
 const device = { violin: 'home', name: 'phone' }

@@ -11,7 +11,8 @@ import { durationOf, readDurations, Stopwatch } from './durations.ts'
 import { groups } from './groups.ts'
 import { type Job, listJobs, quickGroup } from './jobs.ts'
 
-const [jobs, durations] = [listJobs(), readDurations()]
+const jobs = listJobs()
+const durations = readDurations()
 const grouped = jobs.filter(({ group }) => group !== quickGroup)
 const chooseFor = (files: string[], number = 0) => choose(jobs, durations, { files, number })
 const names = (some: readonly Job[]): string[] => some.map(({ name }) => name).toSorted()

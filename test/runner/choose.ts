@@ -4,7 +4,8 @@ import { choose } from './choice.ts'
 import { durationOf, readDurations } from './durations.ts'
 import { type Job, listJobs } from './jobs.ts'
 
-const [jobs, durations] = [listJobs(), readDurations()]
+const jobs = listJobs()
+const durations = readDurations()
 const change = findChange('.', process.env['CI_BASE'])
 const { touchedGroups, forChange, rotation, leftOut } = choose(jobs, durations, change)
 

@@ -57,7 +57,8 @@ export class Stopwatch {
   /** Starts to measure a job, and returns the function that ends this. */
   start(): () => Duration {
     this.#count(1)
-    const [beganMs, costBeforeMs] = [this.#lastMs, this.#costMs]
+    const beganMs = this.#lastMs
+    const costBeforeMs = this.#costMs
     return () => {
       this.#count(-1)
       return { seconds: (this.#lastMs - beganMs) / 1_000, costSeconds: (this.#costMs - costBeforeMs) / 1_000 }

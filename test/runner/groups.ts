@@ -118,7 +118,10 @@ export const groups: Readonly<Record<string, Group>> = {
       ...src(
         'cli/ client/ experiment/ library/ class/ web/ core/class/ daemon/classes/ store/classes/ api/classes/ dashboard/ picture/ plot/ terminal/ lab/'
       ),
-      ...['README.md', 'docs/tutorials/', 'examples/', 'python/']
+      'README.md',
+      'docs/tutorials/',
+      'examples/',
+      'python/'
     ],
     tests: [
       ...tests(
@@ -137,8 +140,14 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   packages: {
     sources: [
-      ...['bin/', 'config/', 'tools/', 'package.json', 'package-lock.json', 'Dockerfile'],
-      ...['docs/tutorials/partition-test.md', 'test/library/tutorial.ts']
+      'bin/',
+      'config/',
+      'tools/',
+      'package.json',
+      'package-lock.json',
+      'Dockerfile',
+      'docs/tutorials/partition-test.md',
+      'test/library/tutorial.ts'
     ],
     tests: ['bench/'],
     programs: {
@@ -171,13 +180,11 @@ export const groups: Readonly<Record<string, Group>> = {
   systems: {
     sources: [
       ...inFolder('bin/', 'allow-userns apparmor.sh setup-host'),
-      ...[
-        'config/debian/',
-        'config/violin.apparmor',
-        'config/violin-abi3.apparmor',
-        'docs/install.md',
-        'test/machines/'
-      ]
+      'config/debian/',
+      'config/violin.apparmor',
+      'config/violin-abi3.apparmor',
+      'docs/install.md',
+      'test/machines/'
     ],
     tests: ['recursion/'],
     programs: { ...systems('quick newest-systemd npm typical'), ...emulatedSystems }

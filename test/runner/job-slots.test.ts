@@ -8,7 +8,9 @@ for (const [idle, expected] of [
   [1, 4]
 ] as const)
   test(`${expected} jobs run at once with ${idle} idle processors, and all of them end`, async () => {
-    let [running, most, ended] = [0, 0, 0]
+    let running = 0
+    let most = 0
+    let ended = 0
     const job = async () => {
       most = Math.max(most, ++running)
       for (let turn = 0; turn < 20; turn++) await nextTurn()

@@ -33,7 +33,8 @@ export async function runJobs(
 }
 
 async function idleProcessors(): Promise<number> {
-  const [beganAt, before] = [performance.now(), idleMs()]
+  const beganAt = performance.now()
+  const before = idleMs()
   await pause(sampleMs, undefined, { ref: false })
   return (idleMs() - before) / (performance.now() - beganAt)
 }

@@ -18,7 +18,8 @@ import { incompleteJobs, summarize } from './summary.ts'
 
 const flag = { type: 'boolean', default: false } as const
 const { values, positionals } = readArguments()
-const [jobs, durations] = [listJobs(), readDurations()]
+const jobs = listJobs()
+const durations = readDurations()
 const chosen = chooseJobs(positionals.length > 0 || values.all ? positionals : [quickGroup])
 
 // Each test process would otherwise strip the types of the same sources again.

@@ -16,7 +16,8 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
 }
 
 async function* withResults(events: AsyncIterable<TestEvent>): AsyncGenerator<TestEvent> {
-  let [isLoaded, hasPassed] = [false, false]
+  let isLoaded = false
+  let hasPassed = false
   const loaded = (): void => void (isLoaded = true)
   import(pathToFileURL(process.argv[1] ?? '').href).then(loaded, loaded)
   for await (const event of events) {

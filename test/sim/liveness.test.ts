@@ -75,7 +75,8 @@ for (const count of [1, 5, 11])
   })
 
 for (const kind of ['kill', 'power'] as const) {
-  const [atMs, forMs] = [100_000, 90_000]
+  const atMs = 100_000
+  const forMs = 90_000
   const detections = (count: number, host: number): Map<number, number> => {
     const reports = starve(count, 1, { atMs, fault: { kind, host, forMs } })
     const deaths = reports.filter((report) => report.state === 'dead' && report.atMs < atMs + forMs)

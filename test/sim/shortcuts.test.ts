@@ -27,7 +27,8 @@ function play(hosts: number, fault: Fault | null, change: Partial<Scenario> = {}
       world.subscribe((event) => {
         if (event.kind === 'flow-sent') {
           const { source, flow, sentAt } = event.frame
-          const [from, to] = [hostOf(flow?.from), hostOf(flow?.to)]
+          const from = hostOf(flow?.from)
+          const to = hostOf(flow?.to)
           if (
             from === source &&
             from !== to &&

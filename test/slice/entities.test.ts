@@ -27,7 +27,12 @@ function slice(moved: string | null = null) {
   const ignore = (): Promise<void> => Promise.resolve()
   const unused = (): never => assert.fail()
   const entities = new Entities({
-    ...{ violin: 'a1'.repeat(32) as ViolinId, folder, images: '', moved, kept: folder, contents: '' },
+    violin: 'a1'.repeat(32) as ViolinId,
+    folder,
+    images: '',
+    moved,
+    kept: folder,
+    contents: '',
     shared: new SharedFolders(folder),
     machines: {
       uml: (setup) => {
@@ -43,15 +48,16 @@ function slice(moved: string | null = null) {
       }
     },
     macOf: () => '02:00:00:00:00:01' as Mac,
-    ...{
-      addPort: unused,
-      setLink: unused,
-      setInterfaceState: unused,
-      setRawReader: unused,
-      claimPort: unused,
-      removePort: unused
-    },
-    ...{ tap: unused, sysfs: unused, cancelTaps: () => undefined, hasLease: () => false },
+    addPort: unused,
+    setLink: unused,
+    setInterfaceState: unused,
+    setRawReader: unused,
+    claimPort: unused,
+    removePort: unused,
+    tap: unused,
+    sysfs: unused,
+    cancelTaps: () => undefined,
+    hasLease: () => false,
     onChange: (status) => reports.push(status),
     log: silentLog
   })

@@ -24,7 +24,11 @@ test('the status of a slice has a change of the vSwitch that happens during the 
       folder,
       images: folder,
       socket: openUdp(0, 0).fd,
-      ...{ daemon: '', moved: '', contents: '', acceleration: 'tcg', hasFlowCache: false }
+      daemon: '',
+      moved: '',
+      contents: '',
+      acceleration: 'tcg',
+      hasFlowCache: false
     },
     machines: {},
     program: new URL('./scripted-worker.ts', import.meta.url),

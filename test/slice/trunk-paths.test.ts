@@ -5,7 +5,9 @@ import type { TrunkReport } from '#slice/forwarder/base/contract.ts'
 import { pathKind } from '#frame/paths/underlay-paths.ts'
 import { TrunkPaths } from '#slice/trunks/paths.ts'
 
-const [school, bank, office] = ['school', 'bank', 'office'] as unknown as [HostId, HostId, HostId]
+const school = 'school' as HostId
+const bank = 'bank' as HostId
+const office = 'office' as HostId
 const tunnel = { kind: 'tunnelled', ip: '127.0.0.1', port: 4780 } as const
 
 test('a tunnel names the member at which it meets the tunnel of the other end', () => {

@@ -118,7 +118,8 @@ const answers: readonly (readonly [type: number, code: number])[] = [
 
 test('no ICMP message stops a socket, loses a datagram or disables segmentation', options, () => {
   using net = new Net()
-  const [left, right] = [net.open(), net.open()]
+  const left = net.open()
+  const right = net.open()
   const raw = net.own(
     net.inside(() => check(socketCall(AF_INET, SOCK_RAW, IPPROTO_ICMP) as number, 'socket'))
   )

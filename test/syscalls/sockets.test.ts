@@ -45,7 +45,8 @@ test('receives a batch of datagrams with bytes, lengths and source', () => {
 })
 
 test('sends datagrams of equal length as one message, and receives them separately', () => {
-  const [left, right] = [openUdp(0, 0, loopback), openUdp(0, 0, loopback)]
+  const left = openUdp(0, 0, loopback)
+  const right = openUdp(0, 0, loopback)
   const waiting = new Epoll()
   try {
     assert.ok(enableCoalescing(right.fd))
@@ -175,7 +176,8 @@ test('formats IP addresses as they were parsed', () => {
 })
 
 test('one socket exchanges datagrams over IPv4 and IPv6, and reports refusals of both', () => {
-  const [left, right] = [openUdp(0, 0), openUdp(0, 0)]
+  const left = openUdp(0, 0)
+  const right = openUdp(0, 0)
   const gone = openUdp(0, 0)
   close(gone.fd)
   const batch = new SendBatch(memory, 0, 64, slotBytes, { segmented: true })

@@ -103,7 +103,8 @@ function makePackage(
 }
 
 const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex')
-const [trusted, stranger] = [makeKey('trusted'), makeKey('stranger')]
+const trusted = makeKey('trusted')
+const stranger = makeKey('stranger')
 const firewall = ['IP_NF_FILTER', 'IP_NF_NAT', 'IP6_NF_FILTER', 'IP6_NF_NAT']
 const packages = {
   'debian-archive-keyring': makePackage('debian-archive-keyring', {

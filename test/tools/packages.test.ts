@@ -42,7 +42,8 @@ function usedByManual(): string[] {
 }
 
 test('the npm package and the Debian package have all files that the manual uses', async () => {
-  const [program, doc] = [join(folder, 'usr/lib/violin'), join(folder, 'usr/share/doc/violin')]
+  const program = join(folder, 'usr/lib/violin')
+  const doc = join(folder, 'usr/share/doc/violin')
   const used = usedByManual()
   const missingIn = (base: string): string[] => used.filter((path) => !existsSync(join(base, path)))
   assert.ok(used.includes('python/violin/client.py') && used.includes('examples/class/roster.csv'))

@@ -55,11 +55,23 @@ function refuses(read: () => unknown, message: RegExp): void {
 
 test('each word is shown as it was written', () => {
   assert.deepEqual(formatLinkSettings(linkOf(everything)), {
-    ...{ delay: '1ms', jitter: '2ms', distribution: 'pareto', bursts: '1% 25% 90%', corrupt: '0.1%' },
-    ...{ 'send trace': 'up.trace', 'send queue': '64KiB', 'send discipline': 'fq_codel', 'send ecn': 'true' },
-    ...{ 'send target': '10ms', 'send interval': '50ms' },
-    ...{ 'receive trace': 'day.csv', 'receive queue': '50ms', 'receive loss': '1%' },
-    ...{ seed: '3', down: 'true', carrier: 'false' }
+    delay: '1ms',
+    jitter: '2ms',
+    distribution: 'pareto',
+    bursts: '1% 25% 90%',
+    corrupt: '0.1%',
+    'send trace': 'up.trace',
+    'send queue': '64KiB',
+    'send discipline': 'fq_codel',
+    'send ecn': 'true',
+    'send target': '10ms',
+    'send interval': '50ms',
+    'receive trace': 'day.csv',
+    'receive queue': '50ms',
+    'receive loss': '1%',
+    seed: '3',
+    down: 'true',
+    carrier: 'false'
   })
 })
 
@@ -129,7 +141,10 @@ test('a step sets the conditions of a direction with the seed of its experiment,
   const target = { entity: 'a', nic: 'eth0' }
   const trace = parseTraceFile(Buffer.from(texts['up.trace']), 'up.trace')
   assert.deepEqual(actionOf("{ link: 'a:eth0', set: { ecn: false, send: { trace: up.trace, loss: 1% } } }"), {
-    ...{ kind: 'link', ...target, reset: false, down: null },
+    kind: 'link',
+    ...target,
+    reset: false,
+    down: null,
     set: { seed: 2, ecn: false, send: { lossPpm: 10_000, trace } }
   })
   assert.deepEqual(actionOf("{ queue: 'a:eth0', for: 1s }"), {

@@ -63,7 +63,8 @@ const outerComments = (text: string): unknown => text.match(/^ {0,2}#.*/gm)
 /** Deletes a part, checks the result, and returns its text. */
 function remove({ text, access: files }: Example, part: string): string {
   const result = withoutParts(text, files, [part])
-  const [before, after] = [parse(text, files), parse(result.text, files)]
+  const before = parse(text, files)
+  const after = parse(result.text, files)
   assert.ok(!partsIn(after).includes(part))
   assert.deepEqual(outerComments(result.text), outerComments(text))
   const named = (one: Topology): string[] => [...namesIn(one), ...(one.checks ?? []).map(({ name }) => name)]

@@ -12,9 +12,13 @@ function rowOf(count: number, routing: string): Spec {
   const cable = (n: number): string =>
     `  l${n}: { ends: [r${n - 1}:eth1, r${n}:eth0], subnet: 10.${n >> 8}.${n & 255}.0/31 }`
   const text = [
-    ...['name: row', 'driver: netns', 'lans: {}', 'routers:'],
+    'name: row',
+    'driver: netns',
+    'lans: {}',
+    'routers:',
     ...numbers.map((n) => `  r${n}: { routing: ${routing} }`),
-    ...['links:', ...numbers.slice(1).map(cable)]
+    'links:',
+    ...numbers.slice(1).map(cable)
   ]
   const topology = parseTopology(text.join('\n'), { file: 't.yaml', readFile: () => assert.fail('no file') })
   const images = new Map([['router', 'ab'.repeat(32) as ImageHash]])

@@ -83,7 +83,8 @@ describe('the map', { timeout: 120_000 }, () => {
 
   it('keeps a dragged node in its place after a reload, and pans and zooms', async () => {
     const { page, errors } = await open(scriptedDaemon([ring]))
-    const [from, other] = [await centreOf(page, 'r2'), await centreOf(page, 'r3')]
+    const from = await centreOf(page, 'r2')
+    const other = await centreOf(page, 'r3')
     const arranged = await placeOf(page, 'r2')
     await dragBy(page, from, -80, 40)
     await page.waitForSelector('text=Arrange')
@@ -130,7 +131,8 @@ describe('the map', { timeout: 120_000 }, () => {
     await page.click('.tools >> text=Host')
     await page.mouse.click(700, 700)
     await page.click('.tools >> text=Link')
-    const [router, host] = [await centreOf(page, 'r1'), await centreOf(page, 'h4')]
+    const router = await centreOf(page, 'r1')
+    const host = await centreOf(page, 'h4')
     await dragBy(page, router, host.x - router.x, host.y - router.y)
     await page.waitForSelector('.link[data-lan="lan2"]', { state: 'attached' })
     await page.click(node('r1'))

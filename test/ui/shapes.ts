@@ -64,7 +64,8 @@ export const fatTree: Show = networkOf(
   'fat-tree',
   Object.fromEntries(
     Array.from({ length: 8 }, (_, index) => {
-      const [pod, side] = [index - (index % 2), index % 2]
+      const pod = index - (index % 2)
+      const side = index % 2
       return [1, 2].flatMap((n) => [
         [`edge${index + 1}`, `h${index * 2 + n}`],
         [`agg${pod + n}`, `edge${index + 1}`],

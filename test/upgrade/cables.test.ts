@@ -13,7 +13,8 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   release[Symbol.dispose]()
 })
-const [user, old] = [lab.host('p1'), lab.host('old')]
+const user = lab.host('p1')
+const old = lab.host('old')
 old.program = release.program
 await lab.foundMesh()
 

@@ -16,7 +16,8 @@ for (const version of ['0.3.0', '0.4.0', '0.5.0'] as const)
     const home = lab.host('home')
     home.program = release.program
     await lab.foundMesh()
-    const [file, roster] = [join(home.folder, '../ex.violin.yaml'), join(home.folder, '../roster.csv')]
+    const file = join(home.folder, '../ex.violin.yaml')
+    const roster = join(home.folder, '../roster.csv')
     const writeExercise = (address: string): void =>
       writeFileSync(
         file,

@@ -43,7 +43,8 @@ for (const version of ['0.3.0', '0.4.0', '0.5.0'] as const)
   test(`kept files, checkpoints and another host's copy of release ${version} open after an upgrade`, async () => {
     using release = unpackRelease(version)
     await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-    const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+    const h1 = lab.host('h1')
+    const h2 = lab.host('h2')
     for (const host of lab.hosts) host.program = release.program
     await lab.foundMesh()
     await apply(h1, topology)

@@ -36,7 +36,9 @@ function largeEnvironment(): string {
 async function contentOf(host: LabHost, name: string): Promise<object> {
   const { id, state, version, entities, jetways } = await show(host, name)
   return {
-    ...{ id, state, version },
+    id,
+    state,
+    version,
     entities: entities.map((entity) => [
       entity.name,
       entity.host,
@@ -50,7 +52,8 @@ async function contentOf(host: LabHost, name: string): Promise<object> {
 test('records of release 0.2.0 run after an upgrade and a reboot', async () => {
   using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
   await apply(h1, topology)
@@ -88,7 +91,8 @@ hosts:
 test('records of release 0.3.0 run after an upgrade and a reboot', async () => {
   using release = unpackRelease('0.3.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   for (const host of lab.hosts) {
     host.program = release.program
     // That release can write the names of a lab to the computer's /etc/hosts.
@@ -157,7 +161,8 @@ test('records of release 0.4.0 run after an upgrade and a reboot, and hosts of 0
   using release = unpackRelease('0.4.0')
   using previous = unpackRelease('0.5.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
   for (const host of lab.hosts) await host.violin('settings', 'set', 'shareUsr', 'true')
@@ -210,7 +215,8 @@ hosts:
 test('records of release 0.5.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
   using release = unpackRelease('0.5.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
   await h1.violin('network', 'create', 'home', '--subnet', '10.84.3.0/24')

@@ -50,7 +50,8 @@ for (const version of ['0.1.0', '0.2.0', '0.3.0'] as const)
   test(`an invite of release ${version} admits a host of today only after the inviter's upgrade`, async () => {
     using release = unpackRelease(version)
     await using lab = await Lab.create(['old', 'today'].map((name) => ({ name, delayMs: nearMs })))
-    const [old, today] = [lab.host('old'), lab.host('today')]
+    const old = lab.host('old')
+    const today = lab.host('today')
     old.program = release.program
     await old.violin('init', '--name', 'old')
     await old.startDaemon()

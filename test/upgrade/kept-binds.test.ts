@@ -28,7 +28,9 @@ after(async () => {
   await mesh[Symbol.asyncDispose]()
   release[Symbol.dispose]()
 })
-const [home, user, old] = [mesh.host('home'), mesh.host('user'), mesh.host('old')]
+const home = mesh.host('home')
+const user = mesh.host('user')
+const old = mesh.host('old')
 const userId = 5
 // A failed test leaves its lab.
 afterEach(async () => {

@@ -14,7 +14,8 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   release[Symbol.dispose]()
 })
-const [home, other] = [lab.host('home'), lab.host('other')]
+const home = lab.host('home')
+const other = lab.host('other')
 for (const host of lab.hosts) host.program = release.program
 await lab.foundMesh()
 

@@ -24,7 +24,9 @@ hosts:
 test('a large record is shared and changed, and outlasts a rollback and a restore', async () => {
   using release = unpackRelease(oldestPeer)
   await using lab = await Lab.create(['h1', 'h2', 'spare'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2, spare] = [lab.host('h1'), lab.host('h2'), lab.host('spare')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
+  const spare = lab.host('spare')
   await h1.violin('init', '--name', 'h1')
   await h1.startDaemon()
   await joinMesh(h2, await lab.invite(1))

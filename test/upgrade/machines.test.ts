@@ -38,7 +38,8 @@ test(`an upgraded daemon adopts the machines of release ${oldestPeer} without a 
   const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   await giveRouterImage(h1.folder)
   writeFileSync(
     join(work, 'rules.nft'),
@@ -51,7 +52,8 @@ test(`an upgraded daemon adopts the machines of release ${oldestPeer} without a 
   }
   await apply(topology)
   const daemons = (): Promise<string> => inside(h1, 'net/r', 'pidof', 'zebra', 'ospfd', 'dnsmasq')
-  const [machines, services] = [jails(h1), await daemons()]
+  const machines = jails(h1)
+  const services = await daemons()
   const pinging = new RunningPing(h2, 'net/b', '10.0.1.2')
   await pinging.waitForReplies(50)
 

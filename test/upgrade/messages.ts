@@ -28,10 +28,26 @@ export function decoded(text: string): Uint8Array {
 
 /** The formats between hosts; their samples contain no fresh keys and do not expire. */
 const names = [
-  ...['record', 'chain', 'token', 'join request', 'join answer', 'request to renew', 'reconciliation'],
-  ...['JSON between daemons', 'word of life and death', 'host id'],
-  ...['election message', 'control items', 'rekey', 'frames of a trunk', 'rekeying of a session'],
-  ...['liveness message', 'told of lives', 'session frames', 'control line of a slice', 'request of the API']
+  'record',
+  'chain',
+  'token',
+  'join request',
+  'join answer',
+  'request to renew',
+  'reconciliation',
+  'JSON between daemons',
+  'word of life and death',
+  'host id',
+  'election message',
+  'control items',
+  'rekey',
+  'frames of a trunk',
+  'rekeying of a session',
+  'liveness message',
+  'told of lives',
+  'session frames',
+  'control line of a slice',
+  'request of the API'
 ]
 
 /** Returns the decoders in the source of a release, with samples that its own encoders make. */

@@ -12,7 +12,9 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   release[Symbol.dispose]()
 })
-const [old, current, newer] = [lab.host('old'), lab.host('new'), lab.host('newer')]
+const old = lab.host('old')
+const current = lab.host('new')
+const newer = lab.host('newer')
 old.program = release.program
 
 const topology = (name: string): string => `

@@ -8,13 +8,15 @@ import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 
-const [older, former] = [unpackRelease('0.4.0'), unpackRelease('0.5.0')]
+const older = unpackRelease('0.4.0')
+const former = unpackRelease('0.5.0')
 const lab = await Lab.create(['new', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()
   for (const release of [older, former]) release[Symbol.dispose]()
 })
-const [current, old] = [lab.host('new'), lab.host('old')]
+const current = lab.host('new')
+const old = lab.host('old')
 const today = current.program
 
 const topology = (name: string, a = ''): string => `

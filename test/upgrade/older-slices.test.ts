@@ -56,7 +56,8 @@ test('a refused upgrade changes nothing, and succeeds with all files after a dra
   const refusal = refusalWith(oldestPeer)
   using older = unpackRelease('0.4.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   h1.program = older.program
   h2.program = former.program
   await lab.foundMesh()

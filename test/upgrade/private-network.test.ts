@@ -37,7 +37,8 @@ async function rebootUpgraded(host: LabHost): Promise<void> {
 test('a private network works after an upgrade of a running member, and after the way back', async () => {
   using release = unpackRelease(oldestPeer)
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   h1.program = h2.program = release.program
   await createHome(h1, h2)
   for (const program of [violinProgram(), release.program]) {
@@ -54,7 +55,8 @@ test('a private network works after an upgrade of a running member, and after th
 test('a private network of release 0.2.0 names its older member, and works once that is upgraded', async () => {
   using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   h1.program = h2.program = release.program
   await createHome(h1, h2)
   // The upgraded creator makes the record permanent, and writes into it who may join.
@@ -83,7 +85,8 @@ test('a member of release 0.3.0 loses the routes that it never accepted, and kee
   using release = unpackRelease('0.3.0')
   using next = unpackRelease('0.4.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
   h1.program = next.program
   h2.program = release.program
   await createHome(h1, h2)

@@ -26,7 +26,9 @@ test('a successor takes over what release 0.2.0 stored, and starts after a rollb
   using release = unpackRelease('0.2.0')
   using previous = unpackRelease(oldestPeer)
   await using lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+  const h1 = lab.host('h1')
+  const h2 = lab.host('h2')
+  const h3 = lab.host('h3')
   for (const host of lab.hosts) {
     host.program = release.program
     mkdirSync(host.folder, { recursive: true, mode: 0o700 })

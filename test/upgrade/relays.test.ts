@@ -16,7 +16,9 @@ for (const previous of ['office', 'home'])
       { nat: 'symmetric', hosts: ['cafe'] }
     ])
     const { lab } = sites
-    const [office, home, cafe] = [lab.host('office'), lab.host('home'), lab.host('cafe')]
+    const office = lab.host('office')
+    const home = lab.host('home')
+    const cafe = lab.host('cafe')
     lab.host(previous).program = release.program
     await office.violin('init', '--name', 'office')
     await office.startDaemon()

@@ -23,7 +23,8 @@ async function upgrade(host: LabHost): Promise<void> {
 
 test('`plan` names the loss on a host of release 0.5.0, and its slice loses nothing after the upgrade', async () => {
   await using lab = await Lab.create(['new', 'old'].map((name) => ({ name, delayMs: nearMs })))
-  const [home, old] = [lab.host('new'), lab.host('old')]
+  const home = lab.host('new')
+  const old = lab.host('old')
   old.program = release.program
   await lab.foundMesh()
   const folder = writeFiles(join(home.folder, '..', 'net'), {

@@ -13,8 +13,13 @@ import { addImage, unpackRelease } from './release.ts'
 
 /** Every setting of release 0.1.0. */
 const settings = {
-  ...{ vms: 50, memoryMiB: 4_000, ownerMemoryMiB: 3_000, imagesMiB: 2_000, cpus: 2 },
-  ...{ allow: null, refuse: ['ab'.repeat(32)] },
+  vms: 50,
+  memoryMiB: 4_000,
+  ownerMemoryMiB: 3_000,
+  imagesMiB: 2_000,
+  cpus: 2,
+  allow: null,
+  refuse: ['ab'.repeat(32)],
   jetways: [{ owner: 'cd'.repeat(32), bridges: ['br0'], reach: ['10.1.0.0/16'] }]
 }
 const topology = `

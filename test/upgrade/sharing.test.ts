@@ -11,7 +11,8 @@ after(async () => {
   await lab[Symbol.asyncDispose]()
   release[Symbol.dispose]()
 })
-const [ada, old] = [lab.host('ada'), lab.host('old')]
+const ada = lab.host('ada')
+const old = lab.host('old')
 old.program = release.program
 await lab.foundMesh()
 

@@ -20,7 +20,8 @@ test('an upgrade of ten hosts, one after the other, loses no frame', async () =>
   await using lab = await Lab.create(names.map((name) => ({ name, delayMs: nearMs })))
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
-  const [first, last] = [lab.host('h1'), lab.host('h10')]
+  const first = lab.host('h1')
+  const last = lab.host('h10')
   await apply(first, topology)
   // Sessions end with their daemon, so the ping runs in the background of the machine.
   const ping = 'setsid ping -i 0.1 10.0.0.2 >/tmp/ping 2>&1 & echo $! >/tmp/pid'

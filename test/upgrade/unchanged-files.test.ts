@@ -19,7 +19,8 @@ import { type Release, unpackRelease } from './release.ts'
 
 const stack = new AsyncDisposableStack()
 after(() => stack.disposeAsync())
-const [firstRelease, previous] = [stack.use(unpackRelease('0.4.0')), stack.use(unpackRelease(oldestPeer))]
+const firstRelease = stack.use(unpackRelease('0.4.0'))
+const previous = stack.use(unpackRelease(oldestPeer))
 
 async function readerOf({ folder }: Release): Promise<typeof readRequest> {
   const module = (await import(join(folder, 'src/client/lifecycle/source.ts'))) as {

@@ -21,7 +21,10 @@ for (const version of ['0.1.0', '0.2.0'] as const)
     await using lab = await Lab.create(
       ['founder', 'ada', 'bob', 'out'].map((name) => ({ name, delayMs: nearMs }))
     )
-    const [founder, ada, bob, out] = [lab.host('founder'), lab.host('ada'), lab.host('bob'), lab.host('out')]
+    const founder = lab.host('founder')
+    const ada = lab.host('ada')
+    const bob = lab.host('bob')
+    const out = lab.host('out')
     for (const host of lab.hosts) host.program = release.program
     await founder.violin('init', '--name', 'founder')
     await founder.startDaemon()

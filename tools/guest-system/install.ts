@@ -91,7 +91,8 @@ async function fetchPart(part: Part, places: Places): Promise<void> {
 
 async function copyPart(part: Part, places: Places): Promise<void> {
   await replace(targetOf(part, places), async (work) => {
-    const [copy, qemu] = [join(work, 'system'), targetOf('qemu', places)]
+    const copy = join(work, 'system')
+    const qemu = targetOf('qemu', places)
     cpSync(cachedOf(part, places), copy, { recursive: true })
     if (part === 'x64' && isCurrent(qemu)) cpSync(qemu, join(copy, pcFiles.folder), { recursive: true })
     // A daemon of root may fetch into the checkout of a user, who must be able to replace the files.

@@ -71,7 +71,8 @@ export function poissonUpperBound(observed: number): number {
     for (let count = 1; count <= observed; count++) total += term *= expected / count
     return total
   }
-  let [low, high] = [observed, 4 * observed + 4]
+  let low = observed
+  let high = 4 * observed + 4
   while (high - low > 1e-6) {
     const middle = (low + high) / 2
     if (chance(middle) > 0.05) low = middle

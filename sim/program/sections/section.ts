@@ -36,7 +36,8 @@ export function cdf(name: string, values: readonly number[]): Series {
 export function exponent(points: readonly Point[]): number {
   const logs = points.map(([x, y]): Point => [Math.log(x), Math.log(y)])
   const mean = (of: 0 | 1): number => logs.reduce((sum, one) => sum + one[of], 0) / logs.length
-  const [mx, my] = [mean(0), mean(1)]
+  const mx = mean(0)
+  const my = mean(1)
   const above = logs.reduce((sum, [x, y]) => sum + (x - mx) * (y - my), 0)
   return above / logs.reduce((sum, [x]) => sum + (x - mx) ** 2, 0)
 }

@@ -71,7 +71,8 @@ export async function carryFolder(
   { service, violin }: Omit<Machine, 'entity'>,
   { from, path, isHidden, to, archive }: Carriage
 ): Promise<void> {
-  const [pipe, failed] = [new PassThrough(), new AbortController()]
+  const pipe = new PassThrough()
+  const failed = new AbortController()
   const signal = AbortSignal.any([failed.signal, AbortSignal.timeout(maxFetchMs)])
   const run = async (entity: string, script: string, input: PassThrough | null): Promise<void> => {
     const argv = ['sh', '-ec', `${busyboxFirst}; ${script}`]

@@ -32,7 +32,8 @@ export async function planOwnFiles(parts: Correcting, next: TopologyEntity): Pro
   const plain = { files: next.files, steps: [], protection: [], savesFrr: false, notes: [] }
   if (applied === undefined || !parts.staying.has(formerName)) return plain
   const former = findByName(parts.former.entities, formerName) ?? applied
-  const [formerFiles, appliedFiles] = [exerciseFiles(former), exerciseFiles(applied)]
+  const formerFiles = exerciseFiles(former)
+  const appliedFiles = exerciseFiles(applied)
   const earlier = stepsIn(applied, ownPlace)
   const changed = correctedFiles(formerFiles, next.files, hashOf)
   if (changed.length === 0) return { ...plain, files: appliedFiles, steps: earlier }

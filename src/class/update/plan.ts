@@ -59,7 +59,8 @@ export async function planUpdate(
 ): Promise<CopyUpdate> {
   const pending = await readPendingWork(folder, student)
   const copy = gradable(withRestarts(await getCopy(service, student), pending), true)
-  const [former, next] = [await versions.topologyOf(student), current.copyOf(student)]
+  const former = await versions.topologyOf(student)
+  const next = current.copyOf(student)
   const applied = await service.topology({ name: copy.id })
   const renames = findRenames(former.entities, next.entities)
   const formerName = ({ name }: TopologyEntity): string =>

@@ -77,7 +77,8 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
   }
   await assertCorrected(service, update)
   await current.assign(student, update.copy.id, records)
-  const [was, now] = [before.result.report, (await measure(parts, latest, false)).result.report]
+  const was = before.result.report
+  const now = (await measure(parts, latest, false)).result.report
   if (isWorse(now, was))
     warn(`${pointsText(now)} right after the update; the ${pointsText(was)} from before are stored`)
   if (missing.length > 0)
@@ -180,7 +181,8 @@ async function returnWork(
   update: CopyUpdate | null,
   warn: Warn
 ): Promise<string[]> {
-  const [copy, { entities }] = [await getCopy(service, student), await versions.topologyOf(student)]
+  const copy = await getCopy(service, student)
+  const { entities } = await versions.topologyOf(student)
   const missing: string[] = []
   for (const name of records.keys()) if (findByName(copy.entities, name) === undefined) records.delete(name)
   for (const [name, { baseline = [], pending }] of records) {
@@ -211,7 +213,8 @@ async function returnWork(
 function withGoneAddresses(settings: readonly Setting[], before: Show, after: Show): Setting[] {
   const addressesOf = ({ entities }: Show): unknown[] =>
     entities.flatMap(({ nics }) => nics.flatMap(({ ips }) => ips.map((ip) => ip.split('/')[0])))
-  const [former, present] = [new Set(addressesOf(before)), new Set(addressesOf(after))]
+  const former = new Set(addressesOf(before))
+  const present = new Set(addressesOf(after))
   return settings.filter(({ name }) =>
     name.split(/[ "]/).some((word) => former.has(word) && !present.has(word))
   )

@@ -32,7 +32,8 @@ export function firstCommand(
 }
 
 function areNeighbours(a: Address, b: Address): boolean {
-  const [first, second] = [parseNetwork(a.ip), parseNetwork(b.ip)]
+  const first = parseNetwork(a.ip)
+  const second = parseNetwork(b.ip)
   return a.entity !== b.entity && first !== null && second !== null && overlaps(first, second)
 }
 

@@ -105,7 +105,12 @@ export async function applyFile(
   let settingUp: Promise<void> | undefined
   const outside = new Set<string>()
   const prepared = await prepareApply(context, file, {
-    ...{ pull, json, name, labRoot, local, update },
+    pull,
+    json,
+    name,
+    labRoot,
+    local,
+    update,
     ...topologySettings(settings),
     onOutside: (path) => outside.add(path),
     ...(setUp === undefined ? { buildImage: undefined } : { setUp: () => (settingUp ??= setUp()) })

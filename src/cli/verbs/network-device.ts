@@ -81,7 +81,10 @@ const add = buildCommand<
     const keys = publicKey === undefined ? newKeys() : { publicKey, privateKey: null }
     await reportOwnerOf(this.service, violin)
     const adding = this.service.addDevice({
-      ...{ violin, name, publicKey: keys.publicKey, ...optionsOf(flags) },
+      violin,
+      name,
+      publicKey: keys.publicKey,
+      ...optionsOf(flags),
       ...(lan === undefined ? {} : { lan }),
       ...(ip === undefined ? {} : { ip })
     })

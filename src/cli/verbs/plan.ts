@@ -35,7 +35,10 @@ export const plan: Command<Context> = buildCommand<
   async func({ json, update, name, labRoot, local, ...settings }, file) {
     const outside = new Set<string>()
     const request = await readRequest(this.service, file, {
-      ...{ name, labRoot, local, update },
+      name,
+      labRoot,
+      local,
+      update,
       ...topologySettings(settings),
       onOutside: (path) => outside.add(path)
     })

@@ -200,7 +200,8 @@ function showText(show: Show, wide: boolean): Styled {
 }
 
 function staleLines(show: Show): string[] {
-  const [silent, framesOnly] = [silentHosts(show).join(', '), show.framesOnly?.join(', ') ?? '']
+  const silent = silentHosts(show).join(', ')
+  const framesOnly = show.framesOnly?.join(', ') ?? ''
   return [
     ...(silent === '' ? [] : [`no answer from ${silent}`]),
     ...(framesOnly === '' ? [] : [describeFramesOnly(framesOnly)])

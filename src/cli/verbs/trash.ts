@@ -29,7 +29,11 @@ const list: Command<Context> = buildCommand<JsonFlag, [which?: string], Context>
     if (found.items.length === 0)
       return printLine(which === undefined ? 'the trash is empty' : `the trash has nothing of ${which}`)
     const rows = found.items.map(({ id, violin, kind, name, host, bytes, at }) => [
-      ...[id, violin, kind, name, host],
+      id,
+      violin,
+      kind,
+      name,
+      host,
       `${Math.ceil(bytes / 2 ** 20)} MiB`,
       `${at.slice(0, 10)} ${at.slice(11, 19)} UTC`
     ])

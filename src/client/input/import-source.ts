@@ -250,7 +250,8 @@ function readAround(folder: string, root: string, onOutside?: OnOutside): Folder
       `${root} does not contain the lab`,
       'choose a folder above it for --lab-root'
     )
-  const [from, top] = [realpathSync(folder), realpathSync(root)]
+  const from = realpathSync(folder)
+  const top = realpathSync(root)
   const { files, folders, skipped, checkSizes, read } = readFolder(top)
   const fromTop = (path: string): string => relative(top, join(from, path))
   return {

@@ -14,7 +14,8 @@ export function issueCertificates({ certificates }: ForeignLab, root: string, no
     const { entries } = local.read()
     const provide = (request: CertificateRequest, issuer: KeyedCertificate | null): KeyedCertificate => {
       const base = `/${request.name}/${request.name}`
-      const [certPath, keyPath] = [`${base}.pem`, `${base}.key`]
+      const certPath = `${base}.pem`
+      const keyPath = `${base}.key`
       if (entries.has(certPath) && entries.has(keyPath))
         return parsePair(local.contentOf(certPath), local.contentOf(keyPath), local.fileOf(certPath))
       const nowMs = Date.now()

@@ -122,7 +122,8 @@ export class FolderSync {
 
   /** Needs the lock of the lab's folder. Throws Error if a side cannot be listed. */
   async pass(copy: Copy): Promise<Pass> {
-    const [local, guest] = [this.#localOf(copy), this.#guestOf(copy)]
+    const local = this.#localOf(copy)
+    const guest = this.#guestOf(copy)
     const isReadOnly = copy.bind?.isReadOnly === true
     const isAsFirst = isReadOnly && hasVersions(local, baseOf(copy.first))
     if (isAsFirst && this.#idle.has(guest) && this.#idle.get(guest) === copy.run)
@@ -178,7 +179,8 @@ export class FolderSync {
 
   /** Judges the user's edits while the machines are frozen, and writes everything else to the lab's folder. */
   async #merge(copy: Copy): Promise<Outcome> {
-    const [local, guest] = [this.#localOf(copy), this.#guestOf(copy)]
+    const local = this.#localOf(copy)
+    const guest = this.#guestOf(copy)
     const first = baseOf(copy.first)
     const stored = this.#readState(copy)
     // A start must not wait while the machine's own changes are read. The next pass copies them.

@@ -68,7 +68,9 @@ export class Freezes {
   }
 
   async #freezeOne(violin: string, { entity, host }: Place, program: string): Promise<void> {
-    const [input, output, end] = [new PassThrough(), new PassThrough(), new AbortController()]
+    const input = new PassThrough()
+    const output = new PassThrough()
+    const end = new AbortController()
     const thaw = (): void => end.abort()
     const renewal = setInterval(() => input.write('\n'), renewEveryMs)
     const finish = (): null => {

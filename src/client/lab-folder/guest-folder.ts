@@ -174,7 +174,8 @@ export class GuestFolder {
     const entries = new Map([...listed].filter(([path]) => !isOwnFile(path) && !ofImage.has(path)))
     const isFile = (path: string, { mode }: Entry): boolean =>
       isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFREG
-    const [files, tooLarge] = [[...entries].filter((one) => isFile(...one)), oversized(entries)]
+    const files = [...entries].filter((one) => isFile(...one))
+    const tooLarge = oversized(entries)
     const wanted = new Set(isPartial === true ? fresh : files.map(([path]) => path))
     const isReadOnly = this.#mount.bind?.isReadOnly === true
     const read = files.filter(([path]) => !isReadOnly && wanted.has(path))
@@ -350,7 +351,8 @@ export class GuestFolder {
   /** Returns the contents of those files that the machine can read. */
   async #fetch(paths: readonly string[]): Promise<Map<string, Uint8Array>> {
     const contents = new Map<string, Uint8Array>()
-    let [argumentBytes, bytes] = [0, 0]
+    let argumentBytes = 0
+    let bytes = 0
     const batches = Map.groupBy(paths, (path) =>
       Math.floor((argumentBytes += Buffer.byteLength(path) + 4) / maxArgumentBytes)
     )

@@ -127,7 +127,8 @@ export class LocalFolder {
       if (!isCopied(path) || (entry.mode & constants.S_IFMT) !== constants.S_IFREG) continue
       try {
         if (tooLarge.has(path)) throw new Error(`the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`)
-        const [version, last] = [this.#versionOf(path, entry), base.get(path)]
+        const version = this.#versionOf(path, entry)
+        const last = base.get(path)
         const isAsBase =
           last !== undefined &&
           last !== version &&
@@ -305,7 +306,8 @@ export class LocalFolder {
   #asOwner<T>(work: () => T): T {
     const { uid, gid } = this.#owner
     if (process.geteuid?.() !== 0 || uid === 0) return work()
-    const [ownGroup, ownGroups] = [process.getegid?.() ?? 0, process.getgroups?.() ?? []]
+    const ownGroup = process.getegid?.() ?? 0
+    const ownGroups = process.getgroups?.() ?? []
     try {
       process.setgroups?.([])
       process.setegid?.(gid)

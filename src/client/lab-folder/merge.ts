@@ -25,7 +25,9 @@ type GuestSide = Pick<GuestState, 'base' | 'entries' | 'contents'>
 /** Returns the files that the user has created, changed or deleted since the last pass, and that can reach the machine. */
 export function findEdits({ entries }: LocalState, guest: GuestSide): string[] {
   return [...new Set([...guest.base.keys(), ...entries.keys()])].filter((path) => {
-    const [ours, theirs, last] = [entries.get(path), guest.entries.get(path), guest.base.get(path)]
+    const ours = entries.get(path)
+    const theirs = guest.entries.get(path)
+    const last = guest.base.get(path)
     if (ours?.version === last || ours?.version === theirs?.version) return false
     if (!isCopied(path) || isBlocked(entries, path) || isBlocked(guest.entries, path)) return false
     if (theirs?.version !== last && isOtherKind(ours, theirs)) return false
@@ -47,7 +49,9 @@ export function mergeFolder(
   const base = new Map(guest.base)
   const merged: Merged = { base, changed: [], outgoing: new Map(), conflicts: [], skipped, failures: [] }
   const merge = (path: string): void => {
-    const [ours, theirs, last] = [entries.get(path), guest.entries.get(path), base.get(path)]
+    const ours = entries.get(path)
+    const theirs = guest.entries.get(path)
+    const last = base.get(path)
     const file = local.fileOf(path)
     const content = contentOf(theirs, guest.contents.get(path))
     const verdict = verdicts.get(path)

@@ -181,7 +181,8 @@ export class RunningLab {
    * has no such folders. Throws Error.
    */
   withCurrentFiles(names: readonly string[], sources: readonly string[] = []): Topology | null {
-    const [topology, lab] = [this.#topology, this.folder]
+    const topology = this.#topology
+    const lab = this.folder
     if (topology === null || lab === undefined) return null
     const isRenewed = ({ entity, source, bind }: LabFolder): boolean =>
       bind === undefined ? sources.includes(source) : names.includes(entity)
@@ -224,8 +225,10 @@ export class RunningLab {
     if (refused !== undefined) return []
     const restarts = steps.filter(({ kind }) => kind === 'restart')
     return this.writers.filter((name) => {
-      const [before, after] = [findByName(this.entities, name), findByName(next.entities, name)]
-      const [step, machine] = [findByName(restarts, name), machines.get(name)]
+      const before = findByName(this.entities, name)
+      const after = findByName(next.entities, name)
+      const step = findByName(restarts, name)
+      const machine = machines.get(name)
       if (before === undefined || after === undefined || step === undefined || machine?.state !== 'running')
         return false
       return layoutOf(before) !== layoutOf(after) || !step.hosts.includes(machine.host ?? '')
@@ -290,7 +293,8 @@ export class RunningLab {
     stopping = [],
     starting
   }: Partial<SaveOptions> = {}): Promise<SavedFolders> {
-    const [folders, lab] = [this.#folders(), this.folder ?? '']
+    const folders = this.#folders()
+    const lab = this.folder ?? ''
     if (folders.length === 0) return { files: [], skipped: [], isComplete: true }
     if (!existsSync(lab)) {
       const remedy = `if you moved it: violin up NEW-PLACE --name ${this.#topology?.name} --yes`

@@ -203,7 +203,8 @@ function runTests(access: Access, spec: Spec): void {
   const rules = new RuleSet(access)
   const members = currentKeys(spec)
   for (const [index, test] of (access.tests ?? []).entries()) {
-    const [sources, destinations] = [endsOf(access, members, test.from), endsOf(access, members, test.to)]
+    const sources = endsOf(access, members, test.from)
+    const destinations = endsOf(access, members, test.to)
     const pairs = sources.flatMap((from) =>
       destinations.flatMap((to) => (from.end === to.end ? [] : [{ from, to }]))
     )

@@ -31,7 +31,8 @@ export const publicAddress = '203.0.113.255'
 export function explain(spec: Spec, from: string, to: string, port: string): AccessDecision {
   if (!isSinglePort(port))
     throw new ViolinError('usage', `${JSON.stringify(port)} is not a port`, 'write 22, 53/udp or icmp')
-  const [source, destination] = [currentEnd(spec, from), currentEnd(spec, to)]
+  const source = currentEnd(spec, from)
+  const destination = currentEnd(spec, to)
   if (typeof source !== 'string' && !isAtSite(spec.access, from))
     throw new ViolinError(
       'usage',

@@ -55,6 +55,7 @@ export function displacingHost(chain: Chain, winners: ReadonlyMap<string, Public
 
 /** Returns whether two chains claim the same slot. */
 export function claimSameSlot(a: Chain, b: Chain): boolean {
-  const [first, other] = [slotOf(a), slotOf(b)]
+  const first = slotOf(a)
+  const other = slotOf(b)
   return first !== null && first.token === other?.token && first.slot === other.slot
 }

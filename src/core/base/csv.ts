@@ -11,7 +11,10 @@ export interface CsvRow {
 /** Splits a text into rows. A quote is special only at the start of a cell; spaces before it are ignored. */
 export function splitCsv(text: string, delimiter: string): CsvRow[] {
   const rows: CsvRow[] = []
-  let [cells, cell, line, firstLine] = [[] as string[], '', 1, 1]
+  let cells = [] as string[]
+  let cell = ''
+  let line = 1
+  let firstLine = 1
   let place: 'start' | 'plain' | 'quoted' = 'start'
   const unified = text.replaceAll(/\r\n?/g, '\n')
   for (let at = 0; at < unified.length; at++) {
@@ -23,12 +26,16 @@ export function splitCsv(text: string, delimiter: string): CsvRow[] {
       else place = 'plain'
     } else if (character === delimiter || character === '\n') {
       cells.push(cell)
-      ;[cell, place] = ['', 'start']
+      cell = ''
+      place = 'start'
       if (character !== '\n') continue
       rows.push({ line: firstLine, cells, isUnclosed: false })
-      ;[cells, firstLine] = [[], line]
-    } else if (place === 'start' && character === '"') [cell, place] = ['', 'quoted']
-    else {
+      cells = []
+      firstLine = line
+    } else if (place === 'start' && character === '"') {
+      cell = ''
+      place = 'quoted'
+    } else {
       cell += character
       if (character !== ' ') place = 'plain'
     }

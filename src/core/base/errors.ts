@@ -129,7 +129,9 @@ export function readError(json: string): ViolinError | null {
   const data = parseJson(json)
   const line = (name: string): unknown =>
     typeof data === 'object' && data !== null ? Reflect.get(data, name) : undefined
-  const [code, message, remedy] = [line('code'), line('message'), line('remedy')]
+  const code = line('code')
+  const message = line('message')
+  const remedy = line('remedy')
   if (typeof code !== 'string' || typeof message !== 'string' || typeof remedy !== 'string') return null
   return errorFrom({ code: code as ErrorCode, message, remedy })
 }

@@ -30,7 +30,8 @@ function describeCharacter(found: string, before: string): string {
 
 /** Returns the length of the longest start of a text that can become JSON. Not all errors of the parser name a position. */
 function validLength(text: string): number {
-  let [valid, invalid] = [0, text.length + 1]
+  let valid = 0
+  let invalid = text.length + 1
   while (invalid - valid > 1) {
     const length = Math.floor((valid + invalid) / 2)
     const error = syntaxError(text.slice(0, length))

@@ -164,7 +164,8 @@ class Lexer {
     else if (end === scope.closer) this.#scope = this.#outer.pop() as Scope
     else if (mode === 'command' && /^;./.test(end)) scope.mode = 'pattern'
     for (const marker of end === '\n' ? this.#markers.splice(0) : []) {
-      const [start, linesBefore] = [this.#at, this.#line - 1]
+      const start = this.#at
+      const linesBefore = this.#line - 1
       while (this.#at < this.#text.length) if (this.#next(/[^\n]*\n/y).trim() === marker) break
       for (const one of this.#entersHereDocuments ? parseScript(this.#text.slice(start, this.#at)) : [])
         this.commands.push({ ...one, line: linesBefore + one.line, isNested: true })

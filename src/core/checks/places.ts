@@ -7,7 +7,8 @@ export type Ports = Pick<Network, 'ports'>
 
 /** Returns an address in its canonical form; null: the text is none. */
 export function canonicalAddress(text: string): string | null {
-  const [v4, v6] = [parseIpv4(text), parseIpv6(text)]
+  const v4 = parseIpv4(text)
+  const v6 = parseIpv6(text)
   return v4 === null ? (v6 === null ? null : formatIpv6(v6)) : formatIpv4(v4)
 }
 

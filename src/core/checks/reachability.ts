@@ -47,7 +47,8 @@ export function judgeReachable({ path }: Pick<Reachable, 'path'>, observation: O
   const { from, to, address, request, reply } = trace
   if (trace.drop !== null) return fail(describeResult(trace))
   if (!hasLeft(trace)) return fail(`${from} reported an answer, but no probe for ${address} left it`)
-  const [answerer, last] = [reply[0]?.from.entity, reply.at(-1)]
+  const answerer = reply[0]?.from.entity
+  const last = reply.at(-1)
   if (last?.arrived !== true || last.to?.entity !== from)
     return fail(`${from} reported an answer, but none reached it`)
   if (to !== null && answerer !== to) return fail(`${answerer} answered for ${address}, not ${to}`)

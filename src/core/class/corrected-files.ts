@@ -18,7 +18,8 @@ export function correctedFiles(
   next: readonly EntityFile[],
   hash: (file: EntityFile) => string
 ): CorrectedFile[] {
-  const [before, after] = [byPath(former), byPath(next)]
+  const before = byPath(former)
+  const after = byPath(next)
   const versionOf = (file?: EntityFile): string | undefined => file && `${file.mode} ${hash(file)}`
   const removed = [...before.keys()].filter((path) => !after.has(path))
   return [...removed, ...after.keys()].flatMap((path) => {

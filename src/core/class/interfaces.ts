@@ -102,10 +102,8 @@ function port(name: string, block: string): Added[] {
   // A bond takes only ports that are down.
   const script =
     'ip link set dev "$0" master "$1" || { ip link set dev "$0" down; ip link set dev "$0" master "$1"; ip link set dev "$0" up; }'
-  const [add, remove] = [
-    ['sh', '-c', script, name, master],
-    ['ip', 'link', 'set', 'dev', name, 'nomaster']
-  ]
+  const add = ['sh', '-c', script, name, master]
+  const remove = ['ip', 'link', 'set', 'dev', name, 'nomaster']
   return [{ name: `the port ${name} of ${master}`, words: [name, master], add, remove }]
 }
 

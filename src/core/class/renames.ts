@@ -20,7 +20,8 @@ export function findRenames(
   former: readonly TopologyEntity[],
   next: readonly TopologyEntity[]
 ): Map<string, string> {
-  const [removed, added] = [onlyIn(former, next), onlyIn(next, former)]
+  const removed = onlyIn(former, next)
+  const added = onlyIn(next, former)
   const renames = new Map<string, string>()
   for (const trait of traits) {
     const keyOf = (one: TopologyEntity): string =>
@@ -49,7 +50,8 @@ function refuseShiftedNames(
   added: TopologyEntity
 ): void {
   const moves = former.flatMap((one) => {
-    const [from, to] = [placeOf(one), placeOf(findByName(next, one.name) ?? one)]
+    const from = placeOf(one)
+    const to = placeOf(findByName(next, one.name) ?? one)
     return from === to ? [] : { name: one.name, from, to }
   })
   const heir = moves.find(({ to }) => to === placeOf(removed))

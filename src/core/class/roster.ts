@@ -46,8 +46,15 @@ const summaryLabel = /^(?:(?:grand |sub)?totals?|average|summe|gesamt|durchschni
 
 /** Letters that Unicode does not decompose into a Latin letter and an accent. */
 const latinLetters: Readonly<Record<string, string>> = {
-  ...{ ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l' },
-  ...{ đ: 'd', ð: 'd', þ: 'th', ı: 'i' }
+  ß: 'ss',
+  æ: 'ae',
+  œ: 'oe',
+  ø: 'o',
+  ł: 'l',
+  đ: 'd',
+  ð: 'd',
+  þ: 'th',
+  ı: 'i'
 }
 
 /** Returns a text in lower-case ASCII letters and digits, with hyphens between its words; it can be empty. */
@@ -172,7 +179,8 @@ function readRow(
     if (value.length <= maxCellLength) return value
     throw refuse(`a cell has more than ${maxCellLength} characters`, 'shorten it')
   }
-  const [id, email] = [valueOf('id'), valueOf('email')]
+  const id = valueOf('id')
+  const email = valueOf('email')
   const name = fullName(valueOf('name'), valueOf('first'), valueOf('last')) || id || email
   if (name === '') throw refuse('the row has no name', 'add one, or remove the row')
   const host = columns.has('host') ? valueOf('host') || null : undefined

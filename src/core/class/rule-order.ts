@@ -16,7 +16,9 @@ export function rulesToAppend(
   return [...Map.groupBy(settings, ({ chain }) => chain)].flatMap(([chain, rules]) => {
     if (chain === undefined) return []
     const inChain = (order: RuleOrder): string[] => order.filter((name) => name.includes(`${chain} `))
-    const [former, own, next] = [inChain(orders.former), inChain(orders.own), inChain(orders.next)]
+    const former = inChain(orders.former)
+    const own = inChain(orders.own)
+    const next = inChain(orders.next)
     const common = (a: RuleOrder, b: RuleOrder): string => a.filter((name) => b.includes(name)).join()
     const order =
       common(former, own) === common(own, former)

@@ -56,10 +56,8 @@ function* addressesIn(text: string): Generator<Setting> {
     // The kernel derives the long addresses of a link.
     if (address === '' || / dynamic|scope host| fe80::\w+:\w+:\w+/.test(line)) continue
     const rest = [address, ...(peer === undefined ? [] : ['peer', peer]), 'dev', device]
-    const [add, remove] = [
-      ['ip', 'addr', 'add', ...rest],
-      ['ip', 'addr', 'del', ...rest]
-    ]
+    const add = ['ip', 'addr', 'add', ...rest]
+    const remove = ['ip', 'addr', 'del', ...rest]
     yield { kind: 'addresses', name: `the address ${address} of ${device}`, words: [address], add, remove }
   }
 }
@@ -77,12 +75,11 @@ function routesIn(text: string, family: '-4' | '-6'): Setting[] {
   return routes
     .toSorted((a, b) => Number(a.includes(' via ')) - Number(b.includes(' via ')))
     .map((route) => {
-      const [ip, rest] = [['ip', family, 'route'], route.split(' ')]
+      const ip = ['ip', family, 'route']
+      const rest = route.split(' ')
       const words = rest.filter((word) => /^default$|^[\da-f]*[.:]/.test(word))
-      const [add, remove] = [
-        [...ip, 'replace', ...rest],
-        [...ip, 'del', ...rest]
-      ]
+      const add = [...ip, 'replace', ...rest]
+      const remove = [...ip, 'del', ...rest]
       return { kind: 'routes', name: `the route ${route}`, words, add, remove }
     })
 }
@@ -104,7 +101,8 @@ function rulesIn(text: string): Setting[] {
 
 /** Reads the output of iptables-save, which quotes as a shell does. */
 function* iptablesIn(text: string): Generator<Setting> {
-  let [program, table] = ['', '']
+  let program = ''
+  let table = ''
   const setting = (rule: string, remove: string): Setting => {
     const command = `${program} -t ${table}`
     const values = rule.replaceAll(/(?:-m|--reject-with|--icmp-type) \S+/g, '').split(/[\s,"]+/)
@@ -168,10 +166,8 @@ function tablesIn(text: string): Setting[] {
       const words = table
         .split('\n')
         .map((line) => line.replace(/^\s*type [^;]*;(?: policy accept;)?|#.*/, ''))
-      const [add, remove] = [
-        ['nft', `add ${head}\ndelete ${head}\n${table}`],
-        ['nft', `delete ${head}`]
-      ]
+      const add = ['nft', `add ${head}\ndelete ${head}\n${table}`]
+      const remove = ['nft', `delete ${head}`]
       return { kind: 'firewall', name: `the rules of ${head}`, words, add, remove }
     })
 }
@@ -185,7 +181,8 @@ const maxFrrDepth = 8
 export function frrLinesIn(text: string): Setting[] {
   let blocks: { readonly indent: number; readonly line: string }[] = []
   return text.split('\n').flatMap((written) => {
-    const [indent, line] = [written.search(/\S/), written.trim().replaceAll(/\s+/g, ' ')]
+    const indent = written.search(/\S/)
+    const line = written.trim().replaceAll(/\s+/g, ' ')
     if (frrFrame.test(line)) return []
     blocks = [...blocks.filter((one) => one.indent < indent).slice(0, maxFrrDepth), { indent, line }]
     const path = blocks.map((one) => one.line)

@@ -2,7 +2,8 @@
 
 /** Returns a negative number if `a` is older than `b`, a positive one if it is newer, and otherwise 0. */
 export function compareVersions(a: string, b: string): number {
-  const [left, right] = [partsOf(a), partsOf(b)]
+  const left = partsOf(a)
+  const right = partsOf(b)
   return (
     compareParts(left.epoch, right.epoch) ||
     compareParts(left.upstream, right.upstream) ||
@@ -18,7 +19,8 @@ function partsOf(version: string): { epoch: string; upstream: string; revision: 
 /** Compares alternating runs of text and digits. */
 function compareParts(a: string, b: string): number {
   const run = /(\D*)(\d*)/g
-  const [left, right] = [[...a.matchAll(run)], [...b.matchAll(run)]]
+  const left = [...a.matchAll(run)]
+  const right = [...b.matchAll(run)]
   for (let at = 0; at < Math.max(left.length, right.length); at++) {
     const [, leftText = '', leftDigits = ''] = left[at] ?? []
     const [, rightText = '', rightDigits = ''] = right[at] ?? []

@@ -103,7 +103,8 @@ export function serverPortsRules(ports: readonly number[]): string[] {
 export function routingRules({ subnets, addresses, ownPorts }: GuardedHost, ipv6: boolean): string[] {
   const ofFamily = (all: readonly string[]): string[] => all.filter((one) => isIpv6(one) === ipv6)
   const end = firstPriority + 5
-  const [skip, lookUp] = [`goto ${end}`, `lookup ${exitRouteTable}`]
+  const skip = `goto ${end}`
+  const lookUp = `lookup ${exitRouteTable}`
   const steps = [
     meshSelectors(ownPorts).map((packets) => `${packets} ${skip}`),
     ofFamily([...new Set([...localNetworks, ...subnets, exitProbe.network])]).map((to) => `to ${to} ${skip}`),

@@ -110,7 +110,8 @@ export function tunnelCommands(tunnel: string): FamilyCommands {
 
 /** Returns the commands that connect the TAP of a port to the tunnel. */
 export function openPortCommands(tunnel: string, port: PortalPort): FamilyCommands {
-  const [name, table] = [portName(port), tableOf(port)]
+  const name = portName(port)
+  const table = tableOf(port)
   return perAddress(port, (address, ipv6) => [
     `link set ${name} up`,
     `address add ${address} dev ${name} noprefixroute${ipv6 ? ' nodad' : ''}`,
@@ -170,7 +171,8 @@ export function tunnelledNetworks(
 }
 
 function policyRules(tunnel: string, port: PortalPort, withPrefix: string): string[] {
-  const [address, table] = [withoutPrefixLength(withPrefix), tableOf(port)]
+  const address = withoutPrefixLength(withPrefix)
+  const table = tableOf(port)
   return [
     `iif ${portName(port)} to ${address} lookup ${tunnelTable}`,
     `iif ${tunnel} from ${address} lookup ${table}`,

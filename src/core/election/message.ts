@@ -209,7 +209,10 @@ function readBody(kind: (typeof kinds)[number], header: Header, input: Reader): 
     case 'beat':
       return readBeat(header, input)
     case 'ports': {
-      const [version, part, parts, count] = [input.u32(), input.u8(), input.u8(), input.u8()]
+      const version = input.u32()
+      const part = input.u8()
+      const parts = input.u8()
+      const count = input.u8()
       if (parts === 0 || parts > maxParts || part >= parts || count > maxPortsPerMessage) return null
       return { kind, ...header, version, part, parts, ports: input.many(count, () => input.port()) }
     }

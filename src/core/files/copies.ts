@@ -46,7 +46,8 @@ export function topologyChanges(
   ofCopy: FileDigests,
   current: FileDigests
 ): { readonly written: ReadonlySet<string>; readonly removed: readonly string[] } {
-  const [before, now] = [new Map(ofCopy), new Map(current)]
+  const before = new Map(ofCopy)
+  const now = new Map(current)
   const isOutsideOfCopy = (path: string): boolean => /^\/(run|var\/run|var\/lock|dev)\//.test(path)
   return {
     written: new Set(

@@ -100,7 +100,8 @@ export function encodeFileIndex(index: FileIndex): Uint8Array {
 
 /** Decodes an index, which another owner may have written, and checks its limits. Throws {@link MalformedDataError}. */
 export function decodeFileIndex(bytes: Uint8Array): FileIndex {
-  let [count, loadedBytes] = [0, 0]
+  let count = 0
+  let loadedBytes = 0
   const filesOf = (value: unknown): StoredFile[] => {
     const files = readList(value, 'files', 0, maxFileCount - count).map(fileFromWire)
     count += files.length

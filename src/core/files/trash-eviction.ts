@@ -41,7 +41,8 @@ export function* itemsToEvict<T extends SizedItem>(
   disk: SharedDisk,
   write: Write = noWrite
 ): Generator<T, void, void> {
-  let [left, current] = [items.toSorted((a, b) => a.at - b.at), disk]
+  let left = items.toSorted((a, b) => a.at - b.at)
+  let current = disk
   for (;;) {
     const item = nextOverBudget(left, current) ?? nextForSpace(left, current, write)
     if (item === undefined) return

@@ -54,12 +54,14 @@ export function contains(outer: Network, inner: Network): boolean {
 
 /** As {@link overlaps}, for texts. One that is no network overlaps nothing. */
 export function overlapsText(a: string, b: string): boolean {
-  const [first, second] = [parseNetwork(a), parseNetwork(b)]
+  const first = parseNetwork(a)
+  const second = parseNetwork(b)
   return first !== null && second !== null && overlaps(first, second)
 }
 
 /** As {@link contains}, for texts. */
 export function containsText(outer: string, inner: string): boolean {
-  const [first, second] = [parseNetwork(outer), parseNetwork(inner)]
+  const first = parseNetwork(outer)
+  const second = parseNetwork(inner)
   return first !== null && second !== null && contains(first, second)
 }

@@ -58,7 +58,8 @@ export function findInherited(
     const machine = machines.get(entry.name)
     if (machine === undefined || !isDeepEqual(entry.shared, machine.entity.shared)) return []
     const { entity: running, last, fileSets } = machine
-    const [wanted, present] = [valuesOf(entry), valuesOf(running)]
+    const wanted = valuesOf(entry)
+    const present = valuesOf(running)
     const hasNewImage =
       present.image === wanted.image && running.image.hash !== (images.get(entry.image) ?? null)
     // The user has built or pulled the image again.
@@ -106,7 +107,8 @@ function differences(kept: MachineValues, wanted: MachineValues): string[] {
       ['run', values.run],
       ...Object.entries({ ...values.container, ...values.words })
     ])
-  const [one, other] = [named(kept), named(wanted)]
+  const one = named(kept)
+  const other = named(wanted)
   const names = [...new Set([...one.keys(), ...other.keys()])]
   const different = names.filter((name) => !isDeepEqual(one.get(name), other.get(name)))
   return different.length > 0 || isDeepEqual(kept.files, wanted.files) ? different : ['order of files']

@@ -15,7 +15,8 @@ export function withNewNames(
     if (formerName !== undefined && findByName(spec.entities, name) === undefined) names.set(formerName, name)
   if (names.size === 0) return spec
   const entities = spec.entities.map((entity) => {
-    const [name, runner] = [names.get(entity.name), runnerOf(entity)]
+    const name = names.get(entity.name)
+    const runner = runnerOf(entity)
     if (name === undefined) return entity
     return {
       ...entity,

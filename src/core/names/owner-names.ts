@@ -62,15 +62,15 @@ export function usedNames(
 ): { readonly names: OwnerNames; readonly warnings: readonly string[] } {
   const names = { records: new Map<string, string[]>(), servers: new Map<string, string[]>() }
   if (spec.dns === undefined) return { names, warnings: [] }
-  const [domain, isRouted] = [domainOf(consent.network), isWithin(consent.routed)]
+  const domain = domainOf(consent.network)
+  const isRouted = isWithin(consent.routed)
   const addressesOf = targetAddresses(spec, rows)
-  const [unaccepted, unrouted] = [new Set<string>(), new Set<string>()]
+  const unaccepted = new Set<string>()
+  const unrouted = new Set<string>()
   for (const { kind, name, targets } of entriesOf(spec.dns)) {
     if (nameProblem(kind, name, domain) !== null) continue
-    const [isOwn, isAccepted] = [
-      isInDomain(name, domain),
-      consent.domains.some((one) => isInDomain(name, one))
-    ]
+    const isOwn = isInDomain(name, domain)
+    const isAccepted = consent.domains.some((one) => isInDomain(name, one))
     if (!isOwn && !isAccepted) {
       unaccepted.add(withoutWildcard(name))
       continue

@@ -72,7 +72,8 @@ function withAdmission(spec: Spec, { host, name, routes, ip }: Applicant, signer
 /** Throws ViolinError unless a host has this IPv4 address in a private network, or can join with it. */
 export function assertAddressFor(spec: Spec, host: HostId, ip: string): void {
   const subnet = spec.lans[0]?.subnet ?? ''
-  const [network, address] = [parseSubnet(subnet), parseIpv4(ip)]
+  const network = parseSubnet(subnet)
+  const address = parseIpv4(ip)
   if (network === null || address === null || !isHostAddress(network, address))
     throw new ViolinError(
       'usage',

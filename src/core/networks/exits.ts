@@ -51,7 +51,8 @@ export interface Exit {
 /** Returns the exits that the owner allows, in the order of the record. */
 export function exitsOf({ entities }: Pick<Spec, 'entities'>): readonly Exit[] {
   const exits = entities.flatMap((entity) => {
-    const [[nic], [host]] = [entity.nics, entity.hosts]
+    const [nic] = entity.nics
+    const [host] = entity.hosts
     if (entity.exit !== true || !isAttached(entity) || nic === undefined || host === undefined) return []
     const ipv4 = addressOf(nic, false)
     return ipv4 === undefined ? [] : [{ name: entity.name, host, ipv4, ipv6: addressOf(nic, true) ?? null }]

@@ -74,7 +74,8 @@ export function addressRefusal(
 
 /** Returns a vLAN with the joined subnets in place of its own. */
 export function asJoinedLan({ subnet, ipv6, ...lan }: SpecLan, subnets: readonly string[]): SpecLan {
-  const [joined4, joined6] = [subnets.find((one) => !isIpv6(one)), subnets.find(isIpv6)]
+  const joined4 = subnets.find((one) => !isIpv6(one))
+  const joined6 = subnets.find(isIpv6)
   return {
     ...lan,
     ...(subnet === undefined || joined4 === undefined ? {} : { subnet: joined4 }),

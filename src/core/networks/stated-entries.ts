@@ -93,7 +93,8 @@ export function chooseEntry(specs: NetworkSpecs, host: HostId, wanted: StatedEnt
   // An entry also fails for its IPv6 address alone, as when the network has just got IPv6.
   const [lan] = signed.lans
   const [ip = ''] = wanted.addresses
-  const [subnet, address] = [parseSubnet(lan?.subnet ?? ''), parseIpv4(ip)]
+  const subnet = parseSubnet(lan?.subnet ?? '')
+  const address = parseIpv4(ip)
   const isUsable = subnet !== null && address !== null && isHostAddress(subnet, address)
   const former = isUsable && !usedBy({ ...signed, entities }).has(ip) ? { ip } : {}
   const entity = attachedEntity({ ...signed, entities }, { name, host, lan: lan?.name ?? '', ...former })
@@ -161,7 +162,8 @@ function newEntity(
   const lan = signed.lans[0]?.name
   if (signed.admit !== 'members' || lan === undefined || addresses.length === 0) return null
   if ([name, ...addresses].some((one) => used.has(one))) return null
-  const [ip, ipv6] = [addresses.find((one) => !isIpv6(one)), addresses.find(isIpv6)]
+  const ip = addresses.find((one) => !isIpv6(one))
+  const ipv6 = addresses.find(isIpv6)
   const stated = { ...(ip === undefined ? {} : { ip }), ...(ipv6 === undefined ? {} : { ipv6 }) }
   try {
     const entity = attachedEntity(withoutMembers(signed), { name, host, by: host, lan, ...stated })

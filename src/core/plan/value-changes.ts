@@ -45,7 +45,8 @@ export function entityValueChanges(before: SpecEntity, after: SpecEntity): Value
 function differences(name: string, before: Values, after: Values): ValueChange[] {
   const settings = new Set([...Object.keys(before), ...Object.keys(after)])
   return [...settings].flatMap((setting) => {
-    const [from, to] = [before[setting], after[setting]]
+    const from = before[setting]
+    const to = after[setting]
     if (isDeepEqual(from, to)) return []
     const hasSameText = from !== undefined && from.text === to?.text
     return [

@@ -23,7 +23,8 @@ export function sizeProblem({ lans, entities }: Pick<Topology, 'lans' | 'entitie
     const nics = entities.reduce((sum, entity) => sum + entity.nics.length, 0)
     return `${entities.length} machines and doors with ${nics} vNICs exceed the limit of ${maxBytes / 2 ** 20} MiB for ${of}`
   }
-  let [packed, unpacked] = [0, 0]
+  let packed = 0
+  let unpacked = 0
   for (const entity of entities) {
     unpacked += leastBytes([entity.env, entity.container, pickWords(entityWords, entity)])
     for (const nic of entity.nics) {

@@ -243,7 +243,8 @@ export function verifyRenewal(ownChain: Chain, granted: Uint8Array, crypto: Cryp
 }
 
 function sameSlot(a: Chain, b: Chain): boolean {
-  const [ofA, ofB] = [slotOf(a), slotOf(b)]
+  const ofA = slotOf(a)
+  const ofB = slotOf(b)
   return ofA?.token === ofB?.token && ofA?.slot === ofB?.slot
 }
 

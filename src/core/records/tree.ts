@@ -148,7 +148,8 @@ export function summaryAfter(
  * generations, because removing the oldest entry of a large Map again and again takes linear time.
  */
 export function nodeCache(limit: number): ShareNode {
-  let [recent, older] = [new Map<bigint, Tree>(), new Map<bigint, Tree>()]
+  let recent = new Map<bigint, Tree>()
+  let older = new Map<bigint, Tree>()
   return (node) => {
     const cached = recent.get(node.sum) ?? older.get(node.sum)
     const shared = cached !== undefined && isSame(cached, node) ? cached : node

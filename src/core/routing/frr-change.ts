@@ -18,7 +18,8 @@ type ConfigPath = readonly string[]
 
 /** Returns the commands that turn the configuration `before` into `after`. */
 export function frrChange(before: string, after: string): FrrChange {
-  const [former, current] = [configPaths(before), configPaths(after)]
+  const former = configPaths(before)
+  const current = configPaths(after)
   const removed = former.filter((path) => !has(current, path))
   const blocks = new Set(
     current.flatMap((path) => path.slice(0, -1).map((_, depth) => key(path.slice(0, depth + 1))))

@@ -81,7 +81,8 @@ function treeOf(spec: Spec): ReadonlyMap<string, Branches> {
 
 /** Returns the vLANs with several forwarding routers: all multicast packets pass them. */
 export function transitLans(tree: ReadonlyMap<string, Branches>): ReadonlySet<string> {
-  const [once, twice] = [new Set<string>(), new Set<string>()]
+  const once = new Set<string>()
+  const twice = new Set<string>()
   for (const branches of tree.values())
     if (branches.length > 1) for (const { lan } of branches) (once.has(lan) ? twice : once).add(lan)
   return twice

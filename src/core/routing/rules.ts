@@ -42,7 +42,10 @@ function ruleCommands(
   if (via === undefined || from === undefined || to === undefined) return []
   const isIcmpv6 = rule.proto === 'icmp' && ipv6
   const selectors = [
-    ...['from', from, 'to', to],
+    'from',
+    from,
+    'to',
+    to,
     ...(rule.proto === undefined ? [] : ['ipproto', isIcmpv6 ? 'ipv6-icmp' : rule.proto]),
     ...(rule.port === undefined ? [] : ['dport', String(rule.port)])
   ]

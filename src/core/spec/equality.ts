@@ -6,7 +6,8 @@ export function isDeepEqual(a: unknown, b: unknown): boolean {
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
   if (isList(a) || isList(b))
     return isList(a) && isList(b) && a.length === b.length && a.every((one, at) => isDeepEqual(one, b[at]))
-  const [ofA, ofB] = [a as Fields, b as Fields]
+  const ofA = a as Fields
+  const ofB = b as Fields
   for (const key in ofA) if (!isDeepEqual(ofA[key], ofB[key])) return false
   for (const key in ofB) if (ofB[key] !== undefined && !Object.hasOwn(ofA, key)) return false
   return true

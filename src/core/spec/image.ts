@@ -91,7 +91,10 @@ export const imageLimits: {
 }
 
 const hashBytes = 32
-const [folder, file, link, hardLink] = [0, 1, 2, 3] as const
+const folder = 0
+const file = 1
+const link = 2
+const hardLink = 3
 
 export function imageHashOf(manifest: Uint8Array, crypto: Pick<Crypto, 'sha256'>): ImageHash {
   return hex(crypto.sha256(manifest)) as ImageHash
@@ -221,7 +224,8 @@ export class Extents {
 
   /** Returns the index of the file that contains byte `at` of the contents. */
   #firstAt(at: number): number {
-    let [low, high] = [0, this.#files.length - 1]
+    let low = 0
+    let high = this.#files.length - 1
     while (low < high) {
       const middle = (low + high) >>> 1
       if ((this.#files[middle]?.end ?? 0) > at) high = middle

@@ -8,7 +8,8 @@ import { oldestPeer } from './capabilities.ts'
 /** Compares versions such as `0.10.2` by their numbers. */
 export function compareVersions(a: string, b: string): number {
   const numbersOf = (version: string): number[] => version.split('.').map((part) => parseInt(part, 10) || 0)
-  const [first, second] = [numbersOf(a), numbersOf(b)]
+  const first = numbersOf(a)
+  const second = numbersOf(b)
   const differences = [0, 1, 2].map((index) => (first[index] ?? 0) - (second[index] ?? 0))
   return differences.find((difference) => difference !== 0) ?? 0
 }

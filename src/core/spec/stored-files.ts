@@ -37,7 +37,9 @@ export function sizeOfFile({ data, stored }: Pick<EntityFile, 'data' | 'stored'>
 
 /** Returns whether a record can contain the files of these entities. */
 export function fitsRecord(entities: readonly EntityFiles[]): boolean {
-  let [bytes, functionsBytes, largestFunctions] = [0, 0, 0]
+  let bytes = 0
+  let functionsBytes = 0
+  let largestFunctions = 0
   for (const { files, run = '', shared } of entities) {
     if (shared !== undefined || files.length > specLimits.files || run.length > specLimits.text) return false
     bytes += utf8Length(run)

@@ -10,9 +10,11 @@ export function hopOf(step: Step, network: Network): TraceHop {
   const { from, to, sightings, hasArrived, followsGap } = step
   const { lan, frame } = sightings[0]
   const { nameOf, pathOf } = network
-  const [start, end] = [hostOf(step, from), to === null ? null : hostOf(step, to)]
+  const start = hostOf(step, from)
+  const end = to === null ? null : hostOf(step, to)
   const crossings = crossingsTo(step, start, end)
-  const [first, last] = [crossings[0], crossings.at(-1)]
+  const first = crossings[0]
+  const last = crossings.at(-1)
   const isWhole = hasArrived && (first?.peer ?? end) === start
   const way = last === undefined ? 'local' : last.role === 'shortcut' ? 'shortcut' : 'vswitch'
   const endOf = ({ entity, nic }: Port, host: string | null): TraceEnd => ({

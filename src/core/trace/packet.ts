@@ -150,7 +150,8 @@ class Reader {
 
   #arp(at: number): NeighbourPacket | null {
     if (at + 28 > this.#bytes.length) return null
-    const [sender, target] = [this.#address(at + 14, false), this.#address(at + 24, false)]
+    const sender = this.#address(at + 14, false)
+    const target = this.#address(at + 24, false)
     if (this.#u16(at + 6) === 2) return { kind: 'advertisement', address: sender }
     // Announcements and checks for duplicate addresses expect no answer.
     return sender === target || sender === '0.0.0.0' ? null : { kind: 'solicitation', address: target }

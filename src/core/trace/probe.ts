@@ -28,7 +28,8 @@ export function chooseTarget(
   text: string,
   ipv6: boolean
 ): Target {
-  const [v4, v6] = [parseIpv4(text), parseIpv6(text)]
+  const v4 = parseIpv4(text)
+  const v6 = parseIpv6(text)
   if (v4 !== null && ipv6)
     throw new ViolinError('usage', `${text} is not an IPv6 address`, 'leave out --ipv6')
   if (v4 !== null) return { to: null, address: formatIpv4(v4) }

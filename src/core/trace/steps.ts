@@ -136,7 +136,8 @@ class Walk {
   }
 
   #isFurther(steps: Steps, other: Steps): boolean {
-    const [a, b] = [this.#progress(steps), this.#progress(other)]
+    const a = this.#progress(steps)
+    const b = this.#progress(other)
     return (a.map((value, index) => value - (b[index] as number)).find((lead) => lead !== 0) ?? 0) > 0
   }
 

@@ -129,6 +129,7 @@ function detourMs(
   pathOf: Surroundings['pathOf']
 ): number | null {
   if (vswitch === null || vswitch === a || vswitch === b) return null
-  const [first, second] = [pathOf(a, vswitch), pathOf(vswitch, b)]
+  const first = pathOf(a, vswitch)
+  const second = pathOf(vswitch, b)
   return first === null || second === null ? null : first.recentMs + second.recentMs
 }

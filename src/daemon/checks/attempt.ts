@@ -51,7 +51,8 @@ async function readOutput(stream: Duplex, timeoutMs: number): Promise<Output> {
     timeoutMs
   )
   const chunks: Buffer[] = []
-  let [bytes, errors] = [0, Buffer.alloc(0)]
+  let bytes = 0
+  let errors = Buffer.alloc(0)
   stream.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array(0)))
   const status = await readSession(stream, ({ type, payload }) => {
     bytes += payload.length

@@ -17,7 +17,8 @@ import { filesBelow } from './saved.ts'
 
 /** Returns a new folder with the results of some students of a class. */
 export async function gatherEnded(dir: string, ended: Class): Promise<string> {
-  const [source, staging] = [classFolder(dir, ended.name), join(classesFolder(dir), '.ending')]
+  const source = classFolder(dir, ended.name)
+  const staging = join(classesFolder(dir), '.ending')
   await rm(staging, { recursive: true, force: true })
   await mkdir(staging, { mode: 0o700 })
   await writeFile(join(staging, classFileName), JSON.stringify(ended), { mode: 0o600, flush: true })
@@ -58,7 +59,8 @@ export async function withEnded(
   if (twice !== undefined) throw taken(`a student ${twice.id}`)
   const files: [string, Uint8Array][] = []
   for (const path of await resultsAndVersions(folder, ended)) {
-    const [target, data] = [join(classFolder(dir, name), path), await readFile(join(folder, path))]
+    const target = join(classFolder(dir, name), path)
+    const data = await readFile(join(folder, path))
     const existing = present && (await readFile(target).catch(nullOn('ENOENT')))
     if (existing === null) files.push([target, data])
     else if (!existing.equals(data)) throw taken('another exercise')

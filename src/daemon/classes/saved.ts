@@ -53,13 +53,16 @@ export function savedClassNames({ classFiles = {} }: SavedClasses): string[] {
 
 /** Adds each class whole. Returns the names that this host has already, whose classes stay. Can be repeated. */
 export async function restoreClasses(dir: string, saved: SavedClasses): Promise<string[]> {
-  const [root, present, names] = [classesFolder(dir), await listClasses(dir), savedClassNames(saved)]
+  const root = classesFolder(dir)
+  const present = await listClasses(dir)
+  const names = savedClassNames(saved)
   const staging = join(root, '.restoring')
   for (const [name, files] of Map.groupBy(Object.entries(saved.classFiles ?? {}), ([path]) =>
     firstStep(path)
   )) {
     await makeFolder(root, 0o700)
-    const [target, certificate] = [join(root, name), new Map(files).get(name)]
+    const target = join(root, name)
+    const certificate = new Map(files).get(name)
     if (certificate !== undefined && !existsSync(target))
       await replaceFile(target, Buffer.from(certificate, 'base64'), 0o600)
     if (!names.includes(name) || present.includes(name)) continue

@@ -208,7 +208,8 @@ export class Devices {
   ): Generator<Progress | DeviceSettings, void, void> {
     const portals: DeviceSettings['portals'][number][] = []
     for (const host of entity.hosts) {
-      const [name, outcome] = [this.#parts.peers.nameOf(host), outcomes.get(host) as Outcome]
+      const name = this.#parts.peers.nameOf(host)
+      const outcome = outcomes.get(host) as Outcome
       if (typeof outcome === 'string' || outcome.portal === null) {
         yield { kind: 'warning', text: `the portal ${name} is left out: ${stateAt(outcome, entity).problem}` }
         continue

@@ -9,7 +9,8 @@ import { limited, passed } from './check.ts'
 
 /** Never fails: the trial shows whether machines boot. */
 export function checkGuestSystem(folder: string = systemFolder): Check[] {
-  const [system, qemu] = [describeVersions(folder), describeVersions(join(folder, pcFiles.folder))]
+  const system = describeVersions(folder)
+  const qemu = describeVersions(join(folder, pcFiles.folder))
   if (system === null) {
     const detail = existsSync(folder)
       ? 'its versions are not recorded'

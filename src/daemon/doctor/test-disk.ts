@@ -8,10 +8,10 @@ import { ImageStore } from '#images/store.ts'
 import type { Slice } from '../slices/slice.ts'
 
 const program = [
-  ...[0xba, 0xf8, 0x03], // mov dx, the first serial port
-  ...[0xb0, 0x23, 0xee], // mov al, '#'; out dx, al
-  ...[0xf4, 0xeb, 0xfd] // halt for ever
-]
+  [0xba, 0xf8, 0x03], // mov dx, the first serial port
+  [0xb0, 0x23, 0xee], // mov al, '#'; out dx, al
+  [0xf4, 0xeb, 0xfd] // halt for ever
+].flat()
 
 /** Stores the disk in a folder of images. */
 export async function addTestDisk(images: string): Promise<SpecEntity['image']> {

@@ -152,10 +152,22 @@ function trialSpec(
 ): SliceSpec {
   const names = drivers.map((name, index) => ({ name, ip: `10.0.0.${index + 1}` }))
   const entities = names.map(({ name, ip }) => ({
-    ...({ name, kind: 'host', driver: name, image: tinyImage, memoryMiB: machineMemoryMiB[name] } as const),
+    name,
+    kind: 'host' as const,
+    driver: name,
+    image: tinyImage,
+    memoryMiB: machineMemoryMiB[name],
     ...(name === 'qemu' && disk !== null ? ({ image: disk, seed: 'none' } as const) : {}),
-    ...{ nics: [{ name: 'eth0', lan: 'lan', ips: [`${ip}/24`] }], routes: [], env: {}, files: [], run: '' },
-    ...({ hosts: [host], pinned: true, restart: 'never', generation: 0, claim: 1 } as const)
+    nics: [{ name: 'eth0', lan: 'lan', ips: [`${ip}/24`] }],
+    routes: [],
+    env: {},
+    files: [],
+    run: '',
+    hosts: [host],
+    pinned: true,
+    restart: 'never' as const,
+    generation: 0,
+    claim: 1
   }))
   return {
     name: 'doctor',

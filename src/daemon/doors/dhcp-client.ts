@@ -77,7 +77,8 @@ export function parseLease(line: string, subnet: string): string | null | undefi
   const [what, text = ''] = line.split(' ')
   if (what === 'deconfig') return null
   if (what !== 'bound' && what !== 'renew') return undefined
-  const [network, address] = [parseSubnet(subnet), parseIpv4(text)]
+  const network = parseSubnet(subnet)
+  const address = parseIpv4(text)
   // The server is inside the vLAN and cannot be trusted: it may only assign addresses of the vLAN.
   if (network === null || address === null || !isHostAddress(network, address)) return undefined
   return `${text}/${network.prefix}`

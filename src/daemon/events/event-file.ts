@@ -40,7 +40,8 @@ export class EventFile {
 
   /** Returns the stored events, oldest first, and skips damaged ones. Must be called before {@link append}. */
   load(): StoredEvent[] {
-    const [previous, current] = [this.#readLines('previous'), this.#readLines('current')]
+    const previous = this.#readLines('previous')
+    const current = this.#readLines('current')
     this.#lineCount = current.filter((line) => line !== '').length
     this.#isTorn = current.at(-1) !== ''
     return [...previous, ...current].flatMap(

@@ -68,19 +68,10 @@ export interface Files {
 
 /** Creates the parts; `cleanup` closes them. */
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
-  const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
-  const { claimOf, entitiesOf, configured, runsHere, isUnused, freezeOf, hasStarted, onChange } = runtime
+  const { dir, host, mesh, peers, slices, settings, log, runtime } = needs
+  const { claimOf, entitiesOf, configured, runsHere, isUnused, freezeOf, hasStarted } = runtime
   const sentFiles = new SentFiles()
-  const common = {
-    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
-    ...openTrash(needs, cleanup),
-    specOf: needs.specOf,
-    hasDiskImage: needs.hasDiskImage,
-    limitMiB: (): number => settings.keptMiB,
-    nameOf: (one: HostId): string => peers.nameOf(one),
-    isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
-    isConnected: (one: HostId): boolean => mesh.isMember(one)
-  }
+  const common = { ...commonParts(needs), ...openTrash(needs, cleanup), sentFiles }
   const takeCopyFor: MachineFilesParts['takeCopyFor'] = (request, to) => snapshots.takeCopyFor(request, to)
   const files = new MachineFiles({ ...common, dir, takeCopyFor })
   const snapshots: Snapshots = cleanup.adopt(
@@ -117,7 +108,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     store,
     hasLeft: (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
   }
-  const [images, checkpointsFolder] = [imageFolder(dir), join(dir, 'checkpoints')]
+  const images = imageFolder(dir)
+  const checkpointsFolder = join(dir, 'checkpoints')
   const checkpoints = new CheckpointStore({ ...keeping, keptFolder, images, folder: checkpointsFolder })
   const keptFiles: KeptFiles = new KeptFiles({
     ...keeping,
@@ -135,6 +127,32 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const trashRequests = new TrashRequests({ ...common, ...stores })
   const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
   return { ...stores, ...diskParts, movedFiles, restarts, frozenMachines, sentFiles, checkpointSteps }
+}
+
+type CommonParts = HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> &
+  Pick<MachineFilesParts, 'specOf'> &
+  Pick<
+    MovedFilesParts,
+    'self' | 'onChange' | 'hasDiskImage' | 'limitMiB' | 'nameOf' | 'isLost' | 'isConnected'
+  >
+
+function commonParts(needs: Needs): CommonParts {
+  const { host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
+  return {
+    self: host.identity.id,
+    records,
+    slices,
+    mesh,
+    eventLog,
+    log,
+    onChange: runtime.onChange,
+    specOf: needs.specOf,
+    hasDiskImage: needs.hasDiskImage,
+    limitMiB: () => settings.keptMiB,
+    nameOf: (one) => peers.nameOf(one),
+    isLost: (one) => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
+    isConnected: (one) => mesh.isMember(one)
+  }
 }
 
 function openTrash(needs: Needs, cleanup: AsyncDisposableStack): { trash: Trash; usage: OwnerUsage } {

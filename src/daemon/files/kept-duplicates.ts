@@ -44,7 +44,9 @@ export class KeptDuplicates {
   rivalOf(id: KeptId, isStarted: boolean = false): Rival | undefined {
     const { self, records, store, machineOf, isConnected, hasLeft } = this.#parts
     if (this.#discarding.has(keyOf(id))) return this.#discarding.get(keyOf(id))
-    const [note, machine, violin] = [store.noteOf(id), machineOf(id), records.view.violins.get(id.violin)]
+    const note = store.noteOf(id)
+    const machine = machineOf(id)
+    const violin = records.view.violins.get(id.violin)
     if (note.kind !== 'here' || machine === undefined || violin === undefined) return undefined
     const rival = laterRunner(machine, violin.runs, self, note.claim ?? 0)
     if (rival === undefined || hasLeft(rival.host)) return undefined

@@ -296,7 +296,9 @@ export class KeptFiles {
     const machine = this.#machines.get(keyOf(id))
     if (store.has(id) || store.has(id, 'received'))
       await trash.put(store.entryOf(id), originOf(id.violin, violin), {
-        ...{ kind: 'kept', name: id.entity, since },
+        kind: 'kept',
+        name: id.entity,
+        since,
         ...(machine && { format: await this.formatOf(machine) })
       })
     await store.remove(id)

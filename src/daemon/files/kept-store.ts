@@ -113,7 +113,8 @@ export class KeptStore {
   rename(id: KeptId, to: KeptId): Promise<void> {
     return this.inTurn(to, async () => {
       if (this.has(to) || this.has(to, 'received') || this.noteOf(to).kind === 'moved') return
-      const [note, { folder, name }] = [this.noteOf(id), this.entryOf(id)]
+      const note = this.noteOf(id)
+      const { folder, name } = this.entryOf(id)
       await this.removeFiles(to)
       // The claims of the new name begin again.
       await this.setNote(to, 'claim' in note ? { ...note, claim: 0 } : note)

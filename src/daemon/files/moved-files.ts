@@ -213,7 +213,8 @@ export class MovedFiles {
     transfer: Transfer
   ): Promise<void> {
     const { folders, sharedFiles, losses, nameOf, onChange, log } = this.#parts
-    const [violin, name] = [view.id, entity.name]
+    const violin = view.id
+    const name = entity.name
     let from: HostId | null = null
     try {
       // The first hosts may still be the targets of earlier moves, and one of these can end while the last host is asked.

@@ -126,7 +126,8 @@ export class MovedFolders {
 
   async #send(request: z.infer<typeof folderRequest>, stream: Duplex, to: HostId): Promise<void> {
     const { keptFolder, sentFiles } = this.#parts
-    const [violin, name] = [request.violin as ViolinId, request.name]
+    const violin = request.violin as ViolinId
+    const name = request.name
     const entity = findByName(this.#entitiesOf(violin), request.entity)
     if (entity?.hosts.includes(to) !== true)
       throw new ViolinError(

@@ -121,7 +121,8 @@ export class SharedFiles {
       ...[...notes.of(violin).values()].flatMap(({ copies }) => copies)
     ]
     const state = { spec: this.#specOf(violin), hasSlice: slices.get(violin) !== null }
-    const [folder, entries] = [keptFilesFolder(keptFolder, violin), this.#entriesOf(violin)]
+    const folder = keptFilesFolder(keptFolder, violin)
+    const entries = this.#entriesOf(violin)
     if (state.spec == null && entries.length === 0) this.#pruned.delete(violin)
     else this.#pruned.set(violin, state)
     const isNeeded = this.#neededCopies(violin, state)

@@ -55,17 +55,18 @@ const count = z.int().min(0)
 const time = count.max(2 ** 48)
 export const trashId: z.ZodString = z.string().regex(/^[0-9a-f]{10}$/)
 export const checkpointManifest = z.object({
-  ...{
-    name: text,
-    id: z.string().regex(operationIdPattern),
-    at: time,
-    topology: text,
-    stopped: z.array(text)
-  },
+  name: text,
+  id: z.string().regex(operationIdPattern),
+  at: time,
+  topology: text,
+  stopped: z.array(text),
   parts: z.array(z.object({ host: text, bytes: count, machines: z.array(text) }))
 }) as unknown as z.ZodType<Checkpoint>
 const common = {
-  ...{ id: trashId, name: text, at: time, bytes: count },
+  id: trashId,
+  name: text,
+  at: time,
+  bytes: count,
   isDeleted: z.literal(true).exactOptional(),
   violin: z.object({
     id: z.string().regex(hex256),

@@ -36,7 +36,8 @@ const maxLayouts = 4
 /** Maximum number of images on a host that a name can match. */
 const maxMatches = 8
 
-const [compress, decompress] = [promisify(zstdCompress), promisify(zstdDecompress)]
+const compress = promisify(zstdCompress)
+const decompress = promisify(zstdDecompress)
 const imageHash = z.string().refine(isImageHash)
 const partRequest = z.strictObject({
   image: imageHash,

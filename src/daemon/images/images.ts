@@ -62,7 +62,10 @@ export class Images {
       canFetch: (member, image) => this.#owners.canFetch(member, image)
     })
     this.#owners = new ImageOwners({
-      ...{ store, database, records, onChange },
+      store,
+      database,
+      records,
+      onChange,
       owners: parts.owners,
       self: parts.mesh.self,
       publicImages: () => parts.limits().publicImages,
@@ -82,7 +85,10 @@ export class Images {
       owners: this.#owners
     })
     this.topologyFiles = new TopologyFiles({
-      ...{ store, records, eventLog, onChange },
+      store,
+      records,
+      eventLog,
+      onChange,
       owners: this.#owners,
       checkDiskLimit: (bytes) => this.#wanted.checkDiskLimit(null, bytes)
     })

@@ -209,7 +209,8 @@ export class Revocations {
         [author, body.key].includes(host.chain.subject) || (target !== null && target.kind !== 'host')
       if (isMoot || revocations.keys.has(body.key) || this.#overruled.has(body.key)) continue
       this.#overruled.add(body.key)
-      const [id, by] = [hostIdOf(body.key), peers.nameOf(hostIdOf(author))]
+      const id = hostIdOf(body.key)
+      const by = peers.nameOf(hostIdOf(author))
       const text = `${by} revoked ${peers.nameOf(id)}, but is revoked itself; if that host should be out: violin revoke ${id}`
       eventLog.add('overruled', null, text)
     }
@@ -234,7 +235,8 @@ export class Revocations {
         await knownJoins.forget(chain.subject)
         if (isDecidedHere) await this.revoke(host, body.andBelow)
         else {
-          const [name, witness] = [peers.nameOf(host), peers.nameOf(hostIdOf(body.key))]
+          const name = peers.nameOf(host)
+          const witness = peers.nameOf(hostIdOf(body.key))
           eventLog.add(
             'invite-used',
             null,

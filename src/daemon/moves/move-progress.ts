@@ -70,7 +70,8 @@ export class MoveProgress implements Disposable {
   }
 
   async #ask(host: HostId, violin: ViolinId, moves: readonly Move[]): Promise<void> {
-    const [key, now] = [`${violin} ${host}`, performance.now()]
+    const key = `${violin} ${host}`
+    const now = performance.now()
     if (now < (this.#dueAt.get(key) ?? 0)) return
     this.#dueAt.set(key, Infinity)
     const status = await this.#statuses.of(host, violin, moveTimeoutMs)

@@ -82,11 +82,9 @@ export class ExitUpkeep {
   /** Returns a network of which this host is a member; null: it is none. */
   network(id: ViolinId): ExitNetwork | null {
     const { records, memberships, host, doors, joined, peers } = this.#parts
-    const [listed, row, self] = [
-      records.view.violins.get(id)?.spec ?? null,
-      memberships.get(id),
-      host.identity.id
-    ]
+    const listed = records.view.violins.get(id)?.spec ?? null
+    const row = memberships.get(id)
+    const self = host.identity.id
     const entry = entryOf(listed, self)
     if (listed === null || row?.entity == null || entry === undefined) return null
     const subnets = joinedSubnets(row.subnets, lanOfMember(listed, self))
@@ -99,7 +97,13 @@ export class ExitUpkeep {
     const addresses = addressesOf(withJoinedAddresses(entry, subnets))
     const device = doors.deviceOf(id, row.entity) ?? ''
     return {
-      ...{ id, spec: listed, row, subnets, addresses, name: listed.name, member: entry.name },
+      id,
+      spec: listed,
+      row,
+      subnets,
+      addresses,
+      name: listed.name,
+      member: entry.name,
       lastExit: row.lastExit ?? null,
       ownPorts: portRanges(host.identity),
       attachment: joined.detachedReason(id, row.entity) ?? {
@@ -116,7 +120,8 @@ export class ExitUpkeep {
   /** Returns the use of an exit by this host, as it is now; null: it uses none. */
   async use(): Promise<ExitUse | null> {
     await this.update()
-    const [{ use }, failure] = [this.#client, this.#loop.failureOf('use')]
+    const { use } = this.#client
+    const failure = this.#loop.failureOf('use')
     if (failure === null) return use
     return { network: readChoice(this.#parts.dir)?.name ?? '', through: null, blocked: failure }
   }
@@ -275,7 +280,8 @@ export class ExitUpkeep {
         spec,
         reachableNames(members, (host) => records.hasCapability(host, 'ipv6Off'))
       )
-      const [mayAsk, index] = [resolverClients(spec), interfaceIndex(device)]
+      const mayAsk = resolverClients(spec)
+      const index = interfaceIndex(device)
       const sourcesOf = (client: string, forward: Forward): Sources =>
         this.#parts.joined.withOwnerNames(id, client, { zone, forward })
       await forwarding.apply({ subnets, address, routes: localSubnets(row), sourcesOf, mayAsk, index })

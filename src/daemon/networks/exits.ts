@@ -109,7 +109,8 @@ export class Exits {
     if (violins.isMine(violins.find(id))) yield* this.#list(id, member, isOffered)
     await memberships.set(id, { ...this.#joined(id).row, offersExit: isOffered })
     await this.upkeep.update()
-    const [network, failure] = [this.#joined(id), this.upkeep.failureOf(id)]
+    const network = this.#joined(id)
+    const failure = this.upkeep.failureOf(id)
     if (failure !== null) throw new ViolinError('internal', failure, 'correct that; the daemon tries again')
     if (!isOffered) return yield { kind: 'done', text: `this host is no exit of ${network.name}` }
     attachmentIn(network)

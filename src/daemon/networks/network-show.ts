@@ -118,7 +118,8 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
 
 /** Returns what the record has for this host, and only a command here installs. */
 function consentWarnings({ memberships, host }: Parts, { id, name, spec }: ViolinView): string[] {
-  const [row, entry] = [memberships.get(id), entryOf(spec, host.identity.id)]
+  const row = memberships.get(id)
+  const entry = entryOf(spec, host.identity.id)
   if (row?.entity == null || entry === undefined) return []
   const lan = lanOfMember(spec, host.identity.id)
   const unused = `routes to the other vLANs are not used; to use them: violin network join ${name} --accept-routes`

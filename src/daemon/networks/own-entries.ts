@@ -152,7 +152,8 @@ export class OwnEntries {
   /** Returns the step that this host's entry needs, which resolves with false if it must be repeated; null: none. */
   #dueStep(id: ViolinId): (() => Promise<boolean>) | null {
     const { host, records } = this.#parts
-    const [violin, entry] = [this.network(id), this.pending(id)]
+    const violin = this.network(id)
+    const entry = this.pending(id)
     const record = violin?.entries.get(this.#self)
     if (violin === null || entry === null || record === undefined || records.clockIsWrong) return null
     const state = entryState(violin.network, this.#self, entry)
@@ -183,7 +184,8 @@ export class OwnEntries {
     const { records } = this.#parts
     // A holder that lacks the owner's version would drop this host with the entry.
     if (!(await this.#exchange(id))) return false
-    const [violin, entry] = [this.network(id), this.pending(id)]
+    const violin = this.network(id)
+    const entry = this.pending(id)
     if (violin === null || entry === null || entryState(violin.network, this.#self, entry) !== 'obsolete')
       return true
     await this.#publish({ violin: id, entry: 'withdrawn', confirmation: null })

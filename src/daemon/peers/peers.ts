@@ -62,7 +62,10 @@ export class Peers {
     this.coordinates = new Coordinates(options.mesh, () => options.records.isQuiet)
     this.#checkTimer = setInterval(() => this.#disconnectNonMembers(), checkEveryMs)
     this.#liveness = new LivenessMonitor({
-      ...{ records: options.records, mesh: options.mesh, eventLog: options.eventLog, log: options.log },
+      records: options.records,
+      mesh: options.mesh,
+      eventLog: options.eventLog,
+      log: options.log,
       self: identity.id,
       signer: identity.host,
       nameOf: (host) => this.nameOf(host),

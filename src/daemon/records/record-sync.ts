@@ -122,7 +122,8 @@ export class RecordSync {
     for (let round = 0; request !== null && round < maxSyncRounds; round++) {
       const sentAt = monotonicNow()
       const answer: Uint8Array = await mesh.request(peer, 'sync', request, signal)
-      const [receivedAt, now] = [monotonicNow(), this.#options.now()]
+      const receivedAt = monotonicNow()
+      const now = this.#options.now()
       request = await verifier.ahead(recordsInSync(set, answer, access), async () => {
         const applied = applySync(set, answer, now, access)
         clocks.addSample(peer, applied.remoteTime, sentAt, receivedAt, now)

@@ -12,7 +12,8 @@ import { keptFilesFolder } from '../slices/kept-folder.ts'
 /** Returns the events of the trash. A VIOLIN that `violins` lacks is named by its id. No daemon may run. */
 export async function trashCloneFiles(dir: string, violins?: MeshView['violins']): Promise<string[]> {
   const events: string[] = []
-  const [kept, checkpoints] = [join(dir, 'kept'), join(dir, 'checkpoints')]
+  const kept = join(dir, 'kept')
+  const checkpoints = join(dir, 'checkpoints')
   const trash = new Trash({
     folder: join(dir, 'trash'),
     records: { clockIsWrong: false },
@@ -21,7 +22,8 @@ export async function trashCloneFiles(dir: string, violins?: MeshView['violins']
   })
   try {
     for (const violin of new Set([...storedViolins(kept), ...storedViolins(checkpoints)])) {
-      const [files, parts] = [keptFilesFolder(kept, violin), join(checkpoints, violin)]
+      const files = keptFilesFolder(kept, violin)
+      const parts = join(checkpoints, violin)
       const origin = originOf(violin, violins?.get(violin))
       for (const name of namesIn(files)) {
         const content = contentOf(name)

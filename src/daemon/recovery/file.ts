@@ -11,7 +11,10 @@ import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 
 const format = 1
 const encryptions = { none: 0, passphrase: 1 } as const
-const [saltBytes, nonceBytes, tagBytes, checksumBytes] = [16, 12, 16, 32]
+const saltBytes = 16
+const nonceBytes = 12
+const tagBytes = 16
+const checksumBytes = 32
 /** Needs 64 MiB, which small hosts have. The format fixes the cost, so a file cannot demand more. */
 const scryptCost = { N: 2 ** 16, r: 8, p: 2, maxmem: 128 * 2 ** 20 }
 
@@ -98,7 +101,8 @@ function keyOf(passphrase: string, salt: Uint8Array): Buffer {
 }
 
 function encrypt(plain: Uint8Array, passphrase: string): Buffer {
-  const [salt, nonce] = [randomBytes(saltBytes), randomBytes(nonceBytes)]
+  const salt = randomBytes(saltBytes)
+  const nonce = randomBytes(nonceBytes)
   const cipher = createCipheriv('aes-256-gcm', keyOf(passphrase, salt), nonce)
   return Buffer.concat([salt, nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
 }

@@ -150,7 +150,9 @@ class RelayWorker {
     const count = received.receive(this.#fd)
     for (let slot = 0; slot < count; slot++) {
       this.#forwarded.acquire()
-      const [at, part, length] = [received.at(slot), received.segment(slot), received.length(slot)]
+      const at = received.at(slot)
+      const part = received.segment(slot)
+      const length = received.length(slot)
       if (!isDatagramLength(part)) continue
       const receiver = receiverOf(this.#memory.bytes, at)
       if (part < length && !this.#isFor(receiver, at, length, part)) this.#splitSlot(slot)
@@ -176,7 +178,9 @@ class RelayWorker {
   /** Forwards a slot whose datagrams have the same receiver. */
   #forwardSlot(slot: number, receiver: number): void {
     const received = this.#received
-    const [at, part, length] = [received.at(slot), received.segment(slot), received.length(slot)]
+    const at = received.at(slot)
+    const part = received.segment(slot)
+    const length = received.length(slot)
     const to = this.#route(slot, receiver, length)
     if (to === null) return
     if (to.stream === 0 && part >= length) return this.#forwarded.commit(slot, length, to.ip, to.port)
@@ -189,7 +193,8 @@ class RelayWorker {
   /** Forwards datagrams of one source to several receivers. */
   #splitSlot(slot: number): void {
     const received = this.#received
-    const [from, part] = [received.at(slot), received.segment(slot)]
+    const from = received.at(slot)
+    const part = received.segment(slot)
     const end = from + received.length(slot)
     for (let at = from; at < end; at += part) {
       const datagram = this.#memory.bytes.subarray(at, Math.min(at + part, end))

@@ -220,7 +220,8 @@ export class Claims {
 
   /** Returns why the settings of this host exclude all parts of a VIOLIN; null: they do not. */
   ownerRefusalOf(violin: ViolinView): string | null {
-    const [owners, limits] = [this.#ownersOf(violin), this.#limits()]
+    const owners = this.#ownersOf(violin)
+    const limits = this.#limits()
     const refusal = ownerRefusal(owners, limits)
     if (refusal === null) return null
     const hasDoor = violin.spec?.entities.some(

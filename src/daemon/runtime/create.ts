@@ -32,7 +32,15 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   const claims = new Claims(host, records, peers, () => settings.limits, doors, slices)
   const files = createFiles(
     {
-      ...{ dir, host, records, mesh, peers, slices, settings, eventLog, log },
+      dir,
+      host,
+      records,
+      mesh,
+      peers,
+      slices,
+      settings,
+      eventLog,
+      log,
       specOf: (violin) => images.topologyFiles.specOf(violin),
       hasDiskImage: async ({ name, image }) =>
         (await images.needsOf([[name, image.hash]])).get(name)?.format === diskImageFormat,

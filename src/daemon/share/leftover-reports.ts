@@ -158,7 +158,11 @@ export class LeftoverReports {
       return isValid && !set.isRevoked(record.chain) ? [record] : []
     })
     return {
-      ...{ id, name, issuers, grants, handovers },
+      id,
+      name,
+      issuers,
+      grants,
+      handovers,
       owner: owner as PublicKey,
       ended: [...new Set(reports.flatMap(({ ended }) => ended as readonly HostId[]))],
       holders: reports.map(({ holder }) => holder),
@@ -183,7 +187,11 @@ export class LeftoverReports {
         if (issuers.length + leftovers.length === 0 && !isSigner && !leaving.copied.includes(violin.owner))
           return []
         return {
-          ...{ id: violin.id, name: violin.name, owner: violin.owner, leftovers, issuers },
+          id: violin.id,
+          name: violin.name,
+          owner: violin.owner,
+          leftovers,
+          issuers,
           ended: endedOwners(violin, view, leaving),
           grants: grantsBy(violin, issuers).map((grant) => ({ ...grant, signature: hex(grant.signature) })),
           handovers: handovers.map(({ bytes }) => Buffer.from(bytes).toString('base64'))

@@ -187,7 +187,8 @@ export class Leftovers {
     const { records, violins } = this.#parts
     const { id, owner, leftovers } = finding
     if (leaving.keys.includes(owner) || !leftovers.some(isPart)) return
-    const [before, violin] = [view.violins.get(id), records.view.violins.get(id)]
+    const before = view.violins.get(id)
+    const violin = records.view.violins.get(id)
     if (before === undefined || violin === undefined || !violins.isMine(violin))
       throw new ViolinError(
         'not-owner',

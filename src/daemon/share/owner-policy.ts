@@ -153,10 +153,8 @@ export async function setJetwayPermission(
 /** Formats the bridges and networks that an owner's jetways may use, including earlier permissions. */
 function formatPermission({ limits }: Settings, wanted: OwnerRef): string {
   const permissions = limits.jetways.filter(({ owner }) => owner === wanted)
-  const [bridges, reach] = [
-    permissions.flatMap((one) => one.bridges),
-    permissions.flatMap((one) => one.reach)
-  ]
+  const bridges = permissions.flatMap((one) => one.bridges)
+  const reach = permissions.flatMap((one) => one.reach)
   return [
     bridges.length === 0 ? '' : `; bridges: ${bridges.join(', ')}`,
     reach.length === 0 ? '' : `; reach: ${reach.join(', ')}`

@@ -241,7 +241,8 @@ export class Sharing {
     )
     const index = refusals.findIndex((refusal) => refusal !== null)
     if (index < 0) return
-    const [where, who] = [peers.nameOf(hosts[index] as HostId), peers.nameOf(owner)]
+    const where = peers.nameOf(hosts[index] as HostId)
+    const who = peers.nameOf(owner)
     throw new ViolinError(
       'refused',
       `with ${who} as an owner, ${where} would stop a part of ${violin.name}: ${refusals[index]}`,

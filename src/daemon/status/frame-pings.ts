@@ -141,7 +141,13 @@ async function pingRoute(parts: FramePingParts, target: Target, route: PingRoute
   const remote = outcome?.kind === 'reply' ? null : await askPeer(parts, target, route)
   const status = await slice.call('status', {})
   const failure = findPingFailure({
-    ...{ spec: violin.spec, self: parts.host.identity.id, peer, entity, route, outcome, remote },
+    spec: violin.spec,
+    self: parts.host.identity.id,
+    peer,
+    entity,
+    route,
+    outcome,
+    remote,
     vswitch: vswitchOf(status, route.lan),
     isWire: status.switches.some(({ lan, isWire }) => lan === route.lan && isWire === true),
     hasTrunk: (host) => status.trunks.some((trunk) => trunk.peer === host && trunk.up),

@@ -101,10 +101,26 @@ function lastSeen(receivedAt: number | null): Pick<HostRow, 'lastSeenAt'> {
 
 function admittedRow({ id, name, chain }: AdmittedHost): HostRow {
   return {
-    ...{ id, name, state: 'unknown', hasNotStarted: true, self: false, role: chain.role },
-    ...{ rttMs: null, via: null, load: null, memoryMiB: null, entities: null, version: null },
-    ...{ architecture: null, acceleration: null, membershipEndsAt: null, clockAheadMs: 0 },
-    ...{ hasUsers: false, draining: false, isAbsent: false, hasBackup: false }
+    id,
+    name,
+    state: 'unknown',
+    hasNotStarted: true,
+    self: false,
+    role: chain.role,
+    rttMs: null,
+    via: null,
+    load: null,
+    memoryMiB: null,
+    entities: null,
+    version: null,
+    architecture: null,
+    acceleration: null,
+    membershipEndsAt: null,
+    clockAheadMs: 0,
+    hasUsers: false,
+    draining: false,
+    isAbsent: false,
+    hasBackup: false
   }
 }
 

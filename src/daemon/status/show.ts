@@ -114,12 +114,18 @@ export function withPublishedStates(
   const { version, runs, spec } = violin
   const published = Array.from(hosts, (host): [HostId, HostStatus] => {
     const entities = (runs.get(host)?.body.entities ?? []).map(({ name, claim, state, reason }) => ({
-      ...{ name, claim, superseded: null, again: false, bootMs: null },
+      name,
+      claim,
+      superseded: null,
+      again: false,
+      bootMs: null,
       ...(state === 'refused'
         ? { state: 'failed' as const, reason: refusedMark + reason }
         : { state, reason }),
       nics: (findByName(spec?.entities ?? [], name)?.nics ?? []).map(({ name: nic, lan }) => ({
-        ...{ name: nic, lan, up: state === 'running' },
+        name: nic,
+        lan,
+        up: state === 'running',
         mac: macOf(crypto, violin.id, name, nic)
       }))
     }))

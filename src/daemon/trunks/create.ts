@@ -31,7 +31,9 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
   const relays = (): boolean => settings.relay
   const relay = cleanup.adopt(
     new DatagramRelay({
-      ...{ mesh, ports: relayPorts(identity), log },
+      mesh,
+      ports: relayPorts(identity),
+      log,
       isPermitted: relays,
       ...(programs.relay === undefined ? {} : { program: programs.relay })
     }),

@@ -100,7 +100,8 @@ async function localTopology(
   withOwnLab: boolean
 ): Promise<Topology> {
   const { id } = violins.find(name)
-  const [topology, checks] = [violins.topology(name), topologies.checksOf(id)]
+  const topology = violins.topology(name)
+  const checks = topologies.checksOf(id)
   const lab = await topologies.labs.fieldsOf(id, topology, withOwnLab)
   return { ...topology, ...(checks.length === 0 ? {} : { checks }), ...lab }
 }

@@ -6,6 +6,7 @@ import { expectedRunner } from '#core/run/claims.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
+import type { ImageHash } from '#core/spec/image.ts'
 import { findInherited, type Inherited, type RunningMachine } from '#core/layout/inherited.ts'
 import { withInits } from '#core/layout/inits.ts'
 import { keptQemuImages } from '#core/layout/kept-disks.ts'
@@ -133,7 +134,8 @@ export class Planner {
       const problem = await this.#findJetwayProblem(jetway, existing)
       if (problem !== null) problems.set(jetway.name, problem)
     }
-    const [possible, impossible] = [await resolveOthers(), problems.size]
+    const possible = await resolveOthers()
+    const impossible = problems.size
     for (const entity of optional.flatMap(({ name }) => findByName(possible.spec.entities, name) ?? [])) {
       const spec = { ...possible.spec, entities: [entity] }
       const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
@@ -215,14 +217,7 @@ export class Planner {
     const inherited = update
       ? []
       : findInherited(entries, readings, this.#runningMachines(existing, running), images)
-    const keptImages = [
-      ...inherited.flatMap(({ entity }) => entity.imageHash ?? []),
-      ...keptQemuImages(formerSpec)
-    ]
-    const needs = await this.#parts.images.needsOf([
-      ...images,
-      ...keptImages.map((hash) => [hash, hash] as const)
-    ])
+    const needs = await this.#parts.images.needsOf([...images, ...keptImages(inherited, formerSpec)])
     const { view, thread } = this.#parts.records
     const runs = (existing && view.runs.get(existing.id)) ?? new Map()
     const place = (
@@ -230,8 +225,15 @@ export class Planner {
       staying: readonly Inherited[]
     ): Promise<PlannedSpec> =>
       thread.runIf(isLarge(topology) || isLarge(formerSpec), 'planSpec', {
-        ...{ topology: completeTopology, former: formerSpec, hosts: candidates, inherited: staying },
-        ...{ fileSets, runs, images, needs, programs },
+        topology: completeTopology,
+        former: formerSpec,
+        hosts: candidates,
+        inherited: staying,
+        fileSets,
+        runs,
+        images,
+        needs,
+        programs,
         ...this.#stateOfHosts(formerSpec, runs, hosts)
       })
     const first = await place(hosts, inherited)
@@ -406,4 +408,10 @@ export class Planner {
       ...(notes.length === 0 ? {} : { notes })
     }
   }
+}
+
+/** Returns the images that running machines keep, each with its hash in place of a name. */
+function keptImages(inherited: readonly Inherited[], former: Spec | null): (readonly [string, ImageHash])[] {
+  const hashes = [...inherited.flatMap(({ entity }) => entity.imageHash ?? []), ...keptQemuImages(former)]
+  return hashes.map((hash) => [hash, hash])
 }

@@ -68,8 +68,12 @@ export class TrashCommands {
   async onAllHosts(question: TrashQuestion): Promise<TrashList> {
     const { items, unreachable } = await this.#ask(question)
     const rows = items.map((item) => ({
-      ...{ id: item.id, host: this.#parts.peers.nameOf(item.host), violin: item.violin.name },
-      ...{ kind: item.kind, name: item.name, bytes: item.bytes },
+      id: item.id,
+      host: this.#parts.peers.nameOf(item.host),
+      violin: item.violin.name,
+      kind: item.kind,
+      name: item.name,
+      bytes: item.bytes,
       at: new Date(item.at).toISOString(),
       expiresAt: new Date(expiryOf(item)).toISOString()
     }))

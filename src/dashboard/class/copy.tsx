@@ -49,27 +49,41 @@ export function CopyPage(props: CopyProps): VNode {
   }
   return (
     <div class="app copy">
-      <CopyHeader {...props} {...{ copy, problem }} />
+      <CopyHeader {...props} copy={copy} problem={problem} />
       <SocketWarning />
       {show === null ? (
         <Notice title="This copy does not run" text="The page shows it as soon as the teacher starts it." />
       ) : (
         <MapView
-          {...{ name: show.name, outline: show, show, rates, selection, select, zoom }}
-          {...{ isPast: false, highlight: tracing.highlight, draw: null }}
+          name={show.name}
+          outline={show}
+          show={show}
+          rates={rates}
+          selection={selection}
+          select={select}
+          zoom={zoom}
+          isPast={false}
+          highlight={tracing.highlight}
+          draw={null}
         >
           <button aria-pressed={isTracing} onClick={tracing.toggle}>
             Trace
           </button>
-          <LinkCaptures {...{ show, selection, dock }} />
+          <LinkCaptures show={show} selection={selection} dock={dock} />
           {selection === null && !isTracing && (
             <p class="dim">Click a machine for its console, or a link to capture.</p>
           )}
         </MapView>
       )}
-      {isTracing && <TracePanel {...{ show, tracing }} />}
-      <CourseworkPanel {...{ student, copy, refresh }} isOwn={visit.student !== null} isHidden={isTracing} />
-      <MachineDock {...{ student, dock }} entities={show?.entities ?? []} />
+      {isTracing && <TracePanel show={show} tracing={tracing} />}
+      <CourseworkPanel
+        student={student}
+        copy={copy}
+        refresh={refresh}
+        isOwn={visit.student !== null}
+        isHidden={isTracing}
+      />
+      <MachineDock student={student} dock={dock} entities={show?.entities ?? []} />
     </div>
   )
 }

@@ -89,7 +89,7 @@ export function CourseworkPanel(props: CourseworkProps): VNode {
       <section key={view} tabIndex={0} aria-label={view}>
         {view === 'Task' && (task === null ? <p class="broken">{problem}</p> : <Markdown text={task.text} />)}
         {view === 'Checks' && last !== null && <Checks {...last} />}
-        {view === 'History' && <History {...{ student, handIns }} />}
+        {view === 'History' && <History student={student} handIns={handIns} />}
       </section>
     </aside>
   )

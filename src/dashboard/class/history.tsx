@@ -45,7 +45,7 @@ function Entry({
           {points} of {maxPoints}
         </b>
       </summary>
-      {isOpen && <StoredWork {...{ student, number }} />}
+      {isOpen && <StoredWork student={student} number={number} />}
     </details>
   )
 }

@@ -95,7 +95,7 @@ export function LinkCaptures({ show, selection, dock }: LinkProps): VNode {
   return (
     <>
       {parts?.map((part) => (
-        <CaptureButton key={part} {...{ dock, part }} label={`Capture ${part}`} />
+        <CaptureButton key={part} dock={dock} part={part} label={`Capture ${part}`} />
       ))}
     </>
   )

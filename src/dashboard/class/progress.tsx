@@ -51,10 +51,10 @@ export function ProgressPage({ visit, enter }: ProgressProps): VNode {
       </header>
       <main>
         <table>
-          <Head {...{ rows, checks }} />
+          <Head rows={rows} checks={checks} />
           <tbody>
             {listed.map((row) => (
-              <Row key={row.student} {...{ row, checks, enter }} />
+              <Row key={row.student} row={row} checks={checks} enter={enter} />
             ))}
           </tbody>
         </table>

@@ -73,7 +73,9 @@ export function Packets({ capture, isShown }: PacketsProps): VNode {
       </div>
       <div class="split">
         <Rows
-          {...{ rows, opened, open }}
+          rows={rows}
+          opened={opened}
+          open={open}
           isFollowing={!isPaused}
           scrolledBack={() => setPaused(capture.isRunning)}
         />

@@ -132,7 +132,9 @@ function NewViolin({
         isPast={false}
         highlight={null}
         draw={draft.draw}
-        {...{ selection, select, zoom }}
+        selection={selection}
+        select={select}
+        zoom={zoom}
       />
       <TopologyEditor
         draft={{ ...draft, discard }}
@@ -147,11 +149,10 @@ function NewViolin({
 function Preview({ outline }: { readonly outline: Outline }): VNode {
   const graph = graphOf(outline, new Map())
   const { nodes, links, bounds } = drawMap(graph, arrangeMap(graph, new Map()))
-  const [x, y] = [(bounds.left + bounds.right) / 2, (bounds.top + bounds.bottom) / 2]
-  const [width, height] = [
-    Math.max(620, bounds.right - bounds.left),
-    Math.max(400, bounds.bottom - bounds.top)
-  ]
+  const x = (bounds.left + bounds.right) / 2
+  const y = (bounds.top + bounds.bottom) / 2
+  const width = Math.max(620, bounds.right - bounds.left)
+  const height = Math.max(400, bounds.bottom - bounds.top)
   return (
     <svg class="symbol" viewBox={`${x - width / 2} ${y - height / 2} ${width} ${height}`} aria-hidden="true">
       {links.map(({ id, path }) => (

@@ -87,7 +87,7 @@ export function useMenu({ edit, edits, arrangement, selection, select }: MenuOpt
   return {
     open: pointed(false),
     rename: pointed(true),
-    view: opened && <Popup {...{ opened, show, close, remove, rename }} />
+    view: opened && <Popup opened={opened} show={show} close={close} remove={remove} rename={rename} />
   }
 }
 

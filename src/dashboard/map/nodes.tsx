@@ -133,7 +133,8 @@ function NodeButton({ node, state, classes, show, hosts, marks, select }: NodePr
 
 /** Aligns a name with the edge of its room that faces the node, so that it grows away from the symbol. */
 function facingNode({ x, y, size, anchor }: Label): Record<string, string> {
-  const [dx, dy] = [Math.sign(x - anchor.x), Math.sign(y - anchor.y)]
+  const dx = Math.sign(x - anchor.x)
+  const dy = Math.sign(y - anchor.y)
   return {
     ...placeAt({ x: x - anchor.x - (dx * size.x) / 2, y: y - anchor.y - (dy * size.y) / 2 }),
     translate: `${(dx - 1) * 50}% ${(dy - 1) * 50}%`,

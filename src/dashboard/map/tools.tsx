@@ -67,7 +67,8 @@ export function useTools(
       else refuse(`a node is already there; click a free place for the ${tool}`)
     },
     beginLink: (id) => {
-      const [name, from] = [graph.nodes.find((node) => node.id === id)?.name, places.get(id)]
+      const name = graph.nodes.find((node) => node.id === id)?.name
+      const from = places.get(id)
       if (name !== undefined && from !== undefined && band?.name !== name) setBand({ name, from, to: from })
     }
   }

@@ -73,7 +73,8 @@ export function Conditions({ link, obstacle, change }: ConditionsProps): VNode {
         return (
           <Entry
             key={key}
-            {...{ word, obstacle }}
+            word={word}
+            obstacle={obstacle}
             value={entries[key] ?? entries[word] ?? link[key] ?? link[word] ?? ''}
             differs={direction === 'both' && linkDirections.some((one) => `${one} ${word}` in link)}
             isInvalid={problem?.key === key}

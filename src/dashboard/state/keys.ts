@@ -63,7 +63,8 @@ function focusNeighbour(key: string): boolean {
   const distance = (card: HTMLElement): number => {
     if (from === undefined) return 0
     const to = card.getBoundingClientRect()
-    const [dx, dy] = [to.left - from.left, to.top - from.top]
+    const dx = to.left - from.left
+    const dy = to.top - from.top
     const [along, across] = isSideways ? [dx * sign, dy] : [dy * sign, dx]
     return along < 4 ? Infinity : along + 3 * Math.abs(across)
   }

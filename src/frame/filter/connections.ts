@@ -61,7 +61,8 @@ export class Connections {
 
   /** Decides about a packet from the port `sender` to the local port `mac`. */
   receive(packet: IpHeaders, mac: number, sender: number, nowMs: number): Verdict {
-    const [flows, policy] = [this.#flows, this.#policy]
+    const flows = this.#flows
+    const policy = this.#policy
     this.#readTransport(packet)
     const entry = this.#find(packet, mac, false, nowMs)
     const isKnown = entry >= 0 && !this.#opens && this.#continues(entry, packet, false)
@@ -81,7 +82,8 @@ export class Connections {
   /** Decides about a broadcast or multicast packet as if it were addressed to the local port `mac`. */
   receiveGroup(packet: IpHeaders, mac: number, sender: number): Verdict {
     const policy = this.#policy
-    const [source, destination] = [addressValue(packet.source), policy.firstAddress(mac)]
+    const source = addressValue(packet.source)
+    const destination = policy.firstAddress(mac)
     if (!policy.leadsTo(sender, source)) return 'forged'
     if (destination === undefined) return 'ignored'
     this.#readTransport(packet)
@@ -104,7 +106,8 @@ export class Connections {
 
   #find(packet: IpHeaders, mac: number, isSent: boolean, nowMs: number): number {
     const { source, destination, protocol } = packet
-    const [from, to] = [this.#sourcePort, this.#destinationPort]
+    const from = this.#sourcePort
+    const to = this.#destinationPort
     return isSent
       ? this.#flows.find(mac, source, destination, protocol, (from << 16) | to, nowMs)
       : this.#flows.find(mac, destination, source, protocol, (to << 16) | from, nowMs)
@@ -126,7 +129,8 @@ export class Connections {
 
   /** `isForward`: the sender of the packet opened the connection. */
   #decide(packet: IpHeaders, isForward: boolean): number {
-    const [source, destination] = [addressValue(packet.source), addressValue(packet.destination)]
+    const source = addressValue(packet.source)
+    const destination = addressValue(packet.destination)
     const port = !packet.hasPorts ? 0 : isForward ? this.#destinationPort : this.#sourcePort
     return isForward
       ? this.#policy.decide(source, destination, protocolOf(packet), port)

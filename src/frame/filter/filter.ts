@@ -63,7 +63,8 @@ export class PacketFilter {
 
   /** Decides about the frame at `at`, after its checked offload header, for the local port `mac`. */
   receive(at: number, length: number, mac: number, nowMs: number): Verdict {
-    const [view, packet] = [this.#view, this.#packet]
+    const view = this.#view
+    const packet = this.#packet
     const isToGroup = isGroup(view.getUint16(at))
     if (!isToGroup && macAt(view, at) !== mac) return 'ignored'
     const sender = macAt(view, at + 6)
@@ -103,7 +104,8 @@ export class PacketFilter {
 
   /** An error can have the address of any router on the path. So its sender must lead to the destination of the quote. */
   #receiveError(mac: number, sender: number, nowMs: number): Verdict {
-    const [packet, quoted] = [this.#packet, this.#quoted]
+    const packet = this.#packet
+    const quoted = this.#quoted
     const isRead = quoted.read(packet.transport + 8, packet.end, packet.isIpv6, true)
     if (!isRead || quoted.fragment === 'later') return 'unsupported'
     const isToSource = addressValue(packet.destination) === addressValue(quoted.source)

@@ -67,7 +67,8 @@ export class FlowTable {
    * replaces an outbound one, so that no other member can end the connections of this host; the result is then -1.
    */
   add(isOutbound: boolean, nowMs: number): number {
-    let [inbound, outbound] = [-1, -1]
+    let inbound = -1
+    let outbound = -1
     const { expiresAtMs } = this
     const isEarlier = (entry: number, other: number): boolean =>
       other < 0 || (expiresAtMs[entry] as number) < (expiresAtMs[other] as number)

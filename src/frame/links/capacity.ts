@@ -114,7 +114,8 @@ function sumsOf(values: readonly number[], amount: (value: number, row: number) 
 
 /** Returns the first index of an ascending list with at least `value`, or its length. */
 function firstAtLeast(list: ArrayLike<number>, value: number): number {
-  let [low, high] = [0, list.length]
+  let low = 0
+  let high = list.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((list[middle] as number) < value) low = middle + 1

@@ -66,7 +66,9 @@ export class Pie extends Fifo {
   }
 
   #update(): void {
-    const [delayMs, formerMs, former] = [this.#delayMs, this.#formerDelayMs, this.#probability]
+    const delayMs = this.#delayMs
+    const formerMs = this.#formerDelayMs
+    const former = this.#probability
     let step = (alpha * (delayMs - this.#targetMs) + beta * (delayMs - formerMs)) / 1_000 / divisorAt(former)
     if (former >= 0.1) step = Math.min(step, maxStep)
     if (delayMs > longDelayMs) step += maxStep

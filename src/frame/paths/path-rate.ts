@@ -80,7 +80,9 @@ export class TrainReceiver {
   receive(body: Uint8Array, datagramBytes: number, nowMs: number): Uint8Array | null {
     if (body.length !== bodyBytes) return null
     const view = new DataView(body.buffer, body.byteOffset, body.length)
-    const [train, index, count] = [view.getUint32(0), view.getUint16(4), view.getUint16(6)]
+    const train = view.getUint32(0)
+    const index = view.getUint16(4)
+    const count = view.getUint16(6)
     if (train !== this.#train || index === 0) {
       this.#train = train
       this.#firstMs = nowMs

@@ -31,7 +31,8 @@ export class RecentTraffic {
   /** Returns the share of lost datagrams and the rate of the rest; null: there is no lasting loss. */
   drops(nowMs: number): { share: number; bitsPerSecond: number } | null {
     const readings = this.#recent(nowMs)
-    const [first, last] = [readings[0], readings.at(-1)]
+    const first = readings[0]
+    const last = readings.at(-1)
     const lossy = readings.filter(({ lost }, index) => lost > (readings[index - 1]?.lost ?? lost))
     if (first === undefined || last === undefined || lossy.length < minLossyIntervals) return null
     // A late datagram corrects the count.

@@ -252,7 +252,8 @@ export class UnderlayPaths {
 
   /** Records the peer's estimate of lost traffic (loss-rate.ts). A slow relay with a short queue drops traffic, but few probes. */
   notePeerLoss(share: number, nowMs: number): void {
-    const [former, path] = [this.#peerLoss, this.current]
+    const former = this.#peerLoss
+    const path = this.current
     if (path === null || share === former.share) return
     this.#peerLoss = { share, path }
     // The estimate falls slowly, so only a rise is evidence against this path and not against the former one.

@@ -111,7 +111,8 @@ export class FrameStore {
 
   /** Inverts one bit of a frame. */
   flip(slot: number, bit: number): void {
-    let [part, byte] = [slot, bit >>> 3]
+    let part = slot
+    let byte = bit >>> 3
     for (; byte >= frameSlotBytes; byte -= frameSlotBytes) part = this.#next[part] as number
     const at = this.head(part) + byte
     this.#memory[at] = (this.#memory[at] as number) ^ (1 << (bit & 7))

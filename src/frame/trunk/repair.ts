@@ -177,7 +177,8 @@ export class RepairDecoder {
    * replaces the repair at `at`. Ignores invalid repairs.
    */
   repair(at: number, length: number, recovered: (length: number) => void): void {
-    const [count, index] = [this.#memory[at + 4] as number, this.#memory[at + 5] as number]
+    const count = this.#memory[at + 4] as number
+    const index = this.#memory[at + 5] as number
     const coded = length - repairHeaderBytes
     if (coded <= lengthBytes || coded > this.#maxBytes || index >= maxRepairs) return
     if (count === 0 || count > maxBlockDatagrams) return

@@ -38,7 +38,9 @@ interface Named {
 export function attributesScript(root: FolderNode): string {
   const all = new Map<string | FolderNode, Named>()
   collect(root, all)
-  const [owners, links, capable] = [new Commands(), new Commands(), new Commands()]
+  const owners = new Commands()
+  const links = new Commands()
+  const capable = new Commands()
   for (const { paths, attributes } of [...all.values()].filter(needsEntry)) {
     const { uid, gid, mode, capabilities } = attributes
     owners.add(`own ${uid}:${gid} ${mode.toString(8)}`, paths)

@@ -88,7 +88,8 @@ async function applyEntry(entry: TarEntry, tree: FileTree, unpacked: Unpacked): 
   const { kind, name: path, target } = entry
   unpacked.expect(entry.size)
   const slash = path.lastIndexOf('/') + 1
-  const [folder, name] = [path.slice(0, slash), path.slice(slash)]
+  const folder = path.slice(0, slash)
+  const name = path.slice(slash)
   if (name.startsWith(whiteout)) {
     if (name === opaque) tree.hideContent(folder)
     // Other names with this prefix are metadata of aufs, an old file system.

@@ -25,9 +25,30 @@ export interface DebianImage {
 /** Files that machines do not need, such as the perl of installation scripts. */
 const excludedPaths: readonly string[] = [
   ...['lintian', 'bash-completion', 'perl', 'perl5', 'gcc', 'bug'].map((name) => `usr/share/${name}`),
-  ...['dev', 'boot', 'proc', 'sys', 'run', 'tmp', 'media', 'mnt', 'home', 'srv', 'root'],
-  ...['etc/hostname', 'etc/resolv.conf', 'etc/machine-id', 'etc/fstab', 'etc/motd', 'etc/apt'],
-  ...['var/cache', 'var/log', 'var/tmp', 'var/run', 'var/lock', 'var/lib/apt', 'var/lib/dpkg'],
+  'dev',
+  'boot',
+  'proc',
+  'sys',
+  'run',
+  'tmp',
+  'media',
+  'mnt',
+  'home',
+  'srv',
+  'root',
+  'etc/hostname',
+  'etc/resolv.conf',
+  'etc/machine-id',
+  'etc/fstab',
+  'etc/motd',
+  'etc/apt',
+  'var/cache',
+  'var/log',
+  'var/tmp',
+  'var/run',
+  'var/lock',
+  'var/lib/apt',
+  'var/lib/dpkg',
   // Character sets other than UTF-8.
   ...['x86_64', 'aarch64'].map((machine) => `usr/lib/${machine}-linux-gnu/gconv`),
   // These need the boot time, which User-Mode Linux does not provide; busybox has its own versions.
@@ -37,8 +58,24 @@ const excludedPaths: readonly string[] = [
 
 /** Folders that are empty in the image. */
 const emptyFolders: readonly string[] = [
-  ...['dev', 'proc', 'sys', 'run', 'tmp', 'mnt', 'home', 'srv', 'root', 'usr/lib/modules'],
-  ...['var/cache', 'var/log', 'var/tmp', 'var/mail', 'var/spool', 'etc/frr', 'etc/ssl/certs', 'var/log/frr'],
+  'dev',
+  'proc',
+  'sys',
+  'run',
+  'tmp',
+  'mnt',
+  'home',
+  'srv',
+  'root',
+  'usr/lib/modules',
+  'var/cache',
+  'var/log',
+  'var/tmp',
+  'var/mail',
+  'var/spool',
+  'etc/frr',
+  'etc/ssl/certs',
+  'var/log/frr',
   // Labs name their routing tables below /etc/iproute2.
   'etc/iproute2/rt_tables.d'
 ]

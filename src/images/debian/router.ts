@@ -5,21 +5,52 @@ export const routerImage: DebianImage = {
   name: 'router',
   /** Busybox provides all other commands. */
   packages: [
-    ...['base-files', 'base-passwd', 'busybox-static', 'dash', 'libc-bin', 'kmod', 'netbase'],
-    ...['frr', 'iproute2', 'nftables', 'iptables', 'conntrack', 'ethtool'],
-    ...['dnsmasq-base', 'radvd', 'smcroute'],
-    ...['iputils-ping', 'traceroute', 'mtr-tiny', 'tcpdump', 'iperf', 'iperf3', 'socat', 'ssmping', 'uftp'],
+    'base-files',
+    'base-passwd',
+    'busybox-static',
+    'dash',
+    'libc-bin',
+    'kmod',
+    'netbase',
+    'frr',
+    'iproute2',
+    'nftables',
+    'iptables',
+    'conntrack',
+    'ethtool',
+    'dnsmasq-base',
+    'radvd',
+    'smcroute',
+    'iputils-ping',
+    'traceroute',
+    'mtr-tiny',
+    'tcpdump',
+    'iperf',
+    'iperf3',
+    'socat',
+    'ssmping',
+    'uftp',
     // Busybox's versions are limited: wget crashes with -T, nc has no UDP, and the shell has no line editing.
-    ...['bash', 'curl', 'wget', 'netcat-openbsd', 'procps', 'nano', 'iputils-tracepath'],
+    'bash',
+    'curl',
+    'wget',
+    'netcat-openbsd',
+    'procps',
+    'nano',
+    'iputils-tracepath',
     // Labs call /sbin/ifconfig, and commands of brctl that busybox lacks.
-    ...['net-tools', 'bridge-utils'],
+    'net-tools',
+    'bridge-utils',
     // Compatible with dig and host, without the 40 MB of libraries of bind9-dnsutils.
-    ...['knot-dnsutils', 'knot-host'],
+    'knot-dnsutils',
+    'knot-host',
     // Scripts of services and labs use options of start-stop-daemon and tar that busybox lacks.
-    ...['dpkg', 'tar'],
+    'dpkg',
+    'tar',
     // FRR depends on cron, which would otherwise bring all of systemd.
     'systemd-standalone-sysusers',
     // For tcpdump in `netns` entities.
-    ...['libnss-wrapper', 'libuid-wrapper']
+    'libnss-wrapper',
+    'libuid-wrapper'
   ]
 }

@@ -26,7 +26,8 @@ export async function connect(
   tls: ServerTls,
   signal: AbortSignal
 ): Promise<Socket> {
-  const [host, port] = [hostOf(url), portOf(url)]
+  const host = hostOf(url)
+  const port = portOf(url)
   if (proxy !== null && forwards(proxy, url)) return connectProxy(proxy, signal)
   const socket = await (proxy === null ? open(host, port, signal) : connectTunnel(proxy, host, port, signal))
   return url.protocol === 'https:' ? secure(socket, host, tls, signal) : socket

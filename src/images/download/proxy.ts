@@ -78,7 +78,8 @@ function parseProxy(variable: string, text: string): Proxy {
       `write [SCHEME://][USER:PASSWORD@]HOST:PORT with one of ${schemes.join(', ')}, or unset it`
     )
   const port = url.port !== '' ? Number(url.port) : scheme === 'https' ? 443 : 1080
-  const [user, password] = [unescape(url.username), unescape(url.password)]
+  const user = unescape(url.username)
+  const password = unescape(url.password)
   return { scheme, host: hostOf(url), port, user, password, variable }
 }
 

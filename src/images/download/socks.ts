@@ -5,8 +5,11 @@ import { isIP, type Socket } from 'node:net'
 import { parseIpv6 } from '#core/ip/ipv6.ts'
 import type { Proxy } from './proxy.ts'
 
-const [noLogin, passwordLogin] = [0, 2]
-const [ipv4, domain, ipv6] = [1, 3, 4]
+const noLogin = 0
+const passwordLogin = 2
+const ipv4 = 1
+const domain = 3
+const ipv6 = 4
 const connectCommand = 1
 const granted4 = 90
 

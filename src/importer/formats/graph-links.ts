@@ -70,7 +70,8 @@ function statedDelayUs({ data, place }: GraphElement, notes: Notes): number | nu
 
 /** Returns the delay of the great-circle distance; null if a place is unknown. */
 function fibreDelayUs(from: GraphElement, to: GraphElement): number | null {
-  const [[lat1, lon1], [lat2, lon2]] = [radiansOf(from), radiansOf(to)]
+  const [lat1, lon1] = radiansOf(from)
+  const [lat2, lon2] = radiansOf(to)
   const half = (angle: number): number => Math.sin(angle / 2) ** 2
   const chord = half(lat2 - lat1) + Math.cos(lat1) * Math.cos(lat2) * half(lon2 - lon1)
   const km = 2 * earthKm * Math.asin(Math.min(1, Math.sqrt(chord)))

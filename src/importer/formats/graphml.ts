@@ -83,7 +83,8 @@ function connectEdge(
   pairs: Map<string, number>,
   notes: Notes
 ): GraphLink | null {
-  const [source, target] = [graph.nodes.get(edge.source), graph.nodes.get(edge.target)]
+  const source = graph.nodes.get(edge.source)
+  const target = graph.nodes.get(edge.target)
   if (source === undefined || target === undefined) {
     notes.add(
       edge.place,

@@ -273,7 +273,8 @@ function addInterface(device: Device, argument: string, value: string, place: Pl
   const skip = (what: string, why: string): void =>
     notes.add(place, 'links', `${what} is not imported: ${why}`)
   const [domain = '', mac] = value.split('/')
-  const [number, entry] = [Number(argument), `${device.name}[${argument}]`]
+  const number = Number(argument)
+  const entry = `${device.name}[${argument}]`
   if (domain === '' || number > maxInterface) return skip(entry, 'it has no collision domain')
   if (device.nics.has(number)) return skip(entry, 'the interface is defined twice')
   const address = mac === undefined ? null : parseMac(mac)

@@ -41,7 +41,8 @@ export function addressesOf(
   const addressesByLan = new Map(Array.from(lanNames.values(), (lan) => [lan, new Set<string>()]))
   for (const { nics, addresses, ipv6 } of nodes)
     for (const { foreign, network } of nics) {
-      const [v4, v6] = [addresses.get(foreign), ipv6.get(foreign)]
+      const v4 = addresses.get(foreign)
+      const v6 = ipv6.get(foreign)
       const lanAddresses = addressesByLan.get(lanNames.get(network) as string)
       if (v4 !== undefined) lanAddresses?.add(formatIpv4(v4.ip))
       if (v6 !== undefined) lanAddresses?.add(formatIpv6(v6.ip))
@@ -100,7 +101,8 @@ export function statedNetworks(nodes: readonly Node[], { subnets, prefixes }: Ne
   const stated = new Set([portNetwork])
   for (const { nics, addresses } of nodes)
     for (const { foreign, network } of nics) {
-      const [subnet, address] = [subnets.get(network), addresses.get(foreign)]
+      const subnet = subnets.get(network)
+      const address = addresses.get(foreign)
       if (subnet !== undefined && address !== undefined && fits(subnet, address)) stated.add(network)
     }
   return { subnets: new Map([...subnets].filter(([network]) => stated.has(network))), prefixes }

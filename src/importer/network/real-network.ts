@@ -75,7 +75,8 @@ export function jetwaysOf(
         }
       }
     }
-  const [lan, isBridged] = [lanNames.get(portNetwork), hasBridge(nodes)]
+  const lan = lanNames.get(portNetwork)
+  const isBridged = hasBridge(nodes)
   const jetways: Record<string, unknown> = {}
   if (ports.length > 0)
     jetways[naming.entityName('ports', 'ports')] = {
@@ -104,7 +105,8 @@ export function managementLinks(
   nodes: readonly Node[],
   subnet: Subnet | undefined
 ): OutsideLink[] {
-  const [address, place] = [parseIpv4(ip ?? ''), nodes[0]?.foreign.place]
+  const address = parseIpv4(ip ?? '')
+  const place = nodes[0]?.foreign.place
   if (ip === undefined || address === null || subnet === undefined || place === undefined) return []
   const used = nodes.flatMap(({ nics, addresses }) =>
     nics.filter(({ network }) => network === portNetwork).map(({ foreign }) => addresses.get(foreign)?.ip)
@@ -125,7 +127,8 @@ export function hostLinksOf(
   outside: readonly OutsideLink[],
   lanNames: ReadonlyMap<string, string>
 ): OutsideLink[] {
-  const [networks, names] = [new Set(lanNames.keys()), new Set<string>()]
+  const networks = new Set(lanNames.keys())
+  const names = new Set<string>()
   const links: OutsideLink[] = []
   for (const link of outside) {
     const { network, hostInterface = '' } = link

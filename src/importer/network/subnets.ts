@@ -48,7 +48,8 @@ export function formatAddress6({ ip, prefix }: Address6): string {
 /** Returns an IPv6 address with its prefix length; null: not a host address, or not a usable network. */
 export function parseAddress6(text: string): Address6 | null {
   const [ipText = '', prefixText = '', rest] = text.split('/')
-  const [ip, prefix] = [parseIpv6(ipText), Number(prefixText)]
+  const ip = parseIpv6(ipText)
+  const prefix = Number(prefixText)
   if (ip === null || rest !== undefined || !/^\d{1,3}$/.test(prefixText)) return null
   if (prefix < minPrefix6 || prefix > 126) return null
   const subnet = subnet6Of({ ip, prefix })

@@ -165,7 +165,8 @@ function writeDraft(
           { ...entities.get(node), ...startOrder.get(node.name), ...nearness.get(node) }
         ])
     )
-  const [routers, hosts] = [section('router'), section('host')]
+  const routers = section('router')
+  const hosts = section('host')
   for (const { name: entity, foreign } of nodes.filter((node) => !keepsName(node, tool)))
     notes.add(foreign.place, 'names', `${JSON.stringify(foreign.name.slice(0, 100))} is renamed to ${entity}`)
   const hasRouters = Object.keys(routers).length > 0
@@ -224,7 +225,8 @@ function lansOf(
 ): Record<string, unknown> {
   return Object.fromEntries(
     Array.from(lanNames, ([network, lan]) => {
-      const [subnet, prefix] = [networks.subnets.get(network), networks.prefixes.get(network)]
+      const subnet = networks.subnets.get(network)
+      const prefix = networks.prefixes.get(network)
       const hasRouter = nodes.some(
         ({ kind, nics }) => kind === 'router' && nics.some((nic) => nic.network === network)
       )
@@ -305,7 +307,8 @@ function nicsOf(node: Node, { tool, networks, lanNames, addressPool }: Draft) {
     tool === null || node.commands.lines.some((line) => line.address === address && line.role === 'setting')
   const nics = node.nics.map(({ name, foreign, network, link }, index) => {
     const lan = lanNames.get(network) as string
-    const [subnet, prefix] = [networks.subnets.get(network), networks.prefixes.get(network)]
+    const subnet = networks.subnets.get(network)
+    const prefix = networks.prefixes.get(network)
     const v4 = node.addresses.get(foreign)
     const v6 = node.ipv6.get(foreign)
     const none = (known: object | undefined) => ({

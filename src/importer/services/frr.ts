@@ -114,7 +114,8 @@ export interface FrrSources {
 
 export function frrSourcesOf({ files }: Pick<ForeignNode, 'files'>): FrrSources {
   const has = (wanted: string): boolean => files.some(({ path }) => path === wanted)
-  const [combined, single] = [['Quagga', 'frr'], daemons]
+  const combined = ['Quagga', 'frr']
+  const single = daemons
   const folder =
     folders.find((one) => [...combined, ...single].some((name) => has(`${one}/${name}.conf`))) ??
     folders.find((one) => has(`${one}/daemons`)) ??
@@ -227,7 +228,8 @@ function addressesIn(
   const ipv6 = new Map<string, Address6>()
   for (const { nic, text } of addressLines(files)) {
     if (nic === 'lo' || !nics.some(({ name }) => name === nic)) continue
-    const [v4, v6] = [parseAddress(text), parseAddress6(text)]
+    const v4 = parseAddress(text)
+    const v6 = parseAddress6(text)
     if (v4 !== null && !addresses.has(nic)) addresses.set(nic, v4)
     if (v6 !== null && !ipv6.has(nic)) ipv6.set(nic, v6)
   }

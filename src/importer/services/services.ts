@@ -15,8 +15,23 @@ const services: ReadonlyMap<string, string> = new Map([
 ])
 
 const programs = [
-  ...['bash', 'bridge', 'conntrack', 'curl', 'dig', 'dnsmasq', 'ethtool', 'ip6?tables(?:-save|-restore)?'],
-  ...['iperf3?', 'mtr', 'nft', 'radvd', 'smcroute(?:d|ctl)?', 'socat', 'ss', 'tcpdump', 'vtysh']
+  'bash',
+  'bridge',
+  'conntrack',
+  'curl',
+  'dig',
+  'dnsmasq',
+  'ethtool',
+  'ip6?tables(?:-save|-restore)?',
+  'iperf3?',
+  'mtr',
+  'nft',
+  'radvd',
+  'smcroute(?:d|ctl)?',
+  'socat',
+  'ss',
+  'tcpdump',
+  'vtysh'
 ].join('|')
 export const routerProgram: RegExp = new RegExp(`^(?:${programs})$`)
 const bashShebang = /^#!\s*\S*[/ ]bash(?=\s|$)/

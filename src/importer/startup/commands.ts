@@ -77,7 +77,8 @@ export interface Commands {
 }
 
 export function readCommands(lines: ForeignCommand[], nics: Set<string>): Commands {
-  const [addresses, ipv6] = [new Map<string, Address>(), new Map<string, Address6>()]
+  const addresses = new Map<string, Address>()
+  const ipv6 = new Map<string, Address6>()
   const byLine = new Map<ForeignCommand, Address | Address6>()
   for (const { words, source } of unconditional(lines)) {
     const parsed = meaningOf(words)
@@ -121,7 +122,8 @@ function parseIp(words: readonly string[]): ParsedCommand {
     const [text = '', ...options] = rest
     const at = options.indexOf('dev')
     const nic = options[at + 1]
-    const [address, ipv6] = [parseAddress(text), parseAddress6(text)]
+    const address = parseAddress(text)
+    const ipv6 = parseAddress6(text)
     const plain =
       at >= 0 && options.every((_, index) => index === at || index === at + 1 || isBroadcast(options, index))
     if (!plain || nic === undefined || nic === 'lo') return other

@@ -134,7 +134,8 @@ function commandsOf(stanza: Interface): string[] {
     )
   const [device = nic, alias] = nic.split(':')
   const [, parent, vlan] = /^(.+)\.(\d+)$/.exec(nic) ?? []
-  const [address, via] = [addressOf(stanza), option('gateway', 'via')]
+  const address = addressOf(stanza)
+  const via = option('gateway', 'via')
   const mac = parseMac(valuesOf(stanza, 'hwaddress')[0]?.replace(/^ether\s+/, '') ?? '')
   const broadcast = isIpv6 ? '' : option('broadcast') || ' broadcast +'
   const label = alias === undefined ? '' : ` label ${nic}`
@@ -169,7 +170,8 @@ function busyboxCommandsOf(stanza: Interface): string[] {
   const { nic, isIpv6 } = stanza
   if (nic === 'lo') return []
   const first = (word: string): string | undefined => valuesOf(stanza, word)[0]
-  const [address, gateway] = [first('address'), first('gateway')]
+  const address = first('address')
+  const gateway = first('gateway')
   const mac = parseMac(first('hwaddress')?.replace(/^ether\s+/, '') ?? '')
   const netmask = first('netmask') ?? (isIpv6 ? '64' : '24')
   const prefix = netmask.includes('.') ? prefixOf(netmask) : netmask

@@ -49,9 +49,23 @@ interface Args {
 
 /** Methods of a VIOLIN whose arguments and results are JSON. */
 const plainMethods: ReadonlySet<string> = new Set([
-  ...(['show', 'stats', 'wait', 'events', 'trace', 'start', 'stop', 'delete'] as const),
-  ...(['copyTo', 'copyFrom', 'resetLink', 'linkDown', 'linkUp'] as const),
-  ...(['checkpoint', 'checkpoints', 'deleteCheckpoint', 'rollback'] as const)
+  'show',
+  'stats',
+  'wait',
+  'events',
+  'trace',
+  'start',
+  'stop',
+  'delete',
+  'copyTo',
+  'copyFrom',
+  'resetLink',
+  'linkDown',
+  'linkUp',
+  'checkpoint',
+  'checkpoints',
+  'deleteCheckpoint',
+  'rollback'
 ] satisfies (keyof Violin)[])
 
 const remedy = 'use the same release of violin and of its Python package'
@@ -214,7 +228,8 @@ export class Calls {
 
 /** Runs a program whose output the caller reads in parts, so it has no limit. */
 function startExec(violin: Violin, { target, command, data, options }: Args): Handle {
-  const [stdout, stderr] = [new UnreadOutput(), new UnreadOutput()]
+  const stdout = new UnreadOutput()
+  const stderr = new UnreadOutput()
   const stop = new AbortController()
   const streams = { input: Buffer.from(data, 'base64'), stdout: stdout.input, stderr: stderr.input }
   const completed = violin.exec(target, command, {

@@ -105,7 +105,8 @@ export class Relay {
   /** Copies both directions until one side closes; a reset of one side resets the other. */
   async #copy(near: Stream, far: Stream, bucket: TokenBucket): Promise<void> {
     const signal = AbortSignal.any([this.#closing, AbortSignal.timeout(relayLifetimeMs)])
-    const [nearDuplex, farDuplex] = [streamDuplex(near), streamDuplex(far)]
+    const nearDuplex = streamDuplex(near)
+    const farDuplex = streamDuplex(far)
     try {
       await Promise.all([
         pipeline(nearDuplex, this.#limiter(bucket), farDuplex, { signal }),

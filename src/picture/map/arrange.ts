@@ -50,7 +50,8 @@ function spread(graph: Graph): Point[] {
 }
 
 function turn(points: readonly Point[], angle: number): Point[] {
-  const [sin, cos] = [Math.sin(angle), Math.cos(angle)]
+  const sin = Math.sin(angle)
+  const cos = Math.cos(angle)
   return points.map(({ x, y }) => ({ x: x * cos - y * sin, y: x * sin + y * cos }))
 }
 
@@ -65,11 +66,13 @@ function costOf(points: readonly Point[], neighbours: readonly (readonly number[
     others
       .filter((other) => isInner(one) && isInner(other))
       .map((other) => {
-        const [a, b] = [points[one] as Point, points[other] as Point]
+        const a = points[one] as Point
+        const b = points[other] as Point
         return Math.sqrt(Math.abs(Math.sin(2 * Math.atan2(a.y - b.y, a.x - b.x))))
       })
   )
-  const [width, height] = [span(points, 'x') * hop.x, span(points, 'y') * hop.y * aspect]
+  const width = span(points, 'x') * hop.x
+  const height = span(points, 'y') * hop.y * aspect
   const slant = slants.reduce((sum, one) => sum + one / slants.length, 0)
   return Math.log(Math.max(width, height) + height / 4 + hop.x) + 0.5 * slant
 }

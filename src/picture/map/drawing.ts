@@ -150,7 +150,8 @@ function curvesOf(links: readonly MapLink[], places: Places): Curve[] {
   const bundles = Map.groupBy(links, ({ from, to }) => [from, to].toSorted().join(' '))
   return [...bundles.values()].flatMap((bundle) =>
     bundle.map((link, index) => {
-      const [a, b] = [places.get(link.from) as Point, places.get(link.to) as Point]
+      const a = places.get(link.from) as Point
+      const b = places.get(link.to) as Point
       const length = Math.hypot(b.x - a.x, b.y - a.y) || 1
       const bend =
         ((index - (bundle.length - 1) / 2) * 2 * parallelGap * (link.from < link.to ? 1 : -1)) / length

@@ -52,7 +52,8 @@ function stretched(places: Places, canvas: Point, scale: number): Places {
     return Math.min(factor, (maxStretch * maxFitScale) / scale)
   }
   const limit = Math.min(wanted('x'), wanted('y')) * maxDistortion
-  const [byX, byY] = [Math.min(wanted('x'), limit), Math.min(wanted('y'), limit)]
+  const byX = Math.min(wanted('x'), limit)
+  const byY = Math.min(wanted('y'), limit)
   return new Map([...places].map(([id, { x, y }]) => [id, snap({ x: x * byX, y: y * byY })]))
 }
 

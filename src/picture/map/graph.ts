@@ -73,7 +73,8 @@ export function graphOf({ lans, entities, jetways, hosts = [] }: Outline, placed
       const address = entity.nics.length === 1 ? '' : shortAddress(nic.ips[0], subnet)
       return { id: `${entity.name}:${nic.name}`, entity: entity.name, nic: nic.name, address, link: nic.link }
     })
-    const [id, detail] = [switchId(lan), subnet ?? ipv6 ?? '']
+    const id = switchId(lan)
+    const detail = subnet ?? ipv6 ?? ''
     const doors = jetways.filter((jetway) => jetway.lan === lan)
     const [a, b] = ports
     const isPair = ports.length === 2 && doors.length === 0 && !placed.has(id)
@@ -134,7 +135,8 @@ export function neighboursOf({ nodes, links }: Graph): number[][] {
   const index = new Map(nodes.map(({ id }, place) => [id, place]))
   const neighbours = nodes.map(() => new Set<number>())
   for (const { from, to } of links) {
-    const [a, b] = [index.get(from) as number, index.get(to) as number]
+    const a = index.get(from) as number
+    const b = index.get(to) as number
     neighbours[a]?.add(b)
     neighbours[b]?.add(a)
   }

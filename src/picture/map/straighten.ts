@@ -14,7 +14,8 @@ export function straighten(
   isSwitch: readonly boolean[]
 ): Point[] {
   const vector = (from: number, to: number): Point => {
-    const [a, b] = [points[from] as Point, points[to] as Point]
+    const a = points[from] as Point
+    const b = points[to] as Point
     return { x: b.x - a.x, y: b.y - a.y }
   }
   const directionOf = ({ x, y }: Point): number =>

@@ -95,7 +95,9 @@ function scale(distances: Float64Array, count: number, rounds: number): [Float64
 /** Moves each node to where its distances to the others fit best; near ones count more. */
 function majorize(distances: Float64Array, count: number, xs: Float64Array, ys: Float64Array): void {
   for (let i = 0; i < count; i++) {
-    let [sumX, sumY, weights] = [0, 0, 0]
+    let sumX = 0
+    let sumY = 0
+    let weights = 0
     for (let j = 0; j < count; j++) {
       if (i === j) continue
       const targetDistance = distances[i * count + j] as number

@@ -49,7 +49,8 @@ export async function* copyTree(
 async function* round(sender: TreeSender, command: 'a' | 'l'): AsyncGenerator<Uint8Array> {
   sender.write(command)
   const length = Buffer.alloc(lengthBytes)
-  let [filled, at] = [0, 0]
+  let filled = 0
+  let at = 0
   for (;;) {
     const next = await sender.output.next()
     if (next.done === true) throw new ViolinError('refused', 'their copy is incomplete', 'it is retried')

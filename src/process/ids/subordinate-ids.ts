@@ -68,7 +68,8 @@ export function grantedIds(): GrantedIds | null {
 }
 
 function findGrantedIds(): GrantedIds | IdsProblem {
-  const [uid, gid] = [process.getuid?.() as number, process.getgid?.() as number]
+  const uid = process.getuid?.() as number
+  const gid = process.getgid?.() as number
   const name = userName() ?? String(uid)
   const count = machineIds - 1
   const [user, group] = ['/etc/subuid', '/etc/subgid'].map((path) =>
@@ -79,7 +80,8 @@ function findGrantedIds(): GrantedIds | IdsProblem {
       cause: `${name} has no range of ${machineIds} ids in /etc/subuid and /etc/subgid`,
       remedy: 'ask root to add them with `usermod --add-subuids` and `--add-subgids`'
     }
-  const [newuidmap, newgidmap] = [findProgram('newuidmap'), findProgram('newgidmap')]
+  const newuidmap = findProgram('newuidmap')
+  const newgidmap = findProgram('newgidmap')
   if (newuidmap === null || newgidmap === null)
     return { cause: 'newuidmap is not installed', remedy: installRemedy('newuidmap') }
   const writers = [newuidmap, newgidmap] as const

@@ -28,7 +28,8 @@ export async function measureTree(folder: string, name: string, except: string =
   for (let walk = 0; walk < maxWalks; walk++) {
     const linked = new Set<string>()
     const startMs = Date.now()
-    let [bytes, isExact] = [0, true]
+    let bytes = 0
+    let isExact = true
     // A file escapes the walk only by leaving a folder before the walk does, which sets the ctime of that folder.
     const leave = (path: Buffer): void => {
       isExact &&= !hasChanged(path, startMs)

@@ -103,7 +103,8 @@ interface Level {
  */
 export async function walkTree(root: TreeFolder, name: string, visitor: Visitor): Promise<boolean> {
   const levels: Level[] = []
-  let [storedNames, isComplete] = [0, true]
+  let storedNames = 0
+  let isComplete = true
   const visit = async (parent: TreeFolder, entry: Buffer): Promise<void> => {
     const level = (await visitor.enter(parent.pathOf(entry))) ? openLevel(parent, entry) : null
     if (level === null) return
@@ -126,7 +127,8 @@ export async function walkTree(root: TreeFolder, name: string, visitor: Visitor)
     await visit(root, Buffer.from(name))
     for (let count = 0; levels.length > 0; count++) {
       if (count % entriesPerTurn === 0) await nextTurn()
-      const [level, above] = [levels.at(-1) as Level, levels.at(-2)]
+      const level = levels.at(-1) as Level
+      const above = levels.at(-2)
       const folder = level.folder as TreeFolder
       const entry = nextName(level)
       if (entry !== null) {

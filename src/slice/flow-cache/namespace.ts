@@ -120,7 +120,8 @@ export class CacheNamespace implements AsyncDisposable {
     const end = { name: 'trial0', index: vethIndexBit, mac: '02:00:00:00:00:00' }
     addVeth(route, end, { ...end, name: 'trial1', network: this.network, mtu: lanMtu, txQueueLength })
     addPortChain(netfilter, 'trial', ['trial0', 'trial1'])
-    const [table, flows] = [new FlowTable(netfilter), [{ from: end, to: end }]]
+    const table = new FlowTable(netfilter)
+    const flows = [{ from: end, to: end }]
     table.add(flows)
     table.renewLease()
     if (table.remove(flows).length === 0) throw new SyscallError('count the frames of a flow', errno.ENOSYS)

@@ -149,7 +149,8 @@ function textOf({ files }: SpecEntity, wanted: string): string {
  * lines together with their vNIC.
  */
 function frrCommands(before: SpecEntity, after: SpecEntity): string[] {
-  const [old, current] = [textOf(before, frrPath), textOf(after, frrPath)]
+  const old = textOf(before, frrPath)
+  const current = textOf(after, frrPath)
   if (old === current) return []
   const { remove, add } = frrChange(old, current)
   const write = (text: string, path: string): string => `printf %s ${quote(text)} > ${path}`
@@ -168,7 +169,8 @@ function frrCommands(before: SpecEntity, after: SpecEntity): string[] {
 }
 
 function nicSteps({ name: device, ips }: SpecNic): NetworkStep[] {
-  const [ipv4, ipv6] = [ips.filter((ip) => !isIpv6(ip)), ips.filter(isIpv6)]
+  const ipv4 = ips.filter((ip) => !isIpv6(ip))
+  const ipv6 = ips.filter(isIpv6)
   const add = (address: string): NetworkStep => ({ kind: 'address', device, address })
   return [
     ...ipv4.map(add),

@@ -49,7 +49,8 @@ export function hostsChange(
 ): string | null {
   if (hasOwnHostsFile(entity)) return null
   const rowsOf = (names: Names): Set<string> => new Set(hostsFile(entity.name, names).split('\n'))
-  const [former, next] = [rowsOf(before), rowsOf(after)]
+  const former = rowsOf(before)
+  const next = rowsOf(after)
   const changes = [
     ...[...former].flatMap((row) => (next.has(row) ? [] : [`- ${row}`])),
     ...[...next].flatMap((row) => (former.has(row) ? [] : [`+ ${row}`]))

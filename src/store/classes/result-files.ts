@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import type { Result, WorkFile } from '#core/class/results.ts'
 import { numberedFiles, pack, readPacked } from './packed.ts'
 
-const [resultSuffix, workSuffix] = ['.json.gz', '.work.gz']
+const resultSuffix = '.json.gz'
+const workSuffix = '.work.gz'
 
 export function resultsFolder(classFolder: string, student: string): string {
   return join(classFolder, 'results', student)

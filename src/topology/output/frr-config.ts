@@ -16,7 +16,8 @@ const synonyms: readonly (readonly [from: RegExp, to: string])[] = [
 
 /** Returns whether two configurations have the same lines in the same blocks, in any order. */
 export function isSameFrrConfig(one: string, other: string): boolean {
-  const [a, b] = [statementsOf(one), statementsOf(other)]
+  const a = statementsOf(one)
+  const b = statementsOf(other)
   return a.length === b.length && a.every((statement, index) => statement === b[index])
 }
 

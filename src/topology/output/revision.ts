@@ -115,7 +115,8 @@ export function wiresOf({ lans, entities }: Topology): Wire[] {
 /** Rejects an edit that has changed more or less than it should, because entries share their text. */
 export function checkWires(expected: readonly Wire[], result: Topology): void {
   const keysOf = (wires: readonly Wire[]): Set<string> => new Set(wires.map((wire) => wire.join(':')))
-  const [wanted, found] = [keysOf(expected), keysOf(wiresOf(result))]
+  const wanted = keysOf(expected)
+  const found = keysOf(wiresOf(result))
   const wrong = [...wanted, ...found].find((key) => wanted.has(key) !== found.has(key))
   if (wrong !== undefined)
     throw new ViolinError(

@@ -45,7 +45,8 @@ function isOtherType({ code, path }: Issue): boolean {
 /** Returns the error for an issue in `value`, the content of a file. `manual` is the page that describes the file. */
 export function issueError(source: Source, value: unknown, issue: Issue, manual: string): ViolinError {
   const path = issue.path as Path
-  const [parent, last = 'it'] = [path.at(-2), path.at(-1)]
+  const parent = path.at(-2)
+  const last = path.at(-1) ?? 'it'
   const word = (colon: string): string =>
     typeof last === 'number' ? `entry ${last + 1} of \`${parent}${colon}\`` : `\`${last}${colon}\``
   const found = valueAt(value, path)

@@ -323,7 +323,8 @@ const otherValues: ReadonlySet<string> = new Set([
 function hasTooManyScalars(text: string): boolean {
   // Each scalar needs a separator.
   if (text.length < 2 * maxScalars || text.replaceAll(/[\w ]+/g, '').length < maxScalars) return false
-  let [scalars, others] = [0, 0]
+  let scalars = 0
+  let others = 0
   for (const token of new Lexer().lex(text)) {
     const type = CST.tokenType(token) ?? ''
     if (type.endsWith('scalar') && ++scalars > maxScalars) return true
@@ -336,7 +337,8 @@ function hasTooManyScalars(text: string): boolean {
 function mergeContents(base: unknown, content: unknown): unknown {
   if (!isContent(base) || !isContent(content)) return content
   const merged = mergedKeys.flatMap((key) => {
-    const [first, second] = [base[key], content[key]]
+    const first = base[key]
+    const second = content[key]
     return isContent(first) && isContent(second) ? [[key, { ...first, ...second }] as const] : []
   })
   return { ...base, ...content, ...Object.fromEntries(merged) }

@@ -10,7 +10,8 @@ import { runCapture } from '#client/streams/capture.ts'
 const maxCaptureRate = 2 * 1024 * 1024
 
 export function openCapture(service: Service, violin: string, target: CaptureTarget): Duplex {
-  const [finish, abort] = [new AbortController(), new AbortController()]
+  const finish = new AbortController()
+  const abort = new AbortController()
   let wanted = Promise.withResolvers<void>()
   const session = new Duplex({
     read: () => wanted.resolve(),
@@ -31,7 +32,9 @@ export function openCapture(service: Service, violin: string, target: CaptureTar
     session.push(null)
   }
   runCapture(service, { id: violin, name: violin }, target, {
-    ...{ write, finish: finish.signal, abort: abort.signal },
+    write,
+    finish: finish.signal,
+    abort: abort.signal,
     onStarted: () => undefined,
     // Warnings are about hosts.
     warn: () => undefined

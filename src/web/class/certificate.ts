@@ -48,13 +48,16 @@ export async function selfSignedCertificate(dir: string, host: string, nowMs: nu
   const stored = await readFile(path, 'utf8').catch(() => '')
   const known = { cert: stored, key: stored }
   if (problemOf(known) === null && browserWarning(known, host, nowMs) === null) return known
-  const both = await run(programPath('openssl'), [
-    ...'req -x509 -config /dev/null -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -keyout -'.split(' '),
-    ...['-subj', '/CN=VIOLIN class', '-days', String(selfSignedDays)],
-    ...['-addext', `subjectAltName=${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`],
-    // A student who imports the certificate must not trust its key for other sites.
-    ...['-addext', 'basicConstraints=critical,CA:FALSE', '-addext', 'extendedKeyUsage=serverAuth']
-  ])
+  const both = await run(
+    programPath('openssl'),
+    [
+      'req -x509 -config /dev/null -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -keyout -'.split(' '),
+      ['-subj', '/CN=VIOLIN class', '-days', String(selfSignedDays)],
+      ['-addext', `subjectAltName=${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`],
+      // A student who imports the certificate must not trust its key for other sites.
+      ['-addext', 'basicConstraints=critical,CA:FALSE', '-addext', 'extendedKeyUsage=serverAuth']
+    ].flat()
+  )
   await writeUserFile(path, both, 0o600)
   return { cert: both, key: both }
 }

@@ -114,27 +114,35 @@ function publicShow(show: Show): Show {
     state: show.state,
     entities,
     lans: show.lans.map(({ name, subnet, ipv6, vswitch, ports }) => ({
-      ...{ name, subnet, ipv6 },
+      name,
+      subnet,
+      ipv6,
       vswitch: { active: vswitch.active === null ? null : '', standby: null, term: null },
       ports: ports.flatMap(({ entity, nic, mac }) =>
         names.has(entity) ? [{ entity, nic, mac, host: null }] : []
       )
     })),
     jetways: show.jetways.map(({ name, lan, mode, ip, enabled, state }) => ({
-      ...{ name, lan, mode, ip, enabled, state },
-      ...{ bridge: null, host: '', hostId: '', reason: '' }
+      name,
+      lan,
+      mode,
+      ip,
+      enabled,
+      state,
+      bridge: null,
+      host: '',
+      hostId: '',
+      reason: ''
     })),
-    ...{
-      id: '',
-      owner: '',
-      ownerKey: '',
-      version: 0,
-      expiresAt: '',
-      lost: null,
-      hosts: [],
-      offers: [],
-      stale: []
-    }
+    id: '',
+    owner: '',
+    ownerKey: '',
+    version: 0,
+    expiresAt: '',
+    lost: null,
+    hosts: [],
+    offers: [],
+    stale: []
   }
 }
 
@@ -149,9 +157,18 @@ function publicEntity({
   canEnter
 }: ShowEntity): ShowEntity {
   return {
-    ...{ name, kind, driver, restart, state },
+    name,
+    kind,
+    driver,
+    restart,
+    state,
     nics: nics.map(({ name, lan, mac, ips, up, link }) => ({ name, lan, mac, ips, up, link })),
-    ...{ image: '', host: null, hostId: null, hosts: [], by: null, bootMs: null },
+    image: '',
+    host: null,
+    hostId: null,
+    hosts: [],
+    by: null,
+    bootMs: null,
     // Other reasons can name hosts and their paths.
     reason: canEnter || isScriptFailure(reason) ? reason : '',
     ...(canEnter && { canEnter })
@@ -165,8 +182,15 @@ function publicStats({ at, nics }: Stats, { entities }: Show): Stats {
     nics: nics
       .filter(({ entity }) => names.has(entity))
       .map(({ entity, nic, lan, rxFrames, txFrames, rxBytes, txBytes }) => ({
-        ...{ entity, nic, lan, rxFrames, txFrames, rxBytes, txBytes },
-        ...{ host: '', drops: [] }
+        entity,
+        nic,
+        lan,
+        rxFrames,
+        txFrames,
+        rxBytes,
+        txBytes,
+        host: '',
+        drops: []
       })),
     lans: [],
     trunks: []

@@ -51,11 +51,9 @@ export async function startJail(
     cwd: '/'
   })
   listener.close()
-  const [input, output, errors] = [
-    child.stdin as Writable,
-    child.stdout as Readable,
-    child.stderr as Readable
-  ]
+  const input = child.stdin as Writable
+  const output = child.stdout as Readable
+  const errors = child.stderr as Readable
   let errorText = ''
   errors.on('data', (chunk: Buffer) => (errorText = (errorText + chunk.toString()).slice(-maxErrorText)))
   child.on('error', (error) => (errorText = error.message))
@@ -103,7 +101,8 @@ function jailArguments(broker: string, hasFilter: boolean): string[] {
 function serverProgram(): JailedProgram {
   const here = dirname(fileURLToPath(import.meta.url))
   if (import.meta.url.endsWith('.ts')) {
-    const [root, parts] = [resolve(here, '../../..'), ['package.json', 'src', 'dist/dashboard']]
+    const root = resolve(here, '../../..')
+    const parts = ['package.json', 'src', 'dist/dashboard']
     return { root, parts, main: 'src/web/class/main.ts', modules: moduleFolders('ws', 'zod') }
   }
   const main = join(basename(here), 'class-server.js')

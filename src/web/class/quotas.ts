@@ -21,7 +21,8 @@ export class Quotas {
 
   /** Counts a request as open until it is disposed. `kind` is a plural. Throws {@link Refusal} above a limit. */
   take({ link }: Visitor, kind: string): Disposable {
-    const [key, nowMs] = [`${kind}/${link.holder ?? ''}`, this.#now()]
+    const key = `${kind}/${link.holder ?? ''}`
+    const nowMs = this.#now()
     const use = this.#uses.get(key) ?? { startsMs: [], open: 0 }
     const recent = use.startsMs.filter((atMs) => Math.abs(nowMs - atMs) < 60_000)
     if (use.open >= maxOpenRequests)

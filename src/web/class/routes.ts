@@ -168,7 +168,11 @@ async function progress(parts: RouteParts, visitor: Visitor): Promise<ProgressRo
     const { run, handIns } = await recordOf(parts, visitor, student)
     const last = handIns.at(-1)
     rows.push({
-      ...{ student: student.id, name: student.name, state, entities, running },
+      student: student.id,
+      name: student.name,
+      state,
+      entities,
+      running,
       hasLink: holders.has(student.id),
       consoles: consoles.countOf(student),
       handIns: last === undefined ? null : { count: handIns.length, last },

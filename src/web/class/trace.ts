@@ -29,7 +29,12 @@ export async function traceCopy(
   const { redact } = await copies.stateOf(student)
   const { address, answered, rttMs, request, reply, drop } = trace
   return {
-    ...{ from, to: trace.to, address, answered, rttMs, unwatched: [] },
+    from,
+    to: trace.to,
+    address,
+    answered,
+    rttMs,
+    unwatched: [],
     request: request.map((hop) => publicHop(hop, redact)),
     reply: reply.map((hop) => publicHop(hop, redact)),
     drop: drop === null ? null : publicDrop(drop, redact)
@@ -40,9 +45,19 @@ function publicHop(hop: TraceHop, redact: Redact): TraceHop {
   const { lan, from, to, arrived, followsGap, source, destination, ttl, fragmented, tunnel } = hop
   const publicEnd = ({ entity, nic }: TraceEnd): TraceEnd => ({ entity: redact(entity), nic, host: null })
   return {
-    ...{ lan, arrived, followsGap, source, destination, ttl, fragmented, tunnel },
-    ...{ from: publicEnd(from), to: to === null ? null : publicEnd(to) },
-    ...{ way: null, vswitch: null, trunks: [] }
+    lan,
+    arrived,
+    followsGap,
+    source,
+    destination,
+    ttl,
+    fragmented,
+    tunnel,
+    from: publicEnd(from),
+    to: to === null ? null : publicEnd(to),
+    way: null,
+    vswitch: null,
+    trunks: []
   }
 }
 

@@ -62,13 +62,18 @@ export function bgpRouters(count: number): SizedTopology {
     })
   const configuration = (router: number): string =>
     [
-      ...['interface lo', ` ip address ${loopback(router)}/32`, `router bgp ${100_000 + router}`],
-      ...[` bgp router-id ${loopback(router)}`, ' no bgp ebgp-requires-policy'],
+      'interface lo',
+      ` ip address ${loopback(router)}/32`,
+      `router bgp ${100_000 + router}`,
+      ` bgp router-id ${loopback(router)}`,
+      ' no bgp ebgp-requires-policy',
       ...endsOf(router).flatMap(({ cable, end, peer }) => [
         ` neighbor ${address(cable, 1 - end)} remote-as ${100_000 + peer}`,
         ` neighbor ${address(cable, 1 - end)} timers connect 10`
       ]),
-      ...[' address-family ipv4 unicast', `  network ${loopback(router)}/32`, '']
+      ' address-family ipv4 unicast',
+      `  network ${loopback(router)}/32`,
+      ''
     ].join('\n')
   const nicsOf = (router: number) =>
     endsOf(router).map(({ cable, end }) => ({ lan: `c${cable}`, ip: address(cable, end) }))

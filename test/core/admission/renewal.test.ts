@@ -65,7 +65,8 @@ admin = renewedBy(first, 'admin', join(tokenOfAdmin, 'admin', witness(first)))
 const tokenOfMember = invite(admin, 'member token', { slots: 5 }).token
 const joined = join(tokenOfMember, 'member', witness(admin))
 member = renewedBy(admin, 'member', joined)
-const [one, plain] = [admin, member]
+const one = admin
+const plain = member
 
 /** A host that an earlier release renewed for a year, right after it joined. */
 function renewedBy(by: TestHost, label: string, { chain }: TestHost): TestHost {

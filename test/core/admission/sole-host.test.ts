@@ -8,7 +8,8 @@ const holder = (name: string, change: Partial<Holder> = {}): Holder => ({
   isAbsent: false,
   ...change
 })
-const [ada, bob] = [holder('ada'), holder('bob')]
+const ada = holder('ada')
+const bob = holder('bob')
 const warned = (admins: readonly Holder[], members = 3): string | null =>
   soleAdminWarning(admins, members)?.what.replace(/ can .*/, '') ?? null
 

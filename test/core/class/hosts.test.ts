@@ -4,7 +4,12 @@ import type { Student } from '#core/class/class.ts'
 import { formerHostId, hostWarning, withHostIds } from '#core/class/hosts.ts'
 
 const student = (host: string, hostId?: string | null): Student => ({
-  ...{ id: host, name: host, key: host, copy: host, violin: null, host },
+  id: host,
+  name: host,
+  key: host,
+  copy: host,
+  violin: null,
+  host,
   ...(hostId === undefined ? {} : { hostId })
 })
 const hosts = (names: Record<string, string>) => Object.entries(names).map(([id, name]) => ({ id, name }))

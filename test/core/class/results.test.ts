@@ -14,7 +14,12 @@ const rows = [
   ['grade', 1, 1, '/secret.yaml']
 ] as const
 const results = rows.map(([kind, points, maxPoints, checks], at): Result => ({
-  ...{ kind, number: at + 1, atMs: at + 1, version: 1, note: '', ...(checks && { checks }) },
+  kind,
+  number: at + 1,
+  atMs: at + 1,
+  version: 1,
+  note: '',
+  ...(checks && { checks }),
   report: { violin: '', passed: false, points, maxPoints, results: [] }
 }))
 const chosen = (choice: ResultChoice) => chooseResult(results, choice)?.number

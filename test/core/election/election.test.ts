@@ -120,7 +120,8 @@ test("fails over within 300 ms, in the median within 125 ms, when the active's p
 })
 
 test('a silent edge of a large vLAN follows a new active with at most eight messages', () => {
-  const [hosts, firstSlow] = [30, 10]
+  const hosts = 30
+  const firstSlow = 10
   const network = new Network({ hosts, seed: 1, candidates: [0, 1, 2] })
   network.until('one active', 3_000, () => network.settled)
   network.run(2_000)

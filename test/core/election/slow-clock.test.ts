@@ -32,7 +32,8 @@ test('the host with the most vLANs decides the slowdown', () => {
 })
 
 test('a slow election sends that many times fewer messages, and still replaces its active', () => {
-  const [fast, slow] = [settled(1, [1, 1, 1, 1]), settled(1, [8, 8, 8, 8])]
+  const fast = settled(1, [1, 1, 1, 1])
+  const slow = settled(1, [8, 8, 8, 8])
   assert.ok(8 * messagesIn(slow, 8_000) <= messagesIn(fast, 8_000))
   slow.kill(0)
   slow.until('a new active', 8 * 200, () => slow.settled)

@@ -90,7 +90,8 @@ function bytesToSync(asking: RecordSet, answering: RecordSet): number {
 
 const cut = (spec: Spec, n: number): Spec => withLink(spec, { entity: `m${n}`, nic: 'eth0', down: true })
 const spec = networkOf(2_000)
-const [first, second] = [signed(spec, 1), signed(cut(spec, 900), 2)]
+const first = signed(spec, 1)
+const second = signed(cut(spec, 900), 2)
 const gossiped = gossipMessageOf(setWith(first, second), second) as GossipMessage
 
 test('a patch rebuilds any bytes from any base', () => {
@@ -160,7 +161,8 @@ test('a host that does not know a VIOLIN gets its large record, however many oth
   }))
   const runs = Array.from({ length: 40 }, (_, n) => runsRecord(founder(`host ${n}`), id, { entities }))
   assert.ok(runs.filter(({ author }) => author < first.author).length > 3)
-  const [holder, newcomer] = [setWith(first, ...runs), emptySet()]
+  const holder = setWith(first, ...runs)
+  const newcomer = emptySet()
   const { answer } = answerSync(holder, syncRequest(newcomer, [id], start), start, access)
   applySync(newcomer, answer, start, {
     ...access,

@@ -80,7 +80,8 @@ test('a renamed machine needs a format that release 0.3.0 does not read', () => 
 
 test('checkpoints need a format of their own, and the hosts of their parts hold the record', () => {
   const spec = specOn([self])
-  const [host, id] = [founder('other').chain.host as HostId, '1-0123456789abcdef']
+  const host = founder('other').chain.host as HostId
+  const id = '1-0123456789abcdef'
   const parts = [{ host, bytes: 2 ** 40, machines: ['a'] }]
   const saved = {
     ...spec,

@@ -85,7 +85,8 @@ test('a host detects each version that was not based on its own latest one', () 
         } else {
           const other = (more as { other: number }).other
           const theirs = (lives[other] as OwnerHost).standing
-          const [a, b] = [before, records[theirs] as ViolinRecord]
+          const a = before
+          const b = records[theirs] as ViolinRecord
           const standing =
             b.version > a.version || (b.version === a.version && b.hash < a.hash) ? theirs : life.standing
           for (const each of [host, other]) lives[each] = { ...(lives[each] as OwnerHost), standing }

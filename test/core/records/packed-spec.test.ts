@@ -60,7 +60,8 @@ test('a record has space for 1,000 entities', () => {
 })
 
 test('a record that fits is not packed, because older hosts read it', () => {
-  let [largestPlain, smallestPacked] = [200, 400]
+  let largestPlain = 200
+  let smallestPacked = 400
   while (smallestPacked - largestPlain > 1) {
     const middle = Math.floor((largestPlain + smallestPacked) / 2)
     if (packedIfLarge(draft(middle), author, crypto).body.packed === true) smallestPacked = middle

@@ -81,7 +81,9 @@ test('a host of this release loses no record of unknown kinds between two newer 
       const pool = drafts.map(({ by, violin, ...draft }) =>
         unknownRecord(hosts[by] as TestHost, violin === undefined ? draft : { ...draft, violin })
       )
-      const [newer, older, other] = [setOf([...own, ...members, ...pool]), emptySet(), emptySet()]
+      const newer = setOf([...own, ...members, ...pool])
+      const older = emptySet()
+      const other = emptySet()
       sync(newer, older)
       sync(other, older)
       assert.deepEqual(contents(other), contents(newer))
@@ -124,7 +126,8 @@ test('hosts with 100,000 records of which 10 differ synchronise with 20 KB', () 
   const pool = new LargePool()
   const base = pool.filled(0, 100_000)
   for (const kind of ['missing', 'renewed', 'either'] as const) {
-    const [a, b] = [base.fork(), base.fork()]
+    const a = base.fork()
+    const b = base.fork()
     for (let i = 0; i < 10; i++) {
       const other = kind === 'renewed' ? pool.record(i * 9973, 2) : pool.record(100_000 + i)
       const holder = kind === 'either' && i % 2 === 0 ? a : b
@@ -154,7 +157,8 @@ test('synchronises different records with colliding short ids', () => {
   for (const side of [0, 1]) {
     const pool = new LargePool()
     const base = pool.filled(0, 200)
-    const [a, b] = [base.fork(), base.fork()]
+    const a = base.fork()
+    const b = base.fork()
     // The colliding records are two versions of one record.
     a.merge(pool.record(7, 2, { hash: short + '00'.repeat(16) }).bytes, start)
     b.merge(pool.record(7, 3, { hash: short + '11'.repeat(16) }).bytes, start)

@@ -96,7 +96,8 @@ export class Seen {
 /** Returns the sightings of a frame that arrives, by a shortcut if it must leave its host. */
 export function hop(packet: Packet, from: string, to: string): Sighting[] {
   const seen = new Seen(packet, from, to)
-  const [one, other] = [portOf(from).host as string, portOf(to).host as string]
+  const one = portOf(from).host as string
+  const other = portOf(to).host as string
   return [seen.sent(), ...(one === other ? [] : seen.crossed(one, other, 'shortcut')), seen.received()]
 }
 

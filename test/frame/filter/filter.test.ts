@@ -21,7 +21,10 @@ import {
   udp
 } from './frames.ts'
 
-const [a, b, a6, b6] = [addressOf('a'), addressOf('b'), addressOf('a', true), addressOf('b', true)]
+const a = addressOf('a')
+const b = addressOf('b')
+const a6 = addressOf('a', true)
+const b6 = addressOf('b', true)
 const web: Access = { rules: [{ from: ['a'], to: ['b', 'internet'], ports: ['80', '53/udp'] }] }
 const open: Access = { rules: [{ from: ['members'], to: ['members'] }] }
 const syn = (port: number): Buffer => tcp(40_000, port, tcpFlags.syn)

@@ -156,10 +156,8 @@ test('a first packet passes only from its own port, to its own port, and if the 
   fc.assert(
     fc.property(access, fc.array(fc.tuple(connection, port, port, form)), (rules, attempts) => {
       for (const [one, otherSender, otherReceiver, shape] of attempts) {
-        const [sender, receiver] = [
-          otherSender ?? one.client.port ?? 'a',
-          otherReceiver ?? one.server.port ?? 'b'
-        ]
+        const sender = otherSender ?? one.client.port ?? 'a'
+        const receiver = otherReceiver ?? one.server.port ?? 'b'
         const expected =
           sender !== one.client.port
             ? 'forged'
@@ -190,7 +188,8 @@ test('answers pass exactly while the current rules allow their connection', () =
           groups,
           rules: [...drawn, { from: ['members'], to: ['members', '0.0.0.0/0', '::/0'] }]
         }
-        const [client, server] = [one.client.port, one.server.port] as [Name, Name]
+        const client = one.client.port as Name
+        const server = one.server.port as Name
         const reversed = { ...one, client: one.server, server: one.client, port: 40_000 }
         const lan = new FilteredLan(first, 64)
         if (pass(lan, [client, server], one, 'open', opening) !== 'pass') return

@@ -65,7 +65,8 @@ describe('a link', () => {
         .stream(20_000, 100, { bytes: 60 })
         .map(delayOf)
         .toSorted((a, b) => a - b)
-      const [wanted, average] = [expected[distribution], mean(delays)]
+      const wanted = expected[distribution]
+      const average = mean(delays)
       near(average, wanted.mean, 0.3)
       near(Math.sqrt(mean(delays.map((ms) => (ms - average) ** 2))), wanted.deviation, 0.3)
       near(delays[10_000] ?? NaN, wanted.median, 0.3)
@@ -129,7 +130,8 @@ describe('a link', () => {
         fc.array(fc.tuple(fc.nat(20), fc.integer({ min: 60, max: 1_514 })), { maxLength: 200 }),
         (kbit, queueFrames, frames) => {
           const link = new TestLink({ rateBps: kbit * 1_000, queueFrames })
-          let [now, bits] = [0, 0]
+          let now = 0
+          let bits = 0
           for (const [pause, bytes] of frames) link.send((now += pause), { bytes })
           for (const { atMs, sentMs, bytes } of link.run()) {
             bits += bytes * 8

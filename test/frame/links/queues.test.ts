@@ -13,7 +13,11 @@ const rateBps = 8_000_000
 /** Runs a sender that halves its window once for each round trip of 20 ms with a loss or a mark, as Reno does. */
 function reno(settings: Partial<LinkImpairment>): Record<'queueMs' | 'share' | 'drops' | 'marks', number> {
   const link = new TestLink({ rateBps, delayMs: 20, seed: 1, ...settings })
-  let [window, sent, acked, read, recovery] = [2, 0, 0, 0, 0]
+  let window = 2
+  let sent = 0
+  let acked = 0
+  let read = 0
+  let recovery = 0
   for (let ms = 0; ms < 40_000; ms += 0.5) {
     for (link.run(ms); read < link.arrivals.length; read++) {
       const { id = 0, isMarked } = link.arrivals[read] ?? {}
@@ -169,7 +173,8 @@ test('each frame arrives or is counted, and frees its memory, whatever changes',
   fc.assert(
     fc.property(fc.array(phase, { maxLength: 5 }), (phases) => {
       const link = new TestLink({})
-      let [ms, sent] = [0, 0]
+      let ms = 0
+      let sent = 0
       for (const [one, frames] of phases) {
         link.set(one, ms)
         for (const options of frames) link.send((ms += options.port ** 3 / 10), options)

@@ -13,7 +13,8 @@ const { values } = parseArgs({
     first: { type: 'string', default: '0' }
   }
 })
-const [seed, first] = [Number(values.seed), Number(values.first)]
+const seed = Number(values.seed)
+const first = Number(values.first)
 
 function* untilTheEnd<T>(inputs: Iterable<T>): Generator<T> {
   const end = performance.now() + Number(values.minutes) * 60_000

@@ -12,8 +12,12 @@ type Field = bigint | string | Field[]
 export type Rounds = Field[][]
 
 const { S_IFDIR, S_IFREG, S_IFLNK, S_IFIFO, S_IFCHR } = constants
-const [folderType, fileType, linkType, hardLinkType] = [BigInt(S_IFDIR), BigInt(S_IFREG), BigInt(S_IFLNK), 1n]
-const [hole, newData] = [0n, 1n]
+const folderType = BigInt(S_IFDIR)
+const fileType = BigInt(S_IFREG)
+const linkType = BigInt(S_IFLNK)
+const hardLinkType = 1n
+const hole = 0n
+const newData = 1n
 const frameBytes = 256 * 1024
 
 /** The scripts that precede the rounds of each sample. */
@@ -129,7 +133,18 @@ const numbers = [
   ...[8n, 12n, 16n, 18n, 31n, 32n, 63n, 64n, 71n].flatMap((bits) => [2n ** bits - 1n, 2n ** bits])
 ]
 const texts = [
-  ...['', '.', '..', '../new', '../beside/file', 'a/file', '/fuzz/beside', 'run', 'a', 'c', 'z', 'a\0b'],
+  '',
+  '.',
+  '..',
+  '../new',
+  '../beside/file',
+  'a/file',
+  '/fuzz/beside',
+  'run',
+  'a',
+  'c',
+  'z',
+  'a\0b',
   ...[255, 256, 4_095, 4_096, 65_536, frameBytes, frameBytes + 1].map((length) => 'x'.repeat(length))
 ]
 const attributeNames = [

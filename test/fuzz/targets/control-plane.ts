@@ -117,7 +117,8 @@ const third = join(token, 'third', witnessOf(second))
 const founding = foundingOf(first.owner.publicKey, second.owner.publicKey)
 const violin = violinId(founding)
 const ids = [first, second, third].map(({ chain }) => chain.host as HostId)
-const [creator, coOwner] = [new Replica(first), new Replica(third)]
+const creator = new Replica(first)
+const coOwner = new Replica(third)
 creator.sign({ founding, spec: specOn(ids), ended: null })
 /** Only hosts that announce `sharedViolins` get these. */
 const shared = [

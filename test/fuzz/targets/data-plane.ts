@@ -472,7 +472,8 @@ const replays: Target = {
 
 const memory = allocate(1 << 16)
 const trunkViolin = 'aa'.repeat(32) as ViolinId
-const [alice, bob] = ['12D3KooWAlice' as HostId, '12D3KooWBob' as HostId]
+const alice = '12D3KooWAlice' as HostId
+const bob = '12D3KooWBob' as HostId
 
 function session(self: HostId, peer: HostId, own: Half, other: Half): TrunkSession {
   const keys = deriveTrunkSession({
@@ -634,7 +635,8 @@ const offloads: Target = {
   maxBytes: 3500,
   weight: 5,
   decode(bytes) {
-    const [at, area] = [512, 8192]
+    const at = 512
+    const area = 8192
     room.fill(0xaa, 0, area)
     room.set(bytes, at)
     if (bytes.length < offloadHeaderBytes + ethernetHeaderBytes) return false

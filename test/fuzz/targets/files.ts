@@ -354,7 +354,8 @@ const scripts: Target = {
   weight: 2,
   decode(bytes) {
     const script = text(bytes)
-    const [commands, lines] = [parseScript(script), script.split('\n').length]
+    const commands = parseScript(script)
+    const lines = script.split('\n').length
     for (const one of commands)
       assert.ok(one.words.length + one.redirections.length > 0 && one.line >= 1 && one.line <= lines)
     assert.deepEqual(parseScript(`a ${quote(script)}`)[0]?.words, ['a', script])

@@ -50,7 +50,8 @@ const sessionSamples = [
 
 /** Returns two positions to split a stream, derived from its bytes. */
 function cuts(bytes: Uint8Array): [number, number] {
-  const [low, high] = [(bytes[0] ?? 0) * 7, (bytes.at(-1) ?? 0) * 13]
+  const low = (bytes[0] ?? 0) * 7
+  const high = (bytes.at(-1) ?? 0) * 13
   const at = [low % (bytes.length + 1), high % (bytes.length + 1)].toSorted((a, b) => a - b)
   return at as [number, number]
 }
@@ -159,7 +160,8 @@ const agents: Target = {
   maxBytes: 8192,
   weight: 3,
   decode(bytes) {
-    let [reported, lost] = [0, 0]
+    let reported = 0
+    let lost = 0
     const noteReport = (reason: string): void => {
       assert.match(reason, /^[\x20-\x7e]{0,1000}$/)
       assert.equal(lost, 0, 'it is lost and still speaks')
@@ -196,7 +198,8 @@ const terminals: Target = {
   maxBytes: 1024,
   weight: 14,
   decode(bytes) {
-    const [whole, parted] = [new TelnetDecoder(), new TelnetDecoder()]
+    const whole = new TelnetDecoder()
+    const parted = new TelnetDecoder()
     const once = whole.push(bytes)
     assert.equal(Buffer.compare(once, Buffer.concat(pieces(bytes).map((piece) => parted.push(piece)))), 0)
     assert.ok(once.length <= bytes.length)

@@ -26,7 +26,9 @@ const { values, positionals } = parseArgs({
     release: { type: 'string' }
   }
 })
-const [seed, minutes, chosen] = [Number(positionals[0] ?? 1), Number(values.minutes), values.only.split(',')]
+const seed = Number(positionals[0] ?? 1)
+const minutes = Number(values.minutes)
+const chosen = values.only.split(',')
 assert.ok(Number.isInteger(seed) && minutes >= 0, 'SEED and --minutes take a number')
 assert.ok(
   chosen.every((name) => operationNames.includes(name)),

@@ -85,7 +85,8 @@ export async function playStep(scene: Scene, name: string, random: Random): Prom
   const { bound, course } = scene
   const operation = labOperations[name]
   const subject = operation === undefined ? course : bound
-  const [beforeMs, afterMs] = [random.below(maxPauseMs), random.below(maxPauseMs / 2)]
+  const beforeMs = random.below(maxPauseMs)
+  const afterMs = random.below(maxPauseMs / 2)
   const noteRows = await subject.writers.start()
   {
     using _user = subject === bound ? bound.user.work(random) : null

@@ -22,7 +22,8 @@ export function canMute(host: LabHost): boolean {
 
 /** Injects a fault; returns a function that ends it. */
 export async function injectFault(fault: Fault, hosts: readonly LabHost[]): Promise<() => Promise<void>> {
-  const [host, other] = [hosts[fault.host] as LabHost, hosts[fault.other] as LabHost]
+  const host = hosts[fault.host] as LabHost
+  const other = hosts[fault.other] as LabHost
   switch (fault.kind) {
     case 'kill':
       await host.killAll()

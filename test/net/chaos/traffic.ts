@@ -12,7 +12,8 @@ import { openUdp } from '#syscalls/sockets/udp.ts'
 
 const port = 9_000
 /** Disables the error queue (ip(7), IP_RECVERR) that trunk sockets use, because it crashes a socket of Node. */
-const [ipLevel, receiveErrors] = [0, 11]
+const ipLevel = 0
+const receiveErrors = 11
 const setsockopt = libc.func('int setsockopt(int fd, int level, int name, const int *value, uint32_t length)')
 /** Interval of datagrams to each other entity, and of broadcasts, which take another way. */
 const everyMs = 100

@@ -199,7 +199,8 @@ async function manyControls(attack: Attack): Promise<Record<string, number>> {
 
 /** As many requests as the host accepts, sent one byte at a time, and answers that are never read. */
 async function slowStreams(attack: Attack): Promise<Record<string, number>> {
-  let [opened, refused] = [0, 0]
+  let opened = 0
+  let refused = 0
   const names = ['sync', 'status', 'load', 'trunk', 'handoff', 'session', 'join', 'member']
   while (going(attack)) {
     const batch = names.map(async (name) => {
@@ -217,7 +218,8 @@ async function slowStreams(attack: Attack): Promise<Record<string, number>> {
 
 /** Random and nearly valid bytes for every protocol. */
 async function junkOnAllProtocols(attack: Attack): Promise<Record<string, number>> {
-  let [asked, answered] = [0, 0]
+  let asked = 0
+  let answered = 0
   const junk: readonly (() => Uint8Array)[] = [
     () => randomBytes(200),
     () => new Uint8Array(0),
@@ -257,7 +259,9 @@ async function wrongPointers(attack: Attack): Promise<Record<string, number>> {
   const [ownerIp = '', ...keys] = attack.words
   const pointers = await pointersOf(attack, ownerIp, keys)
   const prefix = `/violin/${self.identity.mesh.slice(0, 16)}/kad/1`
-  let [put, taken, genuine] = [0, 0, 0]
+  let put = 0
+  let taken = 0
+  let genuine = 0
   while (going(attack)) {
     for (const [name, bytes] of pointers) {
       const key = new TextEncoder().encode(name)
@@ -318,8 +322,10 @@ async function falseAccusations(attack: Attack): Promise<Record<string, number>>
 
 /** Opens connections that stay silent, stop in the handshake, or send one byte at a time. */
 export async function halfOpen(ip: string, port: number, until: number): Promise<Record<string, number>> {
-  const [atOnce, drippers] = [2_000, 200]
-  let [opened, failed] = [0, 0]
+  const atOnce = 2_000
+  const drippers = 200
+  let opened = 0
+  let failed = 0
   const sockets = new Set<Socket>()
   const open = (first: Uint8Array | null): Socket => {
     const socket = createConnection({ host: ip, port })

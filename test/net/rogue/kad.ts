@@ -28,7 +28,9 @@ export function kadAnswer(
 
 /** Decodes the type and key of a request. */
 export function readKad(bytes: Uint8Array): KadMessage {
-  let [at, type, key]: [number, number, Uint8Array] = [0, 0, new Uint8Array(0)]
+  let at: number = 0
+  let type: number = 0
+  let key: Uint8Array = new Uint8Array(0)
   const varint = (): number => {
     let value = 0
     for (let shift = 0; ; shift += 7) {

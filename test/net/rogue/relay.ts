@@ -20,7 +20,9 @@ export async function replayHalves(attack: Omit<Attack, 'rogue'>): Promise<Recor
   const protocol = `${protocolPrefix(self.identity.mesh)}/trunk-by/1`
   const sides: Rogue[] = []
   const relayed: Relayed[] = []
-  let [agreed, replayed, accepted] = [0, 0, 0]
+  let agreed = 0
+  let replayed = 0
+  let accepted = 0
   const relayTo =
     (to: number): StreamHandler =>
     async (stream) => {

@@ -23,7 +23,10 @@ test(
   needs('TAP devices'),
   async () => {
     await using world = new World('va-')
-    const [vswitch, server, forger, admin] = [world.add(), world.add(), world.add(), world.add()]
+    const vswitch = world.add()
+    const server = world.add()
+    const forger = world.add()
+    const admin = world.add()
     world.connect(vswitch, server)
     world.connect(vswitch, forger)
     world.connect(server, forger)

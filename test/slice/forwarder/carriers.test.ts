@@ -6,13 +6,17 @@ import { cableCheckMs, cableNoticeMs, Carriers } from '#slice/forwarder/ports/ca
 import type { PortEntry } from '#slice/forwarder/ports/ports.ts'
 
 const lan = 1 as LanKey
-const [here, there, stranger] = ['1', '2', '3'] as unknown as [HostKey, HostKey, HostKey]
+const here = '1' as HostKey
+const there = '2' as HostKey
+const stranger = '3' as HostKey
 const newEnd = (): PortEntry =>
   ({ lan, claim: 1, port: null, hasCarrier: true, isReportedUp: true, isUnplugged: false }) as PortEntry
 
 test('the carrier stays off while notices of a member arrive, and returns when they end', () => {
-  const [near, far] = [newEnd(), newEnd()]
-  let [nowMs, from] = [0, here]
+  const near = newEnd()
+  const far = newEnd()
+  let nowMs = 0
+  let from = here
   const receiver = new Carriers([far], () => assert.fail('its end is up'))
   const sender = new Carriers([near], (to, item) => {
     if (to === there) receiver.receive(from, item, nowMs)

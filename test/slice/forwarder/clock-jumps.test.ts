@@ -48,7 +48,8 @@ test('the boot clock runs with the monotonic one', () => {
 
 test('trunks get new sessions after a suspend', { ...needs('TAP devices'), timeout: 60_000 }, async () => {
   await using world = new World('vj-', new URL('./suspending-worker.ts', import.meta.url))
-  const [first, second] = [world.add(), world.add()]
+  const first = world.add()
+  const second = world.add()
   world.connect(first, second)
   world.configure()
   const ups = (): boolean[] => first.reports.flatMap((report) => (report.kind === 'trunk' ? [report.up] : []))

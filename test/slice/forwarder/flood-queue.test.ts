@@ -43,7 +43,11 @@ function forward(turns: number, sends: (machine: number, turn: number) => readon
     commands.push({ kind: 'port', port, lan, mac, source: { kind: 'tap', fd: -1 }, link: null })
   const received = macs.map(() => [] as { id: number; turn: number }[])
   const wakers: (() => void)[] = []
-  let [nowMs, turn, turnBeganMs, longestTurnMs, dropped] = [0, -1, 0, 0, 0]
+  let nowMs = 0
+  let turn = -1
+  let turnBeganMs = 0
+  let longestTurnMs = 0
+  let dropped = 0
   const openPort: OpenPort = (_source, mac, _watcher, events) => {
     const machine = wakers.push(() => events.readable()) - 1
     return {

@@ -26,7 +26,8 @@ function sendPackets({ buffers, trunks }: Node, to: Node, count: number): void {
 
 test('UDP packets travel in one frame, but one by one to a host of an earlier release', () => {
   using nodes = new Nodes()
-  const [left, right] = [nodes.add('Left'), nodes.add('Right')]
+  const left = nodes.add('Left')
+  const right = nodes.add('Right')
   nodes.connect(left, right, true)
   nodes.run(1_000)
   const received = (): number[] => {

@@ -80,7 +80,9 @@ export class Nodes implements Disposable {
 
   /** Creates two hosts, the first and the last, that use the one between as relay. */
   apart(): [Node, Node, Node] {
-    const [left, relay, right] = [this.add('Left'), this.add('Relay'), this.add('Right')]
+    const left = this.add('Left')
+    const relay = this.add('Relay')
+    const right = this.add('Right')
     this.connect(left, relay, true)
     this.connect(right, relay, true)
     this.connect(left, right, false)
@@ -126,7 +128,8 @@ export class Nodes implements Disposable {
 export function agreed(left: Node, right: Node, reachable: boolean): TrunkSessionParams[] {
   const at = (node: Node): { ip: string; port: number }[] =>
     reachable ? [{ ip: '127.0.0.1', port: node.socket.port }] : []
-  const [ours, theirs] = [createKeyShare(at(left)), createKeyShare(at(right))]
+  const ours = createKeyShare(at(left))
+  const theirs = createKeyShare(at(right))
   const ends = [
     { self: left, peer: right, own: ours, other: theirs },
     { self: right, peer: left, own: theirs, other: ours }

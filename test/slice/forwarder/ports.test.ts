@@ -203,7 +203,8 @@ test('counts the frames, bytes and drops of each port', () => {
 
 test('reports how late the frames of a link left', () => {
   const { ports, machines } = portsOfMachines(() => undefined)
-  const [mac, link] = ['02:00:00:00:00:01' as Mac, { delayMs: 10 }]
+  const mac = '02:00:00:00:00:01' as Mac
+  const link = { delayMs: 10 }
   ports.add({ kind: 'port', port: 1, lan: 7 as LanKey, mac, source: { kind: 'tap', fd: -1 }, link }, 0)
   for (const atMs of [0, 3]) {
     machines[0]?.give(1)

@@ -110,7 +110,9 @@ test('forged relay datagrams deliver nothing', () => {
 
 test('drops a relay datagram that is too long without touching other memory', () => {
   using nodes = new Nodes()
-  const [hostile, relay, victim] = [nodes.add('Hostile'), nodes.add('Relay'), nodes.add('Victim')]
+  const hostile = nodes.add('Hostile')
+  const relay = nodes.add('Relay')
+  const victim = nodes.add('Victim')
   nodes.connect(victim, relay, true)
   nodes.run(1_000)
   const [ours, theirs] = agreed(hostile, relay, true) as [TrunkSessionParams, TrunkSessionParams]

@@ -28,7 +28,9 @@ function withPort(work: (world: World) => void): void {
   using place = new Place()
   using loop = new HandLoop()
   const { path, listenFd } = place.listen()
-  const [drops, downs, frames] = [new DropCounters(), [] as string[], [] as Buffer[]]
+  const drops = new DropCounters()
+  const downs = [] as string[]
+  const frames = [] as Buffer[]
   let turns = 0
   // As the forwarder's loop does, this receives again after a batch that has announced more.
   const readable = (): void => {

@@ -35,7 +35,8 @@ test(
     using underlay = new Underlay('vt-')
     const sites = [underlay.site(1), underlay.site(2)] as const
     const [sender, receiver] = sites
-    const [from, to] = [connect(sender), connect(receiver)]
+    const from = connect(sender)
+    const to = connect(receiver)
     inNamespace(sender.machine, 'ip', 'neigh', 'add', receiver.ip, 'lladdr', receiver.mac, 'dev', 'eth0')
     const ready: ((events: number) => void)[] = []
     const watcher = {

@@ -65,7 +65,8 @@ export class TcpPair implements Disposable {
       captured: ignore
     })
     const add = (port: number): PortEntry => {
-      const [mac, source] = [`02:00:00:00:00:0${port}` as Mac, { kind: 'tap', fd: -1 } as const]
+      const mac = `02:00:00:00:00:0${port}` as Mac
+      const source = { kind: 'tap', fd: -1 } as const
       return this.ports.add(
         { kind: 'port', port, lan: 7 as LanKey, mac, source, link: links[port] ?? null },
         0

@@ -38,7 +38,8 @@ function loseDatagrams({ trunks: { wire } }: Node, share: number): { bytes: numb
 /** Sends frames over a path with a loss; the first seconds are not counted, in which the hosts measure it. */
 function sendFrames(loss: number, usesFec: boolean, { frameBytes, framesPerTurn, turns }: Traffic): Result {
   using nodes = new Nodes()
-  const [left, right] = [nodes.add('Left'), nodes.add('Right')]
+  const left = nodes.add('Left')
+  const right = nodes.add('Right')
   nodes.connect(left, right, true)
   nodes.run(2_000)
   for (const [node, peer] of [
@@ -60,7 +61,8 @@ function sendFrames(loss: number, usesFec: boolean, { frameBytes, framesPerTurn,
     }
   }
   send(300)
-  const [first, before] = [number, sent.bytes]
+  const first = number
+  const before = sent.bytes
   send(turns)
   const bytes = sent.bytes - before
   nodes.run(100)

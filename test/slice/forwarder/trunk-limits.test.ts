@@ -99,7 +99,8 @@ test('datagrams above the size of every path are dropped unopened', () => {
 
 test('a session whose keys are not replaced ends, and a new one is requested', () => {
   using nodes = new Nodes()
-  const [host, silent] = [nodes.add('Host'), nodes.add('Silent')]
+  const host = nodes.add('Host')
+  const silent = nodes.add('Silent')
   nodes.connect(host, silent, true)
   nodes.run(100)
   for (const [nowMs, sessions] of [
@@ -116,7 +117,8 @@ test('a session whose keys are not replaced ends, and a new one is requested', (
 
 test('a session that its daemon ends sends no further datagram', () => {
   using nodes = new Nodes()
-  const [host, peer] = [nodes.add('Host'), nodes.add('Peer')]
+  const host = nodes.add('Host')
+  const peer = nodes.add('Peer')
   nodes.connect(host, peer, true)
   nodes.run(100)
   host.trunks.renew(peer.key, 0)

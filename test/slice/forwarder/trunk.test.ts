@@ -30,7 +30,9 @@ test(
   options,
   async () => {
     await using world = new World('vb-', fixedRole)
-    const [first, second, third] = [world.add(), world.add(), world.add()]
+    const first = world.add()
+    const second = world.add()
+    const third = world.add()
     world.connect(first, second)
     world.connect(first, third)
     world.configure()
@@ -50,7 +52,8 @@ test(
 
 test('forwards frames of the largest MTU that a machine can set, also with a delay', options, async () => {
   await using world = new World('vb-', fixedRole)
-  const [first, second] = [world.add(), world.add()]
+  const first = world.add()
+  const second = world.add()
   world.connect(first, second)
   world.configure()
   await world.until('the trunk', () => first.reports.some((report) => report.kind === 'trunk' && report.up))
@@ -81,7 +84,8 @@ test('forwards frames of the largest MTU that a machine can set, also with a del
 
 test('TCP segments travel together, but one by one over a link of 100 Mbit/s', options, async () => {
   await using world = new World('vb-', fixedRole)
-  const [first, second] = [world.add(), world.add()]
+  const first = world.add()
+  const second = world.add()
   world.connect(first, second)
   world.configure()
   await world.until('the trunk', () => first.reports.some((report) => report.kind === 'trunk' && report.up))
@@ -110,7 +114,8 @@ test('TCP segments travel together, but one by one over a link of 100 Mbit/s', o
 
 test('detects a path MTU below 1,500 bytes without ICMP', options, async () => {
   await using world = new World('vb-', fixedRole)
-  const [first, second] = [world.add(), world.add()]
+  const first = world.add()
+  const second = world.add()
   inNamespace(world.underlay.net, 'ip', 'link', 'set', 'v2', 'mtu', '1400')
   world.connect(first, second)
   world.configure()
@@ -124,7 +129,8 @@ for (const icmp of [true, false])
     options,
     async () => {
       await using world = new World('vb-', fixedRole)
-      const [first, second] = [world.add(), world.add()]
+      const first = world.add()
+      const second = world.add()
       const router = world.underlay.router(second)
       if (!icmp) inNamespace(router, 'nft', noIcmp)
       world.connect(first, second)
@@ -164,7 +170,8 @@ for (const icmp of [true, false])
 
 test('reports a lost peer, its refusals, and the need of a new session', options, async () => {
   await using world = new World('vb-', fixedRole)
-  const [first, second] = [world.add(), world.add()]
+  const first = world.add()
+  const second = world.add()
   world.connect(first, second)
   world.configure()
   await world.until('the trunk', () => first.reports.some((report) => report.kind === 'trunk' && report.up))
@@ -181,7 +188,8 @@ test('reports a lost peer, its refusals, and the need of a new session', options
 
 test('a session expires unless it is renewed', options, async () => {
   await using world = new World('vb-', fixedRole)
-  const [first, second] = [world.add(), world.add()]
+  const first = world.add()
+  const second = world.add()
   world.configure()
   world.connect(first, second, 5_000)
   await world.until('the trunk', () => first.reports.some((report) => report.kind === 'trunk' && report.up))
@@ -197,7 +205,8 @@ test('a session expires unless it is renewed', options, async () => {
 
 test('a new session replaces a working one without losing a ping', options, async () => {
   await using world = new World('vb-', fixedRole)
-  const [first, second] = [world.add(), world.add()]
+  const first = world.add()
+  const second = world.add()
   world.connect(first, second)
   world.configure()
   await world.until('the trunk', () => first.reports.some((report) => report.kind === 'trunk' && report.up))

@@ -11,7 +11,8 @@ import { needs, program } from '../../abilities.ts'
 import { inNamespace, Underlay } from './underlay.ts'
 
 const frameBytes = 1_400
-const [flood, other] = [1, 2]
+const flood = 1
+const other = 2
 
 /** A forwarder's way to an uplink of 16 Mb/s, and a peer behind it. */
 class BusyUplink implements Disposable {

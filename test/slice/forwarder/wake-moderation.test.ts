@@ -16,14 +16,16 @@ const self = hostKeyOf({ sha256: () => new Uint8Array(32) }, 'host' as HostId)
 /** Frames in each turn of the loop. */
 const frames = 10
 /** Turns until the rate counts as high and the code is compiled, and turns that are measured. */
-const [firstTurns, measuredTurns] = [500, 100]
+const firstTurns = 500
+const measuredTurns = 100
 
 /**
  * Runs a forwarder whose machine always has more frames of `bytes`. Returns the time between two turns of the loop, µs:
  * the lower quartile, because other processes can delay any turn.
  */
 function turnInterval(bytes: number): number {
-  const [wakeFd, portFd] = [openEventfd(), openEventfd()]
+  const wakeFd = openEventfd()
+  const portFd = openEventfd()
   for (const fd of [wakeFd, portFd]) wake(fd)
   const mac = '02:00:00:00:00:01' as Mac
   const source = { kind: 'tap', fd: portFd } as const
@@ -73,7 +75,8 @@ function turnInterval(bytes: number): number {
 }
 
 test('the forwarder pauses between small frames at a high rate', () => {
-  const [small, long] = [turnInterval(60), turnInterval(1_500)]
+  const small = turnInterval(60)
+  const long = turnInterval(1_500)
   assert.ok(small >= pauseMicroseconds, `${small} µs between turns with small frames`)
   recordTime('turn of the forwarder with long frames', long / 1_000, pauseMicroseconds / 1_000)
 })

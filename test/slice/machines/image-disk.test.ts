@@ -11,8 +11,10 @@ import { type ReadOnlyDisk, serveDisk } from '#slice/machines/qemu/nbd.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-disk-'))
 after(() => rmSync(folder, { recursive: true }))
-const [image, secret] = [join(folder, 'image'), join(folder, 'secret')]
-const [content, hidden] = [randomBytes(10_000), randomBytes(100)]
+const image = join(folder, 'image')
+const secret = join(folder, 'secret')
+const content = randomBytes(10_000)
+const hidden = randomBytes(100)
 mkdirSync(image)
 writeFileSync(join(image, 'file'), content)
 writeFileSync(secret, hidden)
@@ -20,7 +22,10 @@ symlinkSync(secret, join(image, 'link'))
 const disk = await folderDisk({ image })
 const whole = await disk.read(0, disk.bytes)
 
-const [greetingBytes, replyBytes, read, write] = [152, 16, 0, 1]
+const greetingBytes = 152
+const replyBytes = 16
+const read = 0
+const write = 1
 
 function request(type: number, at: number, length: number): Buffer {
   const bytes = Buffer.alloc(28)

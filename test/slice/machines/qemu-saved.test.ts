@@ -40,7 +40,9 @@ async function start(nics: readonly SpecNic[], more: Partial<MachineSetup> = {})
   const folder = join(world.folder, `start${nextPort}`)
   guest = resources.use(
     await world.start({ ...entity, nics }, undefined, {
-      ...{ folder, macs, ...more },
+      folder,
+      macs,
+      ...more,
       attach: (name, source) => network.attach(nextPort++, macs.get(name) as Mac, source)
     })
   )

@@ -82,7 +82,8 @@ test('decodes encoded telnet input, however it is split', () => {
 })
 
 function agentOn(): { agent: Agent; output: string[]; guest: Duplex; sent: () => string } {
-  const [toGuest, fromGuest] = [new PassThrough(), new PassThrough()]
+  const toGuest = new PassThrough()
+  const fromGuest = new PassThrough()
   const output: string[] = []
   const agent = new Agent(Duplex.from({ readable: fromGuest, writable: toGuest }), {
     up: () => output.push('up'),

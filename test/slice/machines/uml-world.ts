@@ -159,7 +159,8 @@ export function call(
   argv: readonly string[],
   terminal?: { readonly rows: number; readonly columns: number }
 ): Caller {
-  const [up, down] = [new PassThrough(), new PassThrough()]
+  const up = new PassThrough()
+  const down = new PassThrough()
   const far = Duplex.from({ readable: up, writable: down })
   const out: Buffer[] = []
   const err: Buffer[] = []

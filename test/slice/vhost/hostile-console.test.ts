@@ -20,7 +20,10 @@ const multiport = 1n << 1n
 const maxPorts = 3
 const rings = 2 * (maxPorts + 1)
 /** Rings of control, and of port 1. */
-const [controlReceive, controlTransmit, portReceive, portTransmit] = [2, 3, 4, 5] as const
+const controlReceive = 2
+const controlTransmit = 3
+const portReceive = 4
+const portTransmit = 5
 const event = { deviceReady: 0, portAdd: 1, portReady: 3, portOpen: 6 } as const
 /** Where a ring's buffers lie: 8 KiB a ring. */
 const place = (ring: number): number => buffersAt + ring * 8192

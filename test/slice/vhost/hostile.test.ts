@@ -313,7 +313,8 @@ test('a ring that was stopped starts again only with a new kick, where it was to
 test('running rings continue in memory of several regions, and no buffer spans a gap', () => {
   withPort(({ guest, reports, frames }) => {
     guest.start(2, mergeBuffers)
-    const [low, high] = [BigInt(buffersAt), 2n ** 32n]
+    const low = BigInt(buffersAt)
+    const high = 2n ** 32n
     const regions = [BigInt(guestBase), low, BigInt(userBase), 0n, high, 8192n, BigInt(userBase) + low, low]
     guest.ask(request.setMemoryTable, words64(2n, ...regions), [guest.memoryFd, guest.memoryFd])
     guest.write(buffersAt + 12, frameOf(0, 64))

@@ -30,10 +30,12 @@ function startBusy(context: TestContext): number {
 
 test('keeps busy machines on processors of their own until they are idle', options, async (context) => {
   const placement = new MachinePlacement()
-  const [first, second] = [await startMachine(context), await startMachine(context)]
+  const first = await startMachine(context)
+  const second = await startMachine(context)
   // Two busy vNICs of the first machine.
   for (const [pid] of [first, first, second]) placement.begin(pid, 0)
-  const [one, other] = [processorsOf(first[0]), processorsOf(second[0])]
+  const one = processorsOf(first[0])
+  const other = processorsOf(second[0])
   assert.deepEqual([one.length, other.length], [1, 1])
   assert.notDeepEqual(one, other)
   assert.deepEqual([processorsOf(first[1]), processorsOf(second[1])], [one, other])

@@ -17,8 +17,15 @@ import { file, Machine } from './machines.ts'
 const stepMs = 300_000
 /** In the order of their dependencies. */
 const modules = [
-  ...['virtio_ring', 'virtio', 'virtio_pci_modern_dev', 'virtio_pci_legacy_dev', 'virtio_pci'],
-  ...['failover', 'net_failover', 'virtio_net', 'e1000']
+  'virtio_ring',
+  'virtio',
+  'virtio_pci_modern_dev',
+  'virtio_pci_legacy_dev',
+  'virtio_pci',
+  'failover',
+  'net_failover',
+  'virtio_net',
+  'e1000'
 ]
 
 /** Loads the drivers, and runs each line of the serial port as a command. */
@@ -54,20 +61,23 @@ export class QemuMachine implements AsyncDisposable {
   constructor({ nics, namespace, files = [] }: QemuOptions) {
     const initrd = join(this.#folder, 'initrd')
     writeFileSync(initrd, initialFiles(join(systemFolder, pcFiles.modules), files))
-    const child = spawn('setpriv', [
-      ...['--pdeathsig', 'KILL', 'nice', '-n', '5'],
-      ...(namespace === undefined ? [] : ['ip', 'netns', 'exec', namespace]),
-      ...[qemuProgram, '-accel', 'tcg', '-nodefaults', '-display', 'none', '-serial', 'stdio'],
-      ...[
-        '-object',
-        'memory-backend-memfd,id=memory,size=256M,share=on',
-        '-machine',
-        'pc,memory-backend=memory'
-      ],
-      ...['-kernel', join(systemFolder, pcFiles.kernel), '-initrd', initrd],
-      ...['-append', 'console=ttyS0 quiet mitigations=off no_timer_check cryptomgr.notests'],
-      ...['-qmp', `unix:${this.#folder}/qmp,server=on,wait=off`, ...nics]
-    ])
+    const child = spawn(
+      'setpriv',
+      [
+        ['--pdeathsig', 'KILL', 'nice', '-n', '5'],
+        namespace === undefined ? [] : ['ip', 'netns', 'exec', namespace],
+        [qemuProgram, '-accel', 'tcg', '-nodefaults', '-display', 'none', '-serial', 'stdio'],
+        [
+          '-object',
+          'memory-backend-memfd,id=memory,size=256M,share=on',
+          '-machine',
+          'pc,memory-backend=memory'
+        ],
+        ['-kernel', join(systemFolder, pcFiles.kernel), '-initrd', initrd],
+        ['-append', 'console=ttyS0 quiet mitigations=off no_timer_check cryptomgr.notests'],
+        ['-qmp', `unix:${this.#folder}/qmp,server=on,wait=off`, ...nics]
+      ].flat()
+    )
     this.#input = child.stdin
     this.#machine = new Machine(
       child,

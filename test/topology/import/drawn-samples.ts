@@ -174,9 +174,12 @@ export const coreImn: string = [
 
 /** Returns a ZIP archive of the files. */
 export function zipOf(files: Readonly<Record<string, string>>): Buffer {
-  const [entries, directory]: [Buffer[], Buffer[]] = [[], []]
+  const entries: Buffer[] = []
+  const directory: Buffer[] = []
   for (const [path, text] of Object.entries(files)) {
-    const [name, data, packed] = [Buffer.from(path), Buffer.from(text), deflateRawSync(text)]
+    const name = Buffer.from(path)
+    const data = Buffer.from(text)
+    const packed = deflateRawSync(text)
     const header = Buffer.alloc(46)
     header.write('PK\x01\x02')
     header.writeUInt16LE(8, 10)

@@ -63,33 +63,29 @@ function outcomeWith(
 }
 
 const odd = fc.constantFrom(
-  ...[
-    '',
-    '..',
-    '../../etc/passwd',
-    '__proto__',
-    'constructor',
-    'toString',
-    '-',
-    'A',
-    'a',
-    'eth0',
-    'lo',
-    '\u2028'
-  ],
-  ...[
-    'x'.repeat(300),
-    'é',
-    '\0',
-    '"',
-    '# c',
-    ': y',
-    '[',
-    '10.0.0.0/31',
-    '0.0.0.0/0',
-    '255.255.255.255/32',
-    '-1'
-  ]
+  '',
+  '..',
+  '../../etc/passwd',
+  '__proto__',
+  'constructor',
+  'toString',
+  '-',
+  'A',
+  'a',
+  'eth0',
+  'lo',
+  '\u2028',
+  'x'.repeat(300),
+  'é',
+  '\0',
+  '"',
+  '# c',
+  ': y',
+  '[',
+  '10.0.0.0/31',
+  '0.0.0.0/0',
+  '255.255.255.255/32',
+  '-1'
 )
 const word = fc.oneof(odd, fc.string({ maxLength: 12 }), fc.string({ unit: 'binary', maxLength: 6 }))
 const address = fc

@@ -142,17 +142,18 @@ async function measuring(
   )
   const origin = flags.checks === undefined ? {} : { checks: resolve(flags.checks) }
   await service.about({})
-  const [files, versions] = [
-    new ResultFiles(classFolder(dir, name)),
-    new CopyVersions(service, classFolder(dir, name))
-  ]
+  const files = new ResultFiles(classFolder(dir, name))
+  const versions = new CopyVersions(service, classFolder(dir, name))
   const checks = new Map<Student, readonly Check[]>()
   for (const one of students) checks.set(one, named.get(one) || (await ownChecks(versions, stored, one)))
   return async (student, warn) => {
     await assertUpdateFinished(dir, name, student)
     const measured = await measureCopy(service, student, {
-      ...{ kind: 'grade', atMs: Date.now(), withWork: false },
-      ...{ checks: checks.get(student) ?? [], maxDeadlineMs: flags.deadline }
+      kind: 'grade',
+      atMs: Date.now(),
+      withWork: false,
+      checks: checks.get(student) ?? [],
+      maxDeadlineMs: flags.deadline
     })
     const result = { ...measured.result, ...origin }
     const { report, note } = result
@@ -197,7 +198,11 @@ function printGrades(grades: readonly Grade[], json: boolean): void {
   if (json)
     return printJson(
       grades.map(({ student: { id, name, copy }, report, note, result }) => ({
-        ...{ id, name, copy, report, note },
+        id,
+        name,
+        copy,
+        report,
+        note,
         ...(result && { kind: result.kind, at: new Date(result.atMs).toISOString(), version: result.version })
       }))
     )

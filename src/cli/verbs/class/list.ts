@@ -36,8 +36,13 @@ export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Co
     })
     if (json === true) return printJson(rows)
     const cells = rows.map((row) => [
-      ...[row.name, row.id, row.copy, row.state],
-      ...[row.runsOn.join(', ') || null, row.version, row.handIns]
+      row.name,
+      row.id,
+      row.copy,
+      row.state,
+      row.runsOn.join(', ') || null,
+      row.version,
+      row.handIns
     ])
     print(table(['name', 'id', 'copy', 'state', 'runs on', 'version', 'hand-ins'], cells))
     const waiting = students.flatMap(({ id, unfinished }) => (unfinished === undefined ? [] : id))

@@ -66,7 +66,8 @@ class BestPlaces {
     this.#paired = new Set(this.#pairs.flatMap(({ entities }) => entities))
     // Equal entities follow each other, so that only one order of their hosts is tried.
     this.#names = [...places.movable.keys()].toSorted((a, b) => {
-      const [one, other] = [this.#kindOf(a), this.#kindOf(b)]
+      const one = this.#kindOf(a)
+      const other = this.#kindOf(b)
       return one < other ? -1 : one > other ? 1 : 0
     })
   }
@@ -184,7 +185,8 @@ class BestPlaces {
     let costMs = 0
     for (const { load } of this.#rooms) costMs += loadCostMs(load)
     for (const pair of this.#pairs) {
-      const [a, b] = [this.#hostOf.get(pair.entities[0]), this.#hostOf.get(pair.entities[1])]
+      const a = this.#hostOf.get(pair.entities[0])
+      const b = this.#hostOf.get(pair.entities[1])
       if (a !== undefined && b !== undefined && a !== b)
         costMs += pair.costMs(this.#hosts[a] as HostId, this.#hosts[b] as HostId)
     }

@@ -23,7 +23,11 @@ export function checkpointsToWire(
   indexesOf: (hosts: readonly HostId[]) => readonly number[]
 ): unknown {
   return checkpoints.map(({ name, id, at, topology, stopped, parts }) => ({
-    ...{ name, id, at, topology, stopped },
+    name,
+    id,
+    at,
+    topology,
+    stopped,
     parts: parts.map(({ host, bytes, machines }) => ({ host: indexesOf([host]), bytes, machines }))
   }))
 }

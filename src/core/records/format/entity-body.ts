@@ -299,7 +299,9 @@ function nicFromWire(value: unknown, lans: ReadonlySet<string>): SpecNic {
   })
   const link = linkFromWire({ link: wire.link, linkSeed, linkCarrier, linkModel })
   return {
-    ...{ name, lan, ips },
+    name,
+    lan,
+    ips,
     ...(link === null ? {} : { link }),
     ...(Object.keys(unknown).length === 0 ? {} : { unknown })
   }

@@ -113,7 +113,8 @@ function readCondition(field: string, value: unknown): unknown {
     }
     case 'trace': {
       const wire = readMap(value, field, ['name', 'data'])
-      const [name, data] = [readText(wire.name, 'name', 64), readText(wire.data, field, maxTraceBytes)]
+      const name = readText(wire.name, 'name', 64)
+      const data = readText(wire.data, field, maxTraceBytes)
       if (!traceNamePattern.test(name)) throw new MalformedDataError('the name of a trace is not valid')
       decodeTrace(data)
       return { name, data }

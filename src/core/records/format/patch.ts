@@ -19,7 +19,9 @@ export function createPatch(base: Uint8Array, target: Uint8Array): Patch {
   // Backwards, so that the first of several equal blocks stays: it has the longest continuation.
   for (let at = base.length - blockBytes; at >= 0; at -= blockBytes) blocks.set(hashAt(base, at), at)
   const pieces: Patch[number][] = []
-  let [done, at, hash] = [0, 0, hashAt(target, 0)]
+  let done = 0
+  let at = 0
+  let hash = hashAt(target, 0)
   while (at + blockBytes <= target.length) {
     const offset = blocks.get(hash)
     let after = 0

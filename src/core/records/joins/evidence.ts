@@ -49,6 +49,7 @@ export function joinWitnesses(joined: Chain, members: Iterable<Chain>): readonly
  */
 export function isJoinConfirmed(answers: readonly (JoinEvidence | 'silent')[]): boolean {
   const count = (kind: JoinEvidence | 'silent'): number => answers.filter((answer) => answer === kind).length
-  const [timely, late] = [count('timely'), count('late')]
+  const timely = count('timely')
+  const late = count('late')
   return timely + late > 0 ? timely > late : count('silent') === 0
 }

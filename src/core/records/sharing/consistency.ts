@@ -95,6 +95,7 @@ function keyOf({ lan, address }: Address): string {
 }
 
 function contains(subnet: string | undefined, address: string): boolean {
-  const [outer, inner] = [parseNetwork(subnet ?? ''), parseNetwork(address)]
+  const outer = parseNetwork(subnet ?? '')
+  const inner = parseNetwork(address)
   return outer !== null && inner !== null && overlaps(outer, inner)
 }

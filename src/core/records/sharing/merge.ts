@@ -21,7 +21,8 @@ const maxMergeChecks = 64
 
 /** Returns the history after a change. The change also acknowledges the lost changes of its host and of its parts. */
 export function withChange(before: Version, spec: Spec, stamp: Stamp): History {
-  const [former, parts] = [partsOf(before.spec), partsOf(spec)]
+  const former = partsOf(before.spec)
+  const parts = partsOf(spec)
   const changed = new Set(
     [...former.keys(), ...parts.keys()].filter((part) => !isSamePart(former.get(part), parts.get(part)))
   )
@@ -86,12 +87,14 @@ function mergeParts(
   changes: readonly (readonly [string, Stamp])[],
   seen: History['seen']
 ): Version {
-  const [ourParts, theirParts] = [partsOf(ours.spec), partsOf(theirs.spec)]
+  const ourParts = partsOf(ours.spec)
+  const theirParts = partsOf(theirs.spec)
   const edits: Edit[] = []
   const conflicts: Edit[] = []
   for (const [part, stamp] of changes) {
     if (includes(ours, stamp)) continue
-    const [own, value] = [ourParts.get(part), theirParts.get(part)]
+    const own = ourParts.get(part)
+    const value = theirParts.get(part)
     if (includes(theirs, ours.stamps.get(part)) || isSamePart(own, value)) edits.push({ part, stamp, value })
     else if (own?.kind === 'vswitch' && value?.kind === 'vswitch') {
       const hosts = [...new Set([...own.value, ...value.value])]

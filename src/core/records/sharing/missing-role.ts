@@ -36,7 +36,8 @@ export function missingRoleError({
 }: MissingRole): ViolinError {
   const namesIn = (wanted: OwnerState['state']): string =>
     owners.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' or ')
-  const [reachable, unreachable] = [namesIn('reachable'), namesIn('unreachable')]
+  const reachable = namesIn('reachable')
+  const unreachable = namesIn('unreachable')
   const command = `violin share ${violin} --with ${host} --role ${needed}`
   const restore = 'run `violin restore FILE` here with the recovery file of its creator'
   const remedies =

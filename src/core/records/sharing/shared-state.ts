@@ -35,7 +35,8 @@ export function resolveShared(
   handovers: readonly RoleHandoverRecord[]
 ): Resolved | null {
   const all = unordered.toSorted((a, b) => (a.hash < b.hash ? -1 : 1))
-  const [first, hashes] = [all[0] as ViolinRecord, [...all, ...handovers].map(({ hash }) => hash).join()]
+  const first = all[0] as ViolinRecord
+  const hashes = [...all, ...handovers].map(({ hash }) => hash).join()
   const cached = merges.get(first)
   if (cached?.hashes === hashes) return cached.resolved
   const resolved = resolveSorted(all, handovers)

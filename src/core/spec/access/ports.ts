@@ -17,7 +17,8 @@ export function portRangeOf(text: string): PortRange | null {
     return { protocol: accessProtocols[text], first: 0, last: maxPort }
   const match = /^([1-9]\d{0,4})(?:-([1-9]\d{0,4}))?(?:\/(tcp|udp))?$/.exec(text)
   if (match === null) return null
-  const [first, last] = [Number(match[1]), Number(match[2] ?? match[1])]
+  const first = Number(match[1])
+  const last = Number(match[2] ?? match[1])
   const protocol = match[3] === 'udp' ? accessProtocols.udp : accessProtocols.tcp
   return first <= last && last <= maxPort ? { protocol, first, last } : null
 }

@@ -101,7 +101,8 @@ function* linesOf(text: string): Generator<readonly [number, string]> {
 }
 
 function readPackets(text: string, fail: Failure): Timeline {
-  const [timesMs, packets]: [number[], number[]] = [[], []]
+  const timesMs: number[] = []
+  const packets: number[] = []
   let periodMs = 0
   for (const [index, line] of linesOf(text)) {
     if (!/^\s*\d{1,15}$/.test(line))

@@ -48,7 +48,8 @@ export function encodeTrace(timeline: Timeline): string {
   const rows = timesMs.flatMap((timeMs, row) => {
     if (packets === undefined)
       return [(timesMs[row + 1] ?? periodMs) - timeMs, ...lists.flatMap((list) => list?.[row] ?? [])]
-    const [gapMs, count] = [timeMs - (timesMs[row - 1] ?? 0), packets[row] as number]
+    const gapMs = timeMs - (timesMs[row - 1] ?? 0)
+    const count = packets[row] as number
     return count === 1 ? [2 * gapMs] : [2 * gapMs + 1, count]
   })
   return encodeNumber(head) + rows.map(encodeNumber).join('')
@@ -68,7 +69,8 @@ export function decodeTrace(data: string): Timeline {
 }
 
 function readPackets(reader: NumberReader): Timeline {
-  const [timesMs, packets]: [number[], number[]] = [[], []]
+  const timesMs: number[] = []
+  const packets: number[] = []
   let periodMs = 0
   while (reader.hasMore) {
     const number = reader.next(timesMs.length === 0 ? 0 : 2, 2 * maxTraceMs + 1)

@@ -134,7 +134,12 @@ export class CheckpointSteps {
     const cancel = new AbortController()
     const names = new Set(machines)
     const running: Running = {
-      ...{ violin, id, cancel, signal: cancel.signal, archives: [], work: Promise.resolve() },
+      violin,
+      id,
+      cancel,
+      signal: cancel.signal,
+      archives: [],
+      work: Promise.resolve(),
       rests: new Map(),
       machines: ownMachinesOf(view.spec).filter(({ name }) => names.has(name)),
       lease: setTimeout(() => void this.#end(running, !running.isPrepared), holdLeaseMs).unref(),
@@ -181,7 +186,8 @@ export class CheckpointSteps {
     for (const machine of machines
       .filter(({ keptSince }) => keptSince !== undefined)
       .slice(0, maxCopiesAhead)) {
-      const [ahead, paused] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      const ahead = Promise.withResolvers<void>()
+      const paused = Promise.withResolvers<void>()
       const saved = this.#parts.checkpoints.saveFiles(running, machine, async () => {
         ahead.resolve()
         await paused.promise

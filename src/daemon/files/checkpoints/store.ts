@@ -295,7 +295,8 @@ export class CheckpointStore {
     await makeFolder(folder, 0o700)
     await using file = await open(archivePath(folder, name), 'wx', 0o600)
     const hash = createHash('sha256')
-    let [bytes, checkAt] = [0, 0]
+    let bytes = 0
+    let checkAt = 0
     for await (const chunk of input) {
       signal.throwIfAborted()
       if (bytes >= checkAt) {

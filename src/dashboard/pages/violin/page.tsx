@@ -1,5 +1,5 @@
 /** The dashboard of one VIOLIN. Stores what the user has chosen, and arranges the parts of the page. */
-import type { VNode } from 'preact'
+import type { ComponentProps, RefObject, VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { type Actions, createActions } from '../../state/actions.ts'
 import { type Dock, useDock } from '../../dock/dock.ts'
@@ -29,38 +29,40 @@ interface DashboardProps {
 }
 
 export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode {
-  const { moments } = live.history
-  const shown = usePast(moments)
+  const shown = usePast(live.history.moments)
   const { past } = shown
   const [selection, select] = useState<Selection | null>(null)
   const view = useView()
   const tracing = useTracing(violin, selection, select)
   const chosen = { selection, select, highlight: tracing.highlight }
-  const findField = useRef<HTMLInputElement>(null)
   const { show } = past ?? latest
   const { message, report, dock, actions } = useActions(violin, show.name)
   const isMine = live.violins?.find(({ id }) => id === violin)?.mine ?? false
   const isEditing = view.isEditing && isMine
   const draft = useDraft({ violin, name: show.name, version: latest.show.version, isOpen: isEditing, report })
-  const actOn = show.entities.find(({ name }) => selection?.kind === 'entity' && name === selection.name)
-  useKeys({
-    ...view.keys,
-    ...shown.keys,
-    '/': () => findField.current?.focus(),
-    c: () => (actOn && hasConsole(actOn) ? dock.openConsole(actOn.name) : report(consoleObstacle(actOn))),
-    Escape: () => (view.isHelp ? view.setHelp(false) : select(null))
-  })
+  const findField = usePageKeys({ show, selection, select, view, pastKeys: shown.keys, dock, report })
   useEffect(() => void (document.title = `${show.name} · VIOLIN`), [show.name])
   return (
     <div class={`app${selection === null ? '' : ' chosen'}${isEditing ? ' editing' : ''}`}>
       <Header
         violins={live.violins ?? []}
-        {...{ violin, pick, show, select, findField, view, isMine, tracing }}
+        violin={violin}
+        pick={pick}
+        show={show}
+        select={select}
+        findField={findField}
+        view={view}
+        isMine={isMine}
+        tracing={tracing}
       />
       <Picture
         current={past ?? latest}
         isPast={past !== null}
-        {...{ live, view, draft, isMine, pick }}
+        live={live}
+        view={view}
+        draft={draft}
+        isMine={isMine}
+        pick={pick}
         {...chosen}
       />
       {isEditing ? (
@@ -74,10 +76,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
         <TracePanel show={show} tracing={tracing} />
       ) : (
         <Panel
-          show={show}
-          hosts={live.hosts}
-          rates={live.rates}
-          shortcuts={past === null ? live.shortcuts : null}
+          {...panelData(live, show, past)}
           {...chosen}
           actions={actions}
           captures={dock.captures.running}
@@ -89,13 +88,45 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
         message={live.problem === '' ? message : live.problem}
         warning={live.behind}
         earlier={live.earlier}
-        moments={moments}
+        moments={live.history.moments}
         {...shown}
         dock={dock}
       />
       {view.isHelp && <Help close={() => view.setHelp(false)} />}
     </div>
   )
+}
+
+interface PageKeysOptions extends Pick<ActionState, 'dock' | 'report'> {
+  readonly show: Moment['show']
+  readonly selection: Selection | null
+  readonly select: (selection: null) => void
+  readonly view: ReturnType<typeof useView>
+  readonly pastKeys: ReturnType<typeof usePast>['keys']
+}
+
+/** Binds the keys of the page. Returns the reference for the field that `/` focuses. */
+function usePageKeys(options: PageKeysOptions): RefObject<HTMLInputElement | null> {
+  const { show, selection, select, view, pastKeys, dock, report } = options
+  const findField = useRef<HTMLInputElement>(null)
+  const actOn = show.entities.find(({ name }) => selection?.kind === 'entity' && name === selection.name)
+  useKeys({
+    ...view.keys,
+    ...pastKeys,
+    '/': () => findField.current?.focus(),
+    c: () => (actOn && hasConsole(actOn) ? dock.openConsole(actOn.name) : report(consoleObstacle(actOn))),
+    Escape: () => (view.isHelp ? view.setHelp(false) : select(null))
+  })
+  return findField
+}
+
+/** Returns what the panel shows. Shortcuts are known only for the present. */
+function panelData(
+  live: Live,
+  show: Moment['show'],
+  past: Moment | null
+): Pick<ComponentProps<typeof Panel>, 'show' | 'hosts' | 'rates' | 'shortcuts'> {
+  return { show, hosts: live.hosts, rates: live.rates, shortcuts: past === null ? live.shortcuts : null }
 }
 
 function obstacleOf(isMine: boolean, past: Moment | null): string {

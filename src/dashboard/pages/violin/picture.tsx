@@ -60,7 +60,11 @@ export function Picture(props: PictureProps): VNode {
       rates={isPast ? null : live.rates}
       isPast={isPast}
       zoom={view.zoom}
-      {...{ outline, show, selection, select, highlight }}
+      outline={outline}
+      show={show}
+      selection={selection}
+      select={select}
+      highlight={highlight}
     >
       {isMine && <button onClick={() => view.setEditing(true)}>Draw</button>}
       <button onClick={() => pick('')}>New VIOLIN</button>

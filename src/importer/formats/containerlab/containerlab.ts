@@ -39,8 +39,15 @@ const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
 const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
 /** Keys of `mgmt` that are imported, or that concern only Docker. */
 const managementKeys: ReadonlySet<string> = new Set([
-  ...['ipv4-subnet', 'ipv6-subnet', 'ipv4-gw', 'ipv6-gw'],
-  ...['network', 'bridge', 'external-access', 'skip-when-unused', 'driver-opts']
+  'ipv4-subnet',
+  'ipv6-subnet',
+  'ipv4-gw',
+  'ipv6-gw',
+  'network',
+  'bridge',
+  'external-access',
+  'skip-when-unused',
+  'driver-opts'
 ])
 
 interface Context {
@@ -177,7 +184,8 @@ function readNode(
 
 /** Returns the `startup-delay` and the `cpu` of a node. */
 function limitsOf({ lab }: Context, name: string): Pick<ForeignNode, 'waitSeconds' | 'cpuLimit'> {
-  const [seconds, cpu] = [delayOf(lab, name), lab.first(name, 'cpu')]
+  const seconds = delayOf(lab, name)
+  const cpu = lab.first(name, 'cpu')
   if (seconds > maxWaitSeconds)
     lab.notes.add(
       lab.at(['topology', 'nodes', name]),

@@ -188,8 +188,15 @@ interface Content {
 export const nodeKeys: ReadonlySet<string> = new Set(Object.keys(settings.shape))
 /** Keys without effect on the behaviour of a node or link. */
 const ignoredKeys: ReadonlySet<string> = new Set([
-  ...['labels', 'vars', 'runtime', 'image-pull-policy', 'auto-remove', 'restart-policy', 'cpu-set'],
-  ...['enforce-startup-config', 'suppress-startup-config'],
+  'labels',
+  'vars',
+  'runtime',
+  'image-pull-policy',
+  'auto-remove',
+  'restart-policy',
+  'cpu-set',
+  'enforce-startup-config',
+  'suppress-startup-config',
   // Every machine has all capabilities, as a privileged container of containerlab has.
   'cap-add'
 ])

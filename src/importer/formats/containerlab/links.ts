@@ -17,7 +17,13 @@ const externalKinds: ReadonlySet<string> = new Set(['host', 'ext-container'])
 /** containerlab's MTU of links that state none. Links to `mgmt` and out of the lab get the usual one of a vLAN instead. */
 const defaultMtu = 9_500
 const linkKeys: ReadonlySet<string> = new Set([
-  ...['type', 'endpoints', 'endpoint', 'host-interface', 'mtu', 'ipv4', 'ipv6']
+  'type',
+  'endpoints',
+  'endpoint',
+  'host-interface',
+  'mtu',
+  'ipv4',
+  'ipv6'
 ])
 
 /** What the links add to a node. */

@@ -165,7 +165,8 @@ function fieldsOf(block: Word): Fields {
 /** Splits a Tcl list. Throws `topology-invalid`. */
 function wordsOf({ text, place: { file, line: firstLine } }: Pick<Word, 'text' | 'place'>): Word[] {
   const words: Word[] = []
-  let [line, depth] = [firstLine, 0]
+  let line = firstLine
+  let depth = 0
   let start = { index: 0, line }
   for (const { 0: token, index } of text.matchAll(/\\[^\n]|[{}\n]|[^\s{}\\]+/g)) {
     if (token === '\n') line++

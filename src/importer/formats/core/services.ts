@@ -188,7 +188,8 @@ function fileOf(path: string, text: string, place: Place): ForeignFile {
 /** CORE takes the first address of the subnet for the router. */
 function defaultRoute(address: string): string[] {
   const [text = '', length = ''] = address.split('/')
-  const [v4, v6] = [parseIpv4(text), parseIpv6(text)]
+  const v4 = parseIpv4(text)
+  const v6 = parseIpv6(text)
   const own = v4 === null ? v6 : BigInt(v4)
   const hostBits = BigInt((v4 === null ? 128 : 32) - Number(length))
   if (own === null || hostBits < 1n) return []

@@ -25,7 +25,8 @@ export class ClockJumps {
    */
   check(beforeMs: number, bootMs: number, wallMs: number, afterMs: number): boolean {
     if (afterMs - beforeMs > maxReadingMs) return false
-    const [boot, wall] = [bootMs - afterMs, wallMs - afterMs]
+    const boot = bootMs - afterMs
+    const wall = wallMs - afterMs
     const hasJumped = boot > this.#bootMs + suspendMs || wall > this.#wallMs + restoreMs
     // Between suspends this offset is constant.
     if (hasJumped || this.#bootMs === Infinity) this.#bootMs = boot

@@ -72,7 +72,8 @@ export class LanFilter {
   /** Returns the rule that denies ICMP between two ports, negative if none matches; null: the rules allow it. */
   ruleAgainstPing(sourceMac: number, destinationMac: number): number | null {
     const policy = this.#policy
-    const [source, destination] = [policy.firstAddress(sourceMac), policy.firstAddress(destinationMac)]
+    const source = policy.firstAddress(sourceMac)
+    const destination = policy.firstAddress(destinationMac)
     if (source === undefined || destination === undefined) return noRule
     const rule = policy.decide(source, destination, ipProtocol.icmp, 0)
     return policy.allows(rule) ? null : rule

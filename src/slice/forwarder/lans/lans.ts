@@ -293,7 +293,10 @@ export class Lans {
       let deadline = Infinity
       this.#allRest = this.#byKey.size > 0
       for (const lan of this.#byKey.values()) {
-        if (lan.dueAt < deadline) [deadline, this.#earliest] = [lan.dueAt, lan]
+        if (lan.dueAt < deadline) {
+          deadline = lan.dueAt
+          this.#earliest = lan
+        }
         this.#allRest &&= lan.election.isResting === true
       }
       this.#deadlineMs = deadline
@@ -320,7 +323,10 @@ export class Lans {
     lan.dueAt = Math.min(lan.election.deadline?.at ?? Infinity, lan.shortcuts.deadline)
     const concernsRest = this.#allRest || lan.election.isResting === true
     if (lan === this.#earliest || concernsRest) this.#deadlineMs = -Infinity
-    else if (lan.dueAt < this.#deadlineMs) [this.#deadlineMs, this.#earliest] = [lan.dueAt, lan]
+    else if (lan.dueAt < this.#deadlineMs) {
+      this.#deadlineMs = lan.dueAt
+      this.#earliest = lan
+    }
   }
 
   #permitShortcuts(lan: Lan, isPermitted: boolean): void {

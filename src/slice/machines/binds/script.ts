@@ -77,7 +77,8 @@ function installScript(setup: Setup): string {
 /** Returns the script that copies the binds of a frozen machine into its root, for a new host that does not take the store. */
 export function copyToRootScript(entity: SpecEntity): string {
   // Any two folders serve as mount points in a private namespace. A plain bind mount shows no nested mounts.
-  const [root, folder] = ['/dev/pts', '/dev/shm']
+  const root = '/dev/pts'
+  const folder = '/dev/shm'
   const script = `mount -o bind / ${root}
 empty() { rm -rf "$target"/* "$target"/.[!.]* "$target"/..?* 2>/dev/null || :; }
 for path; do
@@ -142,7 +143,8 @@ function versionLines(files: readonly EntityFile[]): string[] {
 function nestedCommands({ entity, copy }: Setup, bind: KeptBind, all: readonly KeptBind[]): string[] {
   const isBelow = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`)
   return bind.others.flatMap((other) => {
-    const [source, target] = [bind.path + other, folderOf(bind) + other]
+    const source = bind.path + other
+    const target = folderOf(bind) + other
     const isWritten = (copy ?? entity).files.some(({ path }) => isBelow(path, source))
     const holder = all.findLast(({ path }) => isBelow(source, path))
     if (!isWritten || holder !== bind) return []

@@ -74,7 +74,8 @@ async function placeDisk(
   path: string,
   write: (staging: string, name: string) => Promise<void>
 ): Promise<void> {
-  const [staging, name] = [`${path}.new`, 'disk']
+  const staging = `${path}.new`
+  const name = 'disk'
   await removeGuestFiles(staging)
   await mkdir(staging)
   try {

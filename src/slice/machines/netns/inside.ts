@@ -58,9 +58,9 @@ export function spawnInside(
   stdio: StdioOptions
 ): ChildProcess {
   const join = [
-    ...['--target', String(jail.pid), '--user', '--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup'],
-    ...['--preserve-credentials', `--wdns=${folder}`, '--']
-  ]
+    ['--target', String(jail.pid), '--user', '--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup'],
+    ['--preserve-credentials', `--wdns=${folder}`, '--']
+  ].flat()
   const launch = launchInside(jail.tools, argv, env)
   const inside = hasTerminal === true ? [`${jail.tools}/setsid`, '-c', ...launch.argv] : launch.argv
   const options = { stdio, env: launch.env, detached: true, cwd: '/' }
@@ -82,7 +82,9 @@ export interface PipedProgram {
 
 /** Starts a program with pipes. The caller must end it and the streams. */
 export function spawnWithPipes(jail: Jail, argv: readonly string[], context: ProgramContext): PipedProgram {
-  const [input, output, errors] = [openPipe(), openPipe(), openPipe()]
+  const input = openPipe()
+  const output = openPipe()
+  const errors = openPipe()
   const stdin = new Socket({ fd: input.write, readable: false, writable: true })
   const [stdout, stderr] = [output, errors].map(({ read }) => new Socket({ fd: read, writable: false })) as [
     Socket,

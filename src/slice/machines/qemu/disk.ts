@@ -65,7 +65,7 @@ function uefiArguments(): string[] {
   const { code, variables } =
     findUefi() ?? refuse('this host has no UEFI firmware', 'install ovmf there, and use violin restart')
   return [
-    ...['-drive', `if=pflash,format=raw,readonly=on,file=${code},file.locking=off`],
-    ...['-drive', `if=pflash,format=raw,snapshot=on,file=${variables},file.locking=off`]
-  ]
+    ['-drive', `if=pflash,format=raw,readonly=on,file=${code},file.locking=off`],
+    ['-drive', `if=pflash,format=raw,snapshot=on,file=${variables},file.locking=off`]
+  ].flat()
 }

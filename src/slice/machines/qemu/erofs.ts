@@ -19,7 +19,9 @@ const blockBytes = 2 ** blockBits
 const superblockAt = 1_024
 const magic = 0xe0f5e1e2
 /** An inode's number is its offset in slots. All inodes have the extended form, which has a time. */
-const [firstInodeAt, slotBytes, inodeBytes] = [2_048, 32, 64]
+const firstInodeAt = 2_048
+const slotBytes = 32
+const inodeBytes = 64
 const extendedForm = 1
 const entryBytes = 12
 const fileTypes = new Map([
@@ -134,7 +136,8 @@ function encodeEntries(entries: Entries): Buffer {
   )
   const blocks: { bytes: number; readonly entries: typeof sorted }[] = []
   for (const entry of sorted) {
-    const [last, bytes] = [blocks.at(-1), entryBytes + entry.name.length]
+    const last = blocks.at(-1)
+    const bytes = entryBytes + entry.name.length
     if (last === undefined || last.bytes + bytes > blockBytes) blocks.push({ bytes, entries: [entry] })
     else {
       last.bytes += bytes
@@ -175,7 +178,8 @@ async function readExtents(extents: readonly Extent[], start: number, length: nu
 }
 
 function lastAtOrBefore(extents: readonly Extent[], offset: number): number {
-  let [low, high] = [0, extents.length - 1]
+  let low = 0
+  let high = extents.length - 1
   while (low < high) {
     const middle = Math.ceil((low + high) / 2)
     if ((extents[middle] as Extent).at <= offset) low = middle

@@ -11,7 +11,8 @@ import type { Connections } from './guest.ts'
 import { openInGuest } from './session-ports.ts'
 
 /** Limits of the pause between two questions whether a program has ended. Within them, it is a tenth of its age. */
-const [minPollMs, maxPollMs] = [25, 1_000]
+const minPollMs = 25
+const maxPollMs = 1_000
 const maxErrorLength = 300
 
 /** Arguments: the ports of the standard streams. The first line of the input is the quoted program. See src/guest/session. */
@@ -72,7 +73,8 @@ export class GuestAgent {
 
   /** Returns the exit status of a program as a shell does, and its captured error output. Throws ViolinError. */
   async wait(pid: unknown): Promise<{ readonly status: number; readonly errors: string }> {
-    const [startedAt, boot] = [performance.now(), this.#boot]
+    const startedAt = performance.now()
+    const boot = this.#boot
     while (boot === this.#boot) {
       const result = fieldsOf(await this.#commands.run('guest-exec-status', { pid }))
       if (result['exited'] === true) return outcomeOf(result)

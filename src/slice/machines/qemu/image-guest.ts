@@ -43,7 +43,8 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
   const disk = setup.kept ?? setup.bindStore
   const system = join(images, 'tiny', tinyNames.current)
   check(setup, system)
-  const [program, folders] = [imageProgram(setup), hostFolders(setup)]
+  const program = imageProgram(setup)
+  const folders = hostFolders(setup)
   const modules = join(system, pcFiles.modules)
   const [version = ''] = await readdir(modules)
   if (!existsSync(join(modules, version, 'kernel/fs/erofs')))
@@ -99,11 +100,16 @@ function hardware({ entity, kept, bindStore }: MachineSetup, hasFolders: boolean
     'read-only': true
   }
   const kernelArguments = [
-    ...['console=ttyS0', 'quiet', 'panic=-1', 'rdinit=/lib/violin/root'],
+    'console=ttyS0',
+    'quiet',
+    'panic=-1',
+    'rdinit=/lib/violin/root',
     // The kernel passes these to the guest's scripts as variables.
-    ...[`control=${controlPort}`, `nic_driver=${entity.nicModel ?? 'virtio_net'}`],
+    `control=${controlPort}`,
+    `nic_driver=${entity.nicModel ?? 'virtio_net'}`,
     // The check of the timer fails at random on a busy host, and the tests of ciphers take seconds.
-    ...['no_timer_check', 'cryptomgr.notests']
+    'no_timer_check',
+    'cryptomgr.notests'
   ]
   return [
     ['-no-reboot', '-kernel', '/kernel', '-initrd', '/initrd', '-append', kernelArguments.join(' ')],

@@ -27,7 +27,8 @@ export async function serveDisk(connection: Duplex, disk: ReadOnlyDisk): Promise
         rest.length >= request.bytes;
         rest = rest.subarray(request.bytes)
       ) {
-        const [at, length] = [Number(rest.readBigUInt64BE(16)), rest.readUInt32BE(24)]
+        const at = Number(rest.readBigUInt64BE(16))
+        const length = rest.readUInt32BE(24)
         const isRead = rest.readUInt32BE(0) === request.magic && rest.readUInt16BE(6) === request.read
         if (!isRead || length > maxReadBytes || at + length > disk.bytes) return
         yield encodeReply(rest.subarray(8, 16), await disk.read(at, length).catch(() => null))

@@ -39,10 +39,10 @@ export function nicSource({ model, mtu }: QemuNic, listenFd: number): PortSource
 export function nicArguments(nic: QemuNic, acceleration: Acceleration): string[] {
   const socket = nic.model === 'virtio' ? ['-chardev', `socket,id=${socketId(nic)},path=${nic.socket}`] : []
   return [
-    ...socket,
-    ...['-netdev', JSON.stringify(netdev(nic))],
-    ...['-device', JSON.stringify(device(nic, acceleration))]
-  ]
+    socket,
+    ['-netdev', JSON.stringify(netdev(nic))],
+    ['-device', JSON.stringify(device(nic, acceleration))]
+  ].flat()
 }
 
 /** Returns the commands that add a vNIC to a running machine. */

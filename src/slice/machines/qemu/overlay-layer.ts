@@ -32,7 +32,8 @@ async function assertFits(overlay: string, roomMiB: number): Promise<void> {
 
 /** Returns the path of the received overlay in the machine's folder. The slice limits that folder. Throws ViolinError. */
 export async function receiveOverlay(folder: string, { stream }: IncomingCopy): Promise<string> {
-  const [staging, overlay] = [join(folder, 'received'), join(folder, 'overlay')]
+  const staging = join(folder, 'received')
+  const overlay = join(folder, 'overlay')
   await mkdir(staging)
   await receiveTree(startInFolder(staging, ['receive', 'overlay']), stream)
   await rename(join(staging, 'overlay'), overlay)

@@ -187,7 +187,8 @@ class QemuMachine implements Machine {
   }
 
   async resume(): Promise<void> {
-    const [pause, running] = [this.#pause, this.#running]
+    const pause = this.#pause
+    const running = this.#running
     if (pause === null || running === null) return
     if (pause.cancel.signal.aborted) return pause.end.promise
     pause.cancel.abort(new ViolinError('refused', 'the save was cancelled', 'try again'))
@@ -287,7 +288,8 @@ class QemuMachine implements Machine {
   }
 
   async #launch(prepared: PreparedGuest, saved: SavedMachine | null): Promise<void> {
-    const [setup, acceleration] = [this.#setup, this.#acceleration]
+    const setup = this.#setup
+    const acceleration = this.#acceleration
     const nics = (this.#nics = new NicSlots(setup, acceleration, saved?.nics))
     const incoming = saved === null ? [] : ['-S', '-incoming', `fd:${savedStateFd}`]
     const spawn = await jailStarter({
@@ -335,7 +337,8 @@ class QemuMachine implements Machine {
     saved: SavedMachine | null
   ): Omit<Running, 'nics' | 'prepared'> {
     const { entity, events, folder } = this.#setup
-    const [lifecycle, acceleration] = [this.#lifecycle, this.#acceleration]
+    const lifecycle = this.#lifecycle
+    const acceleration = this.#acceleration
     const streams = (child.stdio as readonly unknown[]).slice(firstChannelFd) as [
       Duplex,
       Duplex,
