@@ -1,10 +1,11 @@
 /** Runs the scripts of a clone that is not set up, and of an installed package. */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { needs, program } from '../abilities.ts'
 
 function copy(t: TestContext, paths: readonly string[]): string {
   const folder = mkdtempSync(join(tmpdir(), 'violin-scripts-'))
@@ -23,4 +24,13 @@ test('`prepare`, which `npm link` runs, succeeds in an installed package', (t) =
   const { files } = JSON.parse(readFileSync('package.json', 'utf8')) as { files: string[] }
   const scripts = files.filter((path) => path.startsWith('bin/'))
   assert.equal(spawnSync(join(copy(t, scripts), 'bin/prepare')).status, 0)
+})
+
+test('a checkout by Git for Windows has scripts that run', needs(program('git')), (t) => {
+  const folder = copy(t, ['.gitattributes', 'bin', 'package.json'])
+  const git = (...args: string[]) => execFileSync('git', args, { cwd: folder, stdio: 'ignore' })
+  git('init')
+  git('add', '.')
+  git('-c', 'core.autocrlf=true', '-c', 'core.symlinks=false', 'checkout-index', '--all', '--prefix=windows/')
+  assert.match(String(spawnSync(join(folder, 'windows/bin/violin')).stderr), /^violin: .*`npm run setup`/)
 })
