@@ -10,7 +10,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { runProgram } from '#process/program.ts'
 import { giveRouterImage } from '../test/images/router-image.ts'
 import { give, hostImage } from './recursion/image.ts'

@@ -27,7 +27,7 @@ const programs = {
   'task-worker': 'src/daemon/records/task-worker.ts',
   'forwarder-worker': 'src/slice/forwarder-worker.ts',
   'console-worker': 'src/slice/vhost/console-worker.ts',
-  lab: 'src/lab/main.ts',
+  lab: 'src/test-mesh/main.ts',
   'lab-folder': 'src/client/lab-folder/main.ts',
   'class-server': 'src/web/class/main.ts',
   'class-service': 'src/web/class/service.ts',

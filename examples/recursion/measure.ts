@@ -2,7 +2,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
-import { type LabHost, outcomeOf } from '#lab/host.ts'
+import { type LabHost, outcomeOf } from '#test-mesh/host.ts'
 
 /** Bytes of the headers before an echo request's data: IPv4 and ICMP. */
 const echoHeaders = 28

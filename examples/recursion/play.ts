@@ -4,9 +4,9 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
-import { StepFailedError, Steps } from '#lab/steps.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
+import { StepFailedError, Steps } from '#test-mesh/steps.ts'
 import { exit } from '#process/program.ts'
 import { give, hostImage, type HostImage } from './image.ts'
 import { measure, type Measured, onHost, type Place, run } from './measure.ts'

@@ -1,6 +1,6 @@
 /** Measures the failover of a vSwitch beside many cables, and without them. */
-import { pingByBroadcast } from '#lab/gap.ts'
-import { Lab } from '#lab/lab.ts'
+import { pingByBroadcast } from '#test-mesh/gap.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { maxNicsPerEntity } from '#core/spec/spec.ts'
 import { nearMs, show, succeeded, until } from '../e2e/world.ts'
 import { printReport, row } from './report.ts'

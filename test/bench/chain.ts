@@ -1,7 +1,7 @@
 /** Measures a chain of `netns` routers on one host, beside the same chain made with `ip`. */
 import { mkdirSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { networkOf } from '../e2e/cache-namespace.ts'
 import { apply, nearMs, remove } from '../e2e/world.ts'
 import { inNamespace, run } from '../slice/forwarder/underlay.ts'

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { until } from '../e2e/world.ts'
 import { Device } from '../net/nat/device.ts'
 import { Sites } from '../net/nat/sites.ts'

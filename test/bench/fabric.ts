@@ -7,8 +7,8 @@
  * Needs root, the image's packages (`bin/setup-tests`)
  * and the bundle (`npm run build`).
  */
-import { RunningPing } from '#lab/gap.ts'
-import { Lab } from '#lab/lab.ts'
+import { RunningPing } from '#test-mesh/gap.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { printReport, type Row, row } from './report.ts'
 import { readOptions, json, numberOption, word } from './usage.ts'

@@ -7,8 +7,8 @@
  * Needs root, the image's packages (`bin/setup-tests`) and the bundle (`npm run build`).
  */
 import { availableParallelism } from 'node:os'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { runSync } from '#process/spawn.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { printReport, type Row, row } from './report.ts'

@@ -1,6 +1,6 @@
 /** Measures the memory and the rates of a member of a private network on a small and on a large server, beside nebula. */
 import { readFileSync } from 'node:fs'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { needsPeers, peerVersion } from '../../tools/bench-peers/cache.ts'
 import { addresses, hasMemoryGroups, joinAroundServer, SmallServer } from '../e2e/small-server.ts'
 import { iperf, type IperfEnds, type IperfSum } from './iperf.ts'

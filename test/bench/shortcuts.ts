@@ -1,8 +1,8 @@
 /** Measures two machines whose hosts are 11 ms apart, on a vLAN whose vSwitch is behind a link of 40 ms and 20 Mb/s. */
 import { setTimeout } from 'node:timers/promises'
-import { RunningPing } from '#lab/gap.ts'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import { RunningPing } from '#test-mesh/gap.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, inside, remove, succeeded } from '../e2e/world.ts'
 import { compared, printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'

@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { serveApi } from '#api/server.ts'
 import { version } from '#client/base/version.ts'
 import { oldestPeer } from '#core/spec/capabilities.ts'
-import { violinProgram } from '#lab/host.ts'
+import { violinProgram } from '#test-mesh/host.ts'
 import { startBench } from './violin.ts'
 
 const bench = await startBench()

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { NetworkRules } from '#api/access.ts'
 import { connectApi } from '#api/client.ts'
-import type { LabHost, Outcome } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost, Outcome } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, killSlices, nearMs, refused, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))

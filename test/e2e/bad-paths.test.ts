@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import type { LabHost } from '#lab/host.ts'
-import { joinMesh, Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { joinMesh, Lab } from '#test-mesh/lab.ts'
 import { apply, exec, inside, nearMs, succeeded, until } from './world.ts'
 
 // The host `home` has two uplinks, through the NAT routers `first` and `second`.

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { after, test } from 'node:test'
-import { RunningPing } from '#lab/gap.ts'
+import { RunningPing } from '#test-mesh/gap.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
 import { Listening } from './listening.ts'

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type LabHost, violinProgram } from '#lab/host.ts'
+import { type LabHost, violinProgram } from '#test-mesh/host.ts'
 
 const shift = (ms: number): string => `
 const Real = Date

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { ignoring } from '#core/base/errors.ts'
-import type { Outcome } from '#lab/host.ts'
+import type { Outcome } from '#test-mesh/host.ts'
 import { selfSignedCertificate } from '#web/class/certificate.ts'
 import { meshOf, succeeded, until } from './world.ts'
 

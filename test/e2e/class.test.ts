@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import type { Outcome } from '#lab/host.ts'
+import type { Outcome } from '#test-mesh/host.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { exec, inside, meshOf, refused, show, succeeded, until } from './world.ts'
 

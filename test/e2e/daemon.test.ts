@@ -12,8 +12,8 @@ import {
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { EventRow } from '#api/results.ts'
-import { Lab } from '#lab/lab.ts'
-import type { LabHost } from '#lab/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { refused, succeeded, until } from './world.ts'
 
 const nobody = 65_534

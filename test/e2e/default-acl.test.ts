@@ -4,7 +4,7 @@ import { mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { ImageStore } from '#images/store.ts'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { check, libc } from '#syscalls/libc.ts'
 import { apply, inside, nearMs } from './world.ts'
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { ShowEntity } from '#api/results.ts'
-import { argumentsOf } from '#lab/processes.ts'
+import { argumentsOf } from '#test-mesh/processes.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { apply, exec, inside, meshOf, show, succeeded, until, workload } from './world.ts'
 

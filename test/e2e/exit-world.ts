@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { Outside, serverAddress, serverPort } from './outside.ts'
 import { succeeded } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** Checks that a vLAN carries any kind of Ethernet frame unchanged, between hosts and drivers and in both directions. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Outcome } from '#lab/host.ts'
+import type { Outcome } from '#test-mesh/host.ts'
 import { vmDriver } from './drivers.ts'
 import { Listening } from './listening.ts'
 import { apply, exec, inside, sharedMesh, succeeded } from './world.ts'

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import type { ImageRow } from '#api/results.ts'
-import type { Outcome } from '#lab/host.ts'
+import type { Outcome } from '#test-mesh/host.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import {

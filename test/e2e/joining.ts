@@ -1,8 +1,8 @@
 /** Hosts without a mesh, for the tests of joins. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { nearMs } from './world.ts'
 
 const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { test } from 'node:test'
 import { parse } from 'yaml'
 import type { HostRow } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { emptyHosts, membersOf } from './joining.ts'
 import { succeeded, until } from './world.ts'
 

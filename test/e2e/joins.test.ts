@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { emptyHosts, membersOf, wipe } from './joining.ts'
 import { refused, succeeded, until } from './world.ts'
 

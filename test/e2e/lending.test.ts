@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Status } from '#cli/host/status.ts'
 import { quote } from '#core/base/shell.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { emptyHosts } from './joining.ts'
 import { apply, clientOf, inside, refused, remove, show, succeeded, until } from './world.ts'
 

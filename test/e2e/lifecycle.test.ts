@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
-import { argumentsOf } from '#lab/processes.ts'
+import { argumentsOf } from '#test-mesh/processes.ts'
 import { serveDashboard } from '#web/ui/server.ts'
 import { clientOf, inside, meshOf, show, until } from './world.ts'
 

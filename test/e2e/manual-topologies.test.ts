@@ -4,7 +4,7 @@ import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'n
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import { parse } from 'yaml'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { nearMs, remove, show, succeeded } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** The setting `mdns`, checked by a counter of the kernel for the packets that a host sends. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { meshOf, succeeded, until } from './world.ts'
 
 const counter =

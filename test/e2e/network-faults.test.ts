@@ -5,8 +5,8 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Check, NetworkShow } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { meshOf, nearMs, refused, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))

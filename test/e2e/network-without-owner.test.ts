@@ -4,8 +4,8 @@ import { cpSync, lstatSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow, NetworkShow } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { nearMs, refused, show, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { Plan } from '#api/results.ts'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, remove, show, succeeded } from './world.ts'
 
 const lab = await Lab.create([

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, beforeEach, test } from 'node:test'
-import type { Outcome } from '#lab/host.ts'
+import type { Outcome } from '#test-mesh/host.ts'
 import { inside, meshOf, refused, succeeded } from './world.ts'
 
 const lab = await meshOf('laptop', 'ci')

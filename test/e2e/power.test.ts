@@ -1,7 +1,7 @@
 /** Stops and starts an entity, without effects on others. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { argumentsOf } from '#lab/processes.ts'
+import { argumentsOf } from '#test-mesh/processes.ts'
 import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, sharedMesh, refused, show, succeeded, workload } from './world.ts'
 

@@ -5,7 +5,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { test } from 'node:test'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { nearMs, refused, succeeded, until } from './world.ts'
 
 const proxyProgram = `

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
 import type { HostRow, ListRow } from '#api/results.ts'
-import type { LabHost, Outcome } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost, Outcome } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, nearMs, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))

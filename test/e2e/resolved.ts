@@ -5,7 +5,7 @@ import { closeSync, existsSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import * as dns from 'dns-packet'
 import { type DnsServer, startDnsServer } from '#daemon/dns/server.ts'
-import type { LabHost, Outcome } from '#lab/host.ts'
+import type { LabHost, Outcome } from '#test-mesh/host.ts'
 import { cacheFolder } from '../../tools/guest-system/install.ts'
 import { succeeded, until } from './world.ts'
 

@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } 
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
-import { RunningPing } from '#lab/gap.ts'
+import { RunningPing } from '#test-mesh/gap.ts'
 import { apply, inside, jails, meshOf, remove, show, until } from './world.ts'
 
 const lab = await meshOf('h1', 'h2')

@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { EventRow, HostRow } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { recordTime } from '../time-limits.ts'
 import { apply, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 

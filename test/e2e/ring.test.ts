@@ -1,8 +1,8 @@
 /** Tests a ring of OSPF routers: convergence, and recovery from a silent cut. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RunningPing } from '#lab/gap.ts'
-import type { Outcome } from '#lab/host.ts'
+import { RunningPing } from '#test-mesh/gap.ts'
+import type { Outcome } from '#test-mesh/host.ts'
 import { recordTime } from '../time-limits.ts'
 import { apply, exec, inside, sharedMesh, remove, until } from './world.ts'
 

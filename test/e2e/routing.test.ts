@@ -1,7 +1,7 @@
 /** Tests routing between routers: every protocol, IPv4 and IPv6, multicast. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Outcome } from '#lab/host.ts'
+import type { Outcome } from '#test-mesh/host.ts'
 import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, sharedMesh, remove, until } from './world.ts'
 

@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
-import { type CommandOptions, type LabHost, type Outcome } from '#lab/host.ts'
+import { type CommandOptions, type LabHost, type Outcome } from '#test-mesh/host.ts'
 import { execute } from '../machines/execute.ts'
 import { bootstrap, cached } from '../machines/systems.ts'
 import { succeeded, until } from './world.ts'

@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { outcomeOf } from '#lab/host.ts'
+import { outcomeOf } from '#test-mesh/host.ts'
 import { exec, inside, sharedMesh, remove, succeeded, until } from './world.ts'
 
 const lab = await sharedMesh()

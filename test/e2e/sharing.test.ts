@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connectApi } from '#api/client.ts'
 import type { NetworkShow, RoleRow, Show } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { apply, exec, inside, meshOf, refused, remove, until } from './world.ts'
 
 // `runner` founds the mesh and runs all machines.

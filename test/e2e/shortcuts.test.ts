@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { Stats } from '#api/results.ts'
 import type { Trace } from '#core/trace/result.ts'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { recordTime } from '../time-limits.ts'
 import { apply, inside, nearMs, show, until } from './world.ts'
 

@@ -1,6 +1,6 @@
 /** Puts hosts of a lab on the LAN behind a member, and sends single packets between them. */
 import { once } from 'node:events'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { sh } from './exit-world.ts'
 import { serverProgram } from './outside.ts'
 

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HostPing, Stats } from '#api/results.ts'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { recordTime } from '../time-limits.ts'
 import { apply, inside, nearMs, remove, show, succeeded, until } from './world.ts'
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
 import type { EntityConfig, ImageRow, Plan } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { vmDriver } from './drivers.ts'
 import { inside, meshOf, refused, remove, show, until } from './world.ts'
 

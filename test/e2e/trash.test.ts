@@ -4,8 +4,8 @@ import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSyn
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { TrashRow } from '#api/trash.ts'
-import { controlGroupsOf } from '#lab/control-groups.ts'
-import type { LabHost } from '#lab/host.ts'
+import { controlGroupsOf } from '#test-mesh/control-groups.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { vmDriver } from './drivers.ts'
 import { apply, clientOf, exec, inside, meshOf, refused, show, succeeded, until } from './world.ts'
 

@@ -5,9 +5,9 @@ import { chownSync, globSync, lstatSync, mkdirSync, readFileSync, writeFileSync 
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Check, HostRow } from '#api/results.ts'
-import type { Outcome } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
-import { argumentsOf } from '#lab/processes.ts'
+import type { Outcome } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
+import { argumentsOf } from '#test-mesh/processes.ts'
 import { assertCached } from './cache-namespace.ts'
 import { apply, exec, inside, nearMs, refused, remove, show, succeeded, until, workload } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** The hosts of a lab leave the files of the computer as they are. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { succeeded } from '../e2e/world.ts'
 
 /** Runs in a mount namespace with a copy of /etc. The daemon writes the names before `network create` returns. */

@@ -16,11 +16,11 @@ import { hostIdOf } from '#core/admission/host-id.ts'
 import type { HostId, WallTime } from '#core/base/ids.ts'
 import { hostGroupName } from '#core/run/control-groups.ts'
 import { crypto, freshSeed, signerOf } from '#daemon/local/crypto.ts'
-import { outcomeOf, violinProgram } from '#lab/host.ts'
-import { Lab, leftoversOf, removeLabs } from '#lab/lab.ts'
-import { type LabPlan, readStates } from '#lab/plan.ts'
+import { outcomeOf, violinProgram } from '#test-mesh/host.ts'
+import { Lab, leftoversOf, removeLabs } from '#test-mesh/lab.ts'
+import { type LabPlan, readStates } from '#test-mesh/plan.ts'
 import { findProcess, isAlive, kill, waitForExit } from '#process/process-id.ts'
-import { longestGap } from '#lab/gap.ts'
+import { longestGap } from '#test-mesh/gap.ts'
 import { recordTime } from '../time-limits.ts'
 import { asOrdinaryUser, startViolin } from './rights.ts'
 
@@ -168,7 +168,7 @@ async function runLab(
   args: readonly string[],
   temporary: string = tmpdir()
 ): Promise<{ status: number; stderr: string }> {
-  const program = fileURLToPath(new URL('../../src/lab/main.ts', import.meta.url))
+  const program = fileURLToPath(new URL('../../src/test-mesh/main.ts', import.meta.url))
   const env = { ...process.env, TMPDIR: temporary }
   const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env })
   const [stderr, [status]] = await Promise.all([text(child.stderr), once(child, 'close')])
@@ -265,7 +265,7 @@ test('measures an outage by its unanswered pings', () => {
 /** Creates a lab in a separate process, which a test can kill. */
 async function labInOtherProcess(): Promise<LabPlan & { readonly owner: number }> {
   const program = `
-    import { Lab } from '#lab/lab.ts'
+    import { Lab } from '#test-mesh/lab.ts'
     const lab = await Lab.create(${JSON.stringify(places)})
     lab.hosts[0].spawn(['sleep', '1000'])
     process.stdout.write(JSON.stringify(lab.plan) + '\\n')

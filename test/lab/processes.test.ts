@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
-import { processesIn } from '#lab/processes.ts'
+import { processesIn } from '#test-mesh/processes.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 
 test("a user's mount in the folder of a host does not make a process part of that host", async (context) => {

@@ -2,7 +2,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { resolve } from 'node:path'
 import { quote } from '#core/base/shell.ts'
-import { violinProgram } from '#lab/host.ts'
+import { violinProgram } from '#test-mesh/host.ts'
 
 export const ordinaryUser = 65_534
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync, statfsSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Lab } from '#lab/lab.ts'
+import type { Lab } from '#test-mesh/lab.ts'
 
 /** Leaves room for the checkpoints of a `uml` disk, above the reserve below which machines with `keep:` are stopped. */
 const diskMiB = 1_280

@@ -8,7 +8,7 @@ import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { cpSync, readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { Random } from '../../sim/random.ts'
 import { apply, exec, meshOf, until } from '../e2e/world.ts'
 

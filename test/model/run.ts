@@ -1,7 +1,7 @@
 /** Plays the steps of one seed in a lab of its own, and checks the invariants after each. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { Random } from '../../sim/random.ts'
 import { buildTreeTool, treeToolPath } from '../e2e/tree-tool.ts'
 import { nearMs } from '../e2e/world.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import type { HostPing, HostRow } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { exec, succeeded, until } from '../e2e/world.ts'
 import { applyPair, describePath, firstPing, startMesh } from './nat/pairs.ts'
 import { Sites } from './nat/sites.ts'

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { resolve } from 'node:path'
 import { spawn } from 'node:child_process'
 import { test } from 'node:test'
-import { outcomeOf } from '#lab/host.ts'
-import { leftoversOf } from '#lab/lab.ts'
-import { planLab } from '#lab/plan.ts'
+import { outcomeOf } from '#test-mesh/host.ts'
+import { leftoversOf } from '#test-mesh/lab.ts'
+import { planLab } from '#test-mesh/plan.ts'
 
 interface Played {
   readonly ok: boolean

@@ -6,7 +6,7 @@ import { run } from '@stricli/core'
 import { buildApp } from '#cli/app.ts'
 import { createContext } from '#cli/base/context.ts'
 import { standardArguments } from '#cli/habits/accepted.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 
 /** Returns what the command has printed, and throws its error. Only one command can run at a time. */
 export async function runHere(host: LabHost, line: string): Promise<string> {

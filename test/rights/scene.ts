@@ -1,7 +1,7 @@
 /** The hosts and VIOLINs on which a role is tried, and the verdict on one attempt. */
 import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { apply, clientOf, inside, until } from '../e2e/world.ts'
 import type { HostRole } from './table.ts'
 

@@ -116,7 +116,7 @@ export const groups: Readonly<Record<string, Group>> = {
   pages: {
     sources: [
       ...src(
-        'cli/ client/ experiment/ library/ class/ web/ core/class/ daemon/classes/ store/classes/ api/classes/ dashboard/ picture/ plot/ terminal/ lab/'
+        'cli/ client/ experiment/ library/ class/ web/ core/class/ daemon/classes/ store/classes/ api/classes/ dashboard/ picture/ plot/ terminal/ test-mesh/'
       ),
       'README.md',
       'docs/tutorials/',

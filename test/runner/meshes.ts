@@ -1,5 +1,5 @@
 /** Lends meshes to the test files that call `sharedMesh`, each to one file at a time. They end with this process. */
-import type { Lab } from '#lab/lab.ts'
+import type { Lab } from '#test-mesh/lab.ts'
 import { clientOf, createSharedMesh, remove } from '../e2e/world.ts'
 import type { Result } from './run-job.ts'
 

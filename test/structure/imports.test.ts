@@ -104,7 +104,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
 /** The folders of `src`. Each imports only those before it. */
 const order =
   `core archive terminal frame syscalls process plot topology importer store mesh images slice api picture packet
-  dashboard lab daemon client experiment library class web cli`.split(/\s+/)
+  dashboard test-mesh daemon client experiment library class web cli`.split(/\s+/)
 
 const sources = new Map(
   globSync('{src,sim}/**/*.{ts,tsx}', { cwd: root }).map((file) => [

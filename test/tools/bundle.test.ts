@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { violinProgram } from '#lab/host.ts'
+import { violinProgram } from '#test-mesh/host.ts'
 
 test('the programs are ASCII, because one other character doubles the memory for their source', () => {
   for (const name of ['violin.js', 'daemon.js', 'slice.js']) {

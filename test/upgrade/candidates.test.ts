@@ -1,8 +1,8 @@
 /** A host of the previous release takes part in the elections of a large vLAN. */
 import { after, test } from 'node:test'
 import { oldestPeer } from '#core/spec/capabilities.ts'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, exec, nearMs, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 

@@ -1,6 +1,6 @@
 /** The fields that commands print with `--json`, on which programs rely. */
 import type { Show } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 
 /** The form of a JSON value: its type names, or the forms of an object's fields or a list's items. */
 export type Shape = readonly string[] | { readonly fields: Shapes } | { readonly items: Shape }

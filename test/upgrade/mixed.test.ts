@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { oldestPeer } from '#core/spec/capabilities.ts'
-import { joinMesh, Lab } from '#lab/lab.ts'
+import { joinMesh, Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 

@@ -4,7 +4,7 @@ import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { HostRow } from '#api/results.ts'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
-import { joinMesh, Lab } from '#lab/lab.ts'
+import { joinMesh, Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 

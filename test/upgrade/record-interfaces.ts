@@ -3,7 +3,7 @@
  * bin/run tools/bundle.ts && bin/run test/upgrade/record-interfaces.ts 0.5.0
  */
 import { writeFileSync } from 'node:fs'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { nearMs } from '../e2e/world.ts'
 import { playCommands } from './command-line.ts'
 import { interfacesOf, type ReleasedInterfaces, releasedPath } from './interfaces.ts'

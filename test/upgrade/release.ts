@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { ImageStore } from '#images/store.ts'
-import { type LabHost, violinProgram } from '#lab/host.ts'
+import { type LabHost, violinProgram } from '#test-mesh/host.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 /** The commit of each earlier release, oldest first. They all run with today's dependencies. */

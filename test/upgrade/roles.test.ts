@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { ListRow } from '#api/results.ts'
-import { type LabHost, violinProgram } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import { type LabHost, violinProgram } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 

@@ -1,7 +1,7 @@
 /** Owners of the previous release and of this one share VIOLINs. */
 import { after, test } from 'node:test'
 import { oldestPeer } from '#core/spec/capabilities.ts'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { oldestPeer } from '#core/spec/capabilities.ts'
 import type { Trace } from '#core/trace/result.ts'
-import { Lab } from '#lab/lab.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, remove, show } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { oldestPeer } from '#core/spec/capabilities.ts'
-import { violinProgram } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import { violinProgram } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
-import { joinMesh, Lab } from '#lab/lab.ts'
+import { joinMesh, Lab } from '#test-mesh/lab.ts'
 import { restartOn, setDay } from '../e2e/calendar.ts'
 import { apply, exec, nearMs, show, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'

@@ -10,7 +10,7 @@ import { smallHostFlags } from '#process/small-host.ts'
 import { spawn } from '#process/spawn.ts'
 
 /** The folders of their sources. */
-const sources = { daemon: 'daemon', lab: 'lab', 'lab-folder': 'client/lab-folder' } as const
+const sources = { daemon: 'daemon', lab: 'test-mesh', 'lab-folder': 'client/lab-folder' } as const
 
 type Program = keyof typeof sources
 

@@ -2,8 +2,8 @@
 import { readFileSync, statSync } from 'node:fs'
 import { connectApi } from '#api/client.ts'
 import type { HostRow, ListRow, Show } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { type Row, row } from '../report.ts'
 import { Flow, type FlowEnd, type OneWay } from '../../slice/forwarder/flow.ts'
 

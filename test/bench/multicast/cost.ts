@@ -1,7 +1,7 @@
 /** Measures the cost of hosts: bytes on the underlay, and processor time by kind of process. */
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
-import type { Lab } from '#lab/lab.ts'
+import type { Lab } from '#test-mesh/lab.ts'
 
 export interface Cost {
   /** In which it was spent. */

@@ -1,8 +1,8 @@
 /** Runs one operation while programs write and the user edits, and checks the files afterwards. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
-import type { LabHost } from '#lab/host.ts'
-import type { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import type { Lab } from '#test-mesh/lab.ts'
 import type { Random } from '../../../sim/random.ts'
 import { exec, show, until } from '../../e2e/world.ts'
 import { type BoundLab, node } from './bound-lab.ts'

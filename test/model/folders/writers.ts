@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { text } from 'node:stream/consumers'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { checkDatabase, type Database, startWriter } from '../../e2e/tree-tool.ts'
 import { clientOf, inside } from '../../e2e/world.ts'
 

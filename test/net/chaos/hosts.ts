@@ -1,8 +1,8 @@
 /** Injects faults into hosts, and checks that the hosts agree after them. */
 import { execFileSync } from 'node:child_process'
 import type { HostRow, Show } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
-import { argumentsOf } from '#lab/processes.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { argumentsOf } from '#test-mesh/processes.ts'
 import { kill, type ProcessId, readProc } from '#process/process-id.ts'
 import type { Fault } from './script.ts'
 

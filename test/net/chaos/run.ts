@@ -1,7 +1,7 @@
 /** Runs rounds of faults under traffic, and checks that all hosts recover after each within a time limit. */
 import { readFileSync } from 'node:fs'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { Lab } from '#test-mesh/lab.ts'
 import { Random } from '../../../sim/random.ts'
 import { apply, nearMs } from '../../e2e/world.ts'
 import { findProblems, injectFault, canMute } from './hosts.ts'

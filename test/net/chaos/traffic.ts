@@ -4,8 +4,8 @@
  */
 import { type Socket, createSocket } from 'node:dgram'
 import { readFileSync, readlinkSync } from 'node:fs'
-import { argumentsOf } from '#lab/processes.ts'
-import type { LabHost } from '#lab/host.ts'
+import { argumentsOf } from '#test-mesh/processes.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { close, libc } from '#syscalls/libc.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { openUdp } from '#syscalls/sockets/udp.ts'

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { LabHost, Outcome } from '#lab/host.ts'
+import type { LabHost, Outcome } from '#test-mesh/host.ts'
 import { succeeded } from '../../e2e/world.ts'
 
 export class Device implements AsyncDisposable {

@@ -1,6 +1,6 @@
 /** Measures how long two hosts behind separate NATs exchange no frames while something between them changes. */
 import { setTimeout } from 'node:timers/promises'
-import type { LabHost } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { kill } from '#process/process-id.ts'
 import { applyPair, firstPing } from './pairs.ts'
 import { measureRate } from './rate.ts'

@@ -1,6 +1,6 @@
 /** Measures the connection between two hosts through the command line. */
 import type { HostPing, HostRow } from '#api/results.ts'
-import type { LabHost, Outcome } from '#lab/host.ts'
+import type { LabHost, Outcome } from '#test-mesh/host.ts'
 import { until } from '../../until.ts'
 import { measureRate } from './rate.ts'
 import type { Sites } from './sites.ts'

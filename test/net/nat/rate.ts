@@ -2,8 +2,8 @@
 import { readlinkSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { ChildProcess } from 'node:child_process'
-import type { LabHost } from '#lab/host.ts'
-import { outcomeOf } from '#lab/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { outcomeOf } from '#test-mesh/host.ts'
 import { runSync, spawn } from '#process/spawn.ts'
 
 const program = fileURLToPath(new URL('flow.ts', import.meta.url))
