@@ -18,7 +18,7 @@ COPY --from=build /violin/packages/violin_*.deb /packages/
 RUN apt-get update \
   && apt-get install -y tini wireguard-tools wireguard-go /packages/violin_*.deb \
   && rm -rf /var/lib/apt/lists/* /packages
-COPY bin/container-init /usr/local/bin/
+COPY scripts/container-init /usr/local/bin/
 VOLUME /var/lib/violin
 # Mesh, and trunks of up to a hundred VIOLINs.
 EXPOSE 4780/tcp 4790-4889/udp

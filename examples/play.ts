@@ -4,7 +4,7 @@
  *     npm run example -- NAME
  *
  * NAME is a folder here. Its `net.violin.yaml` is applied, and its `play.sh` runs on the first host.
- * There are two hosts, and others that the file names (`on:`). Needs root, the images' packages (`bin/setup-tests`) and the
+ * There are two hosts, and others that the file names (`on:`). Needs root, the images' packages (`scripts/setup-tests`) and the
  * bundle (`npm run build`).
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-# Known advisories of packages that VIOLIN uses. `bin/run tools/advisories.ts` compares them with package-lock.json.
+# Known advisories of packages that VIOLIN uses. `scripts/run tools/advisories.ts` compares them with package-lock.json.
 # fixed: the first fixed version of each major version that has a fix; none where no version can have one.
 # here:  why VIOLIN is safe, also from what was not fixed.
 # test:  the test that shows it.

@@ -1,7 +1,7 @@
 /**
- * Fetches wireguard-go and nebula of Debian unstable, unless the cache has them. Run by `bin/setup bench`. Those of Debian's
+ * Fetches wireguard-go and nebula of Debian unstable, unless the cache has them. Run by `scripts/setup bench`. Those of Debian's
  * releases are years older, so a comparison with them would flatter this project.
- *   bin/run tools/bench-peers.ts --update    Debian's present versions
+ *   scripts/run tools/bench-peers.ts --update    Debian's present versions
  */
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'

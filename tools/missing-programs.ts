@@ -1,4 +1,4 @@
-/** Prints the command that installs those of the named programs that this machine lacks, or nothing. Run by bin/setup. */
+/** Prints the command that installs those of the named programs that this machine lacks, or nothing. Run by scripts/setup. */
 import type { HostProgram } from '#core/base/packages.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
 

@@ -1,4 +1,4 @@
-/** Sets `withoutJail` on a host that cannot create jails, unless its operator has chosen. bin/start passes its options. */
+/** Sets `withoutJail` on a host that cannot create jails, unless its operator has chosen. scripts/start passes its options. */
 import { mkdirSync } from 'node:fs'
 import { parseGlobalOptions, reportError } from '#cli/base/context.ts'
 import { isServing } from '#api/client.ts'

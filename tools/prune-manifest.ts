@@ -1,4 +1,4 @@
-/** Removes the libraries that dist/ contains from package.json. bin/prepare runs it in npm's temporary clone of a git URL. */
+/** Removes the libraries that dist/ contains from package.json. scripts/prepare runs it in npm's temporary clone of a git URL. */
 import { writeFileSync } from 'node:fs'
 import manifest from '../package.json' with { type: 'json' }
 import { installedDependencies } from './installed-dependencies.ts'

@@ -22,7 +22,7 @@ await apply(
 
 // As in the packages, the launcher finds no sources to compare with the bundle.
 const installed = join(host.folder, '../installed')
-for (const name of ['bin', 'dist', 'package.json'])
+for (const name of ['bin', 'scripts', 'dist', 'package.json'])
   cpSync(join(clone, name), join(installed, name), { recursive: true })
 for (const name of ['node_modules', 'guest-system']) symlinkSync(join(clone, name), join(installed, name))
 

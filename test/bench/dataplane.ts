@@ -5,7 +5,7 @@
  *     npm run bench -- dataplane --help
  *     npm run bench -- dataplane --only pinned,ping    TCP with and without pinning, and cold and warm pings
  *
- * Needs root and the programs of `bin/setup bench`.
+ * Needs root and the programs of `scripts/setup bench`.
  */
 import { readFileSync } from 'node:fs'
 import { needsPeers, peerNames, peerVersion } from '../../tools/bench-peers/cache.ts'

@@ -4,7 +4,7 @@
  *
  *     npm run bench -- fabric --help
  *
- * Needs root, the image's packages (`bin/setup-tests`)
+ * Needs root, the image's packages (`scripts/setup-tests`)
  * and the bundle (`npm run build`).
  */
 import { RunningPing } from '#test-mesh/gap.ts'

@@ -4,7 +4,7 @@
  *
  *     npm run bench -- isolation --help
  *
- * Needs root, the image's packages (`bin/setup-tests`) and the bundle (`npm run build`).
+ * Needs root, the image's packages (`scripts/setup-tests`) and the bundle (`npm run build`).
  */
 import { availableParallelism } from 'node:os'
 import type { LabHost } from '#test-mesh/host.ts'

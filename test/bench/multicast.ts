@@ -7,7 +7,7 @@
  *
  * Each round also measures idle hosts: the idle cost of a VIOLIN counts for it, but not
  * for gossipsub. `--nice=-10` reduces the influence of other processes. Needs root, the image's packages
- * (`bin/setup-tests`) and the bundle (`npm run build`).
+ * (`scripts/setup-tests`) and the bundle (`npm run build`).
  */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { loadavg, setPriority } from 'node:os'

@@ -44,7 +44,7 @@ test('wrong words on a bench’s command line are told in one line', () => {
 test('a bench names the programs that it needs and does not find', () => {
   needs('sh', 'ls')
   assert.throws(() => needs('sh', 'no-such-one', 'nor-this'), {
-    message: 'it needs no-such-one, nor-this, not found here: bin/setup bench'
+    message: 'it needs no-such-one, nor-this, not found here: scripts/setup bench'
   })
 })
 
@@ -58,7 +58,7 @@ function run(file: string, ...args: string[]): Promise<readonly [number, string,
 }
 
 test('every bench tells its options, and ends at those that it has not before it measures', async () => {
-  const script = readFileSync(`${import.meta.dirname}/../../bin/bench`, 'utf8')
+  const script = readFileSync(`${import.meta.dirname}/../../scripts/bench`, 'utf8')
   const benches = (script.match(/(?<=^(?:names|studies)=')[^']+/gm) ?? []).flatMap((list) => list.split(' '))
   assert.ok(benches.length >= 7)
   for (const name of benches) {

@@ -166,7 +166,8 @@ export function path(does: string, value: string): Option<string | null> {
 export function needs(...programs: readonly string[]): void {
   const folders = (process.env['PATH'] ?? '').split(delimiter)
   const missing = programs.filter((name) => !folders.some((folder) => existsSync(join(folder, name))))
-  if (missing.length > 0) throw new Error(`it needs ${missing.join(', ')}, not found here: bin/setup bench`)
+  if (missing.length > 0)
+    throw new Error(`it needs ${missing.join(', ')}, not found here: scripts/setup bench`)
 }
 
 function parseNumber(text: string, least: number, most: number): number {

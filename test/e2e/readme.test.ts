@@ -38,7 +38,8 @@ const foundsMesh = ({ path, blocks }: Page): boolean =>
   blocks.some((one) => isPlayed(one) && / init |^violin up /m.test(one.text))
 
 /** What `npm start` does after set-up and build. */
-const startCommand = /^exec (.*) "\$@"$/m.exec(readFileSync(join(root, 'bin/start'), 'utf8'))?.[1] ?? 'false'
+const startCommand =
+  /^exec (.*) "\$@"$/m.exec(readFileSync(join(root, 'scripts/start'), 'utf8'))?.[1] ?? 'false'
 
 /** Time limit for all commands of a page. */
 const pageMs = 150_000

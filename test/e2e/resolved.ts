@@ -49,7 +49,7 @@ export class ResolvedHost {
 
   /** Starts the bus, but not systemd-resolved. */
   static async create(host: LabHost, lanServer: string): Promise<ResolvedHost> {
-    if (!existsSync(unpacked)) throw new Error('this test needs systemd-resolved: bin/setup-tests')
+    if (!existsSync(unpacked)) throw new Error('this test needs systemd-resolved: scripts/setup-tests')
     const bus = host.spawn([
       'unshare',
       '--mount',

@@ -86,7 +86,7 @@ export async function joinAroundServer(lab: Lab, server: SmallServer): Promise<v
 /** Copies the programs of the Debian package, including Node. Files that other hosts also use would not count in the group. */
 function install(folder: string): void {
   const checkout = resolve(import.meta.dirname, '../..')
-  for (const name of ['bin', 'dist', 'guest-system', 'package.json'])
+  for (const name of ['bin', 'scripts', 'dist', 'guest-system', 'package.json'])
     cpSync(join(checkout, name), join(folder, name), { recursive: true })
   for (const [name, source] of moduleFolders(...nativeModules))
     cpSync(source, join(folder, 'node_modules', name), { recursive: true })

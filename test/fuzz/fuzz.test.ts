@@ -1,6 +1,6 @@
 /**
  * Fuzzes every decoder of foreign data for some seconds. Longer runs:
- * `bin/run test/fuzz/main.ts --inputs 10000000`.
+ * `scripts/run test/fuzz/main.ts --inputs 10000000`.
  */
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * Fuzzes every decoder: `bin/run test/fuzz/main.ts --inputs 10000000 [--seed N] [--only NAME]`. Work is shared by
+ * Fuzzes every decoder: `scripts/run test/fuzz/main.ts --inputs 10000000 [--seed N] [--only NAME]`. Work is shared by
  * one process per processor. Each has a limited heap, so a decoder that allocates too much
  * crashes, and one that hangs is found by a timeout.
  */

@@ -41,7 +41,7 @@ export class Finding extends Error {
     const shown = Buffer.from(input.subarray(0, 400)).toString('hex')
     super(
       `${target.name}: ${cause instanceof Error ? cause.message : String(cause)}\n` +
-        `again: bin/run test/fuzz/main.ts --seed ${seed} --only ${JSON.stringify(target.name)} --inputs ${index + 1}\n` +
+        `again: scripts/run test/fuzz/main.ts --seed ${seed} --only ${JSON.stringify(target.name)} --inputs ${index + 1}\n` +
         `input (${input.length} bytes): ${shown}`,
       { cause }
     )

@@ -82,7 +82,7 @@ test('all formats and compressions of an image give the same image', async (t) =
   const layers = [
     await layerOf([
       ['etc/motd', 'hello'],
-      ['bin/run', 'run']
+      ['scripts/run', 'run']
     ]),
     await layerOf([['etc/more', 'x']])
   ]

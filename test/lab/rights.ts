@@ -32,7 +32,9 @@ export const asOrdinaryUser: readonly string[] = [
   `--regid=${ordinaryUser}`,
   '--clear-groups'
 ]
-export const inPlainContainer: readonly string[] = [resolve(import.meta.dirname, '../../bin/plain-container')]
+export const inPlainContainer: readonly string[] = [
+  resolve(import.meta.dirname, '../../scripts/plain-container')
+]
 
 /** Runs a program as root after a script, whose mounts only that program sees. */
 export function afterMounts(script: string): readonly string[] {

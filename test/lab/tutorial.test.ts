@@ -54,7 +54,7 @@ async function follow(shell: Shell, command: string, shown: string): Promise<voi
     await shell.type(`{ ${command} } >~/ui`)
     await until('the address', () => shell.type('cat ~/ui'), isAsShown)
     const browse = `fetch('http://127.0.0.1:4788').then((page) => page.text()).then(console.log)`
-    assert.match(await shell.type(`bin/run -e "${browse}"`), /<title>/)
+    assert.match(await shell.type(`scripts/run -e "${browse}"`), /<title>/)
   } else if (/^violin (hosts|show)/.test(command)) await until(shown, () => shell.type(command), isAsShown)
   else {
     const output = await shell.type(command)

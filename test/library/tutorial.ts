@@ -1,5 +1,5 @@
 /**
- * Follows docs/tutorials/partition-test.md word for word, with the npm package that bin/test-packages has installed below
+ * Follows docs/tutorials/partition-test.md word for word, with the npm package that scripts/test-packages has installed below
  * the prefix in the argument. Needs root.
  */
 import assert from 'node:assert/strict'

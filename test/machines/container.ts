@@ -1,5 +1,5 @@
 /**
- * Follows "Container" of docs/install.md with Debian's Docker engine. bin/test-packages runs it. The lab has no Internet, so
+ * Follows "Container" of docs/install.md with Debian's Docker engine. scripts/test-packages runs it. The lab has no Internet, so
  * packages/ replaces the first stage of the Dockerfile, and the base image has the packages that apt would download.
  */
 import assert from 'node:assert/strict'
@@ -66,7 +66,7 @@ ip route replace default via 192.168.7.2`)
 const untouched = await traces()
 
 test('the commands of the manual build and start a host', async () => {
-  await execute('cp', ['-r', 'bin', 'config', 'packages', root.path('/srv')], checkout)
+  await execute('cp', ['-r', 'scripts', 'config', 'packages', root.path('/srv')], checkout)
   await execute('cp', [join(base, 'base.tar'), root.path('/')])
   writeFileSync(
     root.path('/srv/Dockerfile'),

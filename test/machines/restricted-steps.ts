@@ -18,7 +18,7 @@ export const restrictedPackages: readonly string[] = ['sudo']
 export const restrictedKernelWords: readonly string[] = ['systemd.mask=apparmor.service']
 
 const checkout = resolve(import.meta.dirname, '../..')
-const clonePaths = ['bin', 'config', 'dist', 'examples', 'guest-system/x64', 'package.json']
+const clonePaths = ['bin', 'scripts', 'config', 'dist', 'examples', 'guest-system/x64', 'package.json']
 
 /**
  * The first setting is real, and is the default from Ubuntu 25.04. Debian's version of the profile only complains. The
@@ -44,7 +44,7 @@ async function succeed(machine: Machine, script: string): Promise<string> {
 
 /** Runs the last step of `npm start` before `violin up` at a terminal, and types an answer. */
 function answerOffer(answer: string): string {
-  return `echo ${answer} | script --quiet --return --command bin/setup-host /dev/null`
+  return `echo ${answer} | script --quiet --return --command scripts/setup-host /dev/null`
 }
 
 /** Copies a built clone without its compilers: under emulation they would take many minutes. */
@@ -66,7 +66,7 @@ const refuse: Step = {
 echo 'alice ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/alice`)
     await copyClone(machine)
     await machine.run(imitation)
-    for (const script of ['bin/setup-host', answerOffer('n')]) {
+    for (const script of ['scripts/setup-host', answerOffer('n')]) {
       const output = await succeed(machine, script)
       assert.match(output, /not only VIOLIN[^]*run `sudo bin\/allow-userns 1000`/)
     }
@@ -81,7 +81,7 @@ const followDoctor: Step = {
     const { output } = await asUser(machine, 'bin/violin doctor')
     await succeed(machine, /✘ slice[^→]*→ (sudo .*)/.exec(output)?.[1] ?? assert.fail(output))
     const namespaces = 'unshare --user --map-root-user --net --mount --pid --fork ip link set lo up'
-    const enter = `. bin/apparmor.sh; exec_with_userns ${namespaces}`
+    const enter = `. scripts/apparmor.sh; exec_with_userns ${namespaces}`
     await succeed(machine, enter)
     assert.notEqual((await asUser(machine, namespaces)).status, 0)
     assert.notEqual((await asUser(machine, enter, 'bob')).status, 0)
@@ -97,7 +97,7 @@ const accept: Step = {
   title: 'after the answer yes, two virtual machines ping each other',
   async run(machine) {
     await succeed(machine, answerOffer('y'))
-    assert.equal(await succeed(machine, 'bin/setup-host'), '')
+    assert.equal(await succeed(machine, 'scripts/setup-host'), '')
     await succeed(machine, `bin/violin up ${patience} examples/hello.yaml`)
     const ping = 'for _ in $(seq 30); do ping -c 1 -W 2 vhost2 && exit; done'
     await succeed(machine, `bin/violin exec hello/vhost1 -- sh -c '${ping}'`)
@@ -112,11 +112,11 @@ const besideBwrapProfile: Step = {
     await machine.run(`umount /proc/sys/kernel; dpkg-deb --extract /root/apparmor-profiles_*.deb /tmp/profiles
 cd /etc/apparmor.d; cp /tmp/profiles/usr/share/apparmor/extra-profiles/bwrap-userns-restrict .
 apparmor_parser --remove unprivileged_userns; apparmor_parser --replace bwrap-userns-restrict violin`)
-    assert.match((await asUser(machine, 'bin/setup-host', 'bob')).output, /no jail without the profile/)
-    assert.equal(await machine.run('/opt/clone/bin/setup-host'), '')
+    assert.match((await asUser(machine, 'scripts/setup-host', 'bob')).output, /no jail without the profile/)
+    assert.equal(await machine.run('/opt/clone/scripts/setup-host'), '')
     const output = await succeed(
       machine,
-      'bin/setup-host; bin/violin settings set netns true; bin/violin doctor --all'
+      'scripts/setup-host; bin/violin settings set netns true; bin/violin doctor --all'
     )
     assert.match(output, /✔ vLAN/)
     assert.equal((await machine.attempt('dmesg | grep \'DENIED.*profile="violin"\'')).output, '')

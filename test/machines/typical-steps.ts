@@ -83,7 +83,7 @@ const ordinaryUser: Step = {
   title:
     'an ordinary user enters the profile, and runs `tcpdump` also without it; `allow-userns` works twice',
   async run(machine) {
-    const enter = '. /usr/lib/violin/bin/apparmor.sh; exec_with_userns cat /proc/self/attr/current'
+    const enter = '. /usr/lib/violin/scripts/apparmor.sh; exec_with_userns cat /proc/self/attr/current'
     await machine.run('useradd --create-home alice')
     assert.equal(await machine.run(`${asAlice} sh -c '${enter}'`), inProfile)
     await machine.run(`mv /etc/apparmor.d/violin /root/profile

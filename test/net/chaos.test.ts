@@ -1,4 +1,4 @@
-/** Kills, stalls and cuts hosts in random order for three minutes. For longer runs: `bin/run test/net/chaos.ts`. */
+/** Kills, stalls and cuts hosts in random order for three minutes. For longer runs: `scripts/run test/net/chaos.ts`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seed } from '../seed.ts'

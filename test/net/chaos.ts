@@ -1,7 +1,7 @@
 /**
  * Kills, stalls and disconnects daemons in namespaces at random under traffic, and observes them from outside:
  *
- *     bin/run test/net/chaos.ts --minutes 30 [--seed N] [--hosts N]
+ *     scripts/run test/net/chaos.ts --minutes 30 [--seed N] [--hosts N]
  *
  * Checks that no datagram arrives twice or in another VIOLIN, and that after each round all traffic flows and all hosts agree.
  * Needs root and the bundle (`npm run build`).

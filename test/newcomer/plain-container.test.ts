@@ -16,7 +16,7 @@ test(
     grep CapEff /proc/self/status
     exit 7`
     const env = { ...process.env, KEEP_NET: '' }
-    const { status, stdout } = spawnSync(resolve('bin/plain-container'), ['sh', '-c', script], {
+    const { status, stdout } = spawnSync(resolve('scripts/plain-container'), ['sh', '-c', script], {
       encoding: 'utf8',
       env
     })

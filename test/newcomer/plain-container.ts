@@ -1,5 +1,5 @@
 /**
- * Restricts the new namespaces of bin/plain-container as Docker does, and runs a command in them. It makes the system
+ * Restricts the new namespaces of scripts/plain-container as Docker does, and runs a command in them. It makes the system
  * calls itself, because a minimal system has neither `mount` nor `ip`.
  */
 import { existsSync } from 'node:fs'

@@ -15,19 +15,19 @@ function copy(t: TestContext, paths: readonly string[]): string {
 }
 
 test('the command of a fresh clone names the set-up', (t) => {
-  const { status, stderr } = spawnSync(join(copy(t, ['bin', 'package.json']), 'bin/violin'))
+  const { status, stderr } = spawnSync(join(copy(t, ['bin', 'scripts', 'package.json']), 'bin/violin'))
   assert.equal(status, 1)
   assert.match(stderr.toString(), /^violin: .*`npm run setup`.*\n$/)
 })
 
 test('`prepare`, which `npm link` runs, succeeds in an installed package', (t) => {
   const { files } = JSON.parse(readFileSync('package.json', 'utf8')) as { files: string[] }
-  const scripts = files.filter((path) => path.startsWith('bin/'))
-  assert.equal(spawnSync(join(copy(t, scripts), 'bin/prepare')).status, 0)
+  const scripts = files.filter((path) => path.startsWith('scripts/'))
+  assert.equal(spawnSync(join(copy(t, scripts), 'scripts/prepare')).status, 0)
 })
 
 test('a checkout by Git for Windows has scripts that run', needs(program('git')), (t) => {
-  const folder = copy(t, ['.gitattributes', 'bin', 'package.json'])
+  const folder = copy(t, ['.gitattributes', 'bin', 'scripts', 'package.json'])
   const git = (...args: string[]) => execFileSync('git', args, { cwd: folder, stdio: 'ignore' })
   git('init')
   git('add', '.')

@@ -72,7 +72,10 @@ test('a change of everything stays within the budget, and each job is either cho
       ? a
       : b
   )
-  const { forChange, rotation, leftOut } = chooseFor([...globSync('{src,sim,bin,config}/**'), slowest.name])
+  const { forChange, rotation, leftOut } = chooseFor([
+    ...globSync('{src,sim,bin,scripts,config}/**'),
+    slowest.name
+  ])
   const seconds = forChange.reduce((sum, { name }) => sum + durationOf(name, durations).costSeconds, 0)
   assert.ok(seconds <= changeBudgetSeconds)
   assert.equal(forChange[0], slowest, 'a changed test comes first')

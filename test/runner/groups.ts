@@ -15,7 +15,7 @@ const tests = (folder: string, names: string): string[] =>
   inFolder(`${folder}/`, names).map((path) => `${path}.test.ts`)
 const systems = (names: string): Record<string, string> =>
   Object.fromEntries(
-    names.split(' ').map((one) => [`system:${one}`, `bin/run test/machines/main.ts --no-build ${one}`])
+    names.split(' ').map((one) => [`system:${one}`, `scripts/run test/machines/main.ts --no-build ${one}`])
   )
 
 /** Systems that boot under QEMU with two processors. Beside other jobs, commands miss their time limits in them. */
@@ -141,6 +141,7 @@ export const groups: Readonly<Record<string, Group>> = {
   packages: {
     sources: [
       'bin/',
+      'scripts/',
       'config/',
       'tools/',
       'package.json',
@@ -151,13 +152,13 @@ export const groups: Readonly<Record<string, Group>> = {
     ],
     tests: ['bench/'],
     programs: {
-      advisories: 'bin/run tools/advisories.ts',
-      native: 'bin/run tools/native.ts --check',
-      'package:npm': 'bin/test-packages --no-build npm',
-      'package:container': 'bin/test-packages --no-build container',
-      'package:git': 'bin/test-packages --no-build git',
-      'package:bookworm': 'bin/test-packages --no-build bookworm',
-      'package:trixie': 'bin/test-packages --no-build trixie'
+      advisories: 'scripts/run tools/advisories.ts',
+      native: 'scripts/run tools/native.ts --check',
+      'package:npm': 'scripts/test-packages --no-build npm',
+      'package:container': 'scripts/test-packages --no-build container',
+      'package:git': 'scripts/test-packages --no-build git',
+      'package:bookworm': 'scripts/test-packages --no-build bookworm',
+      'package:trixie': 'scripts/test-packages --no-build trixie'
     }
   },
   models: {
@@ -169,17 +170,19 @@ export const groups: Readonly<Record<string, Group>> = {
       'swarm:commit':
         'bin/violin-sim swarm --hosts 12 --seeds 20 --seed $((0x$(git rev-parse HEAD | cut -c 1-7)))',
       absences: 'bin/violin-sim absences --hosts 60 --seeds 100 --seed 1',
-      'model:21': 'unshare --mount bin/run test/model/main.ts 21 --steps 11',
-      'model:10': 'env VIOLIN_FLOW_CACHE=off unshare --mount bin/run test/model/main.ts 10 --steps 11',
-      folders: 'bin/run test/model/folders/main.ts 1',
-      overlaps: 'bin/run test/model/overlaps.ts 1 3'
+      'model:21': 'unshare --mount scripts/run test/model/main.ts 21 --steps 11',
+      'model:10': 'env VIOLIN_FLOW_CACHE=off unshare --mount scripts/run test/model/main.ts 10 --steps 11',
+      folders: 'scripts/run test/model/folders/main.ts 1',
+      overlaps: 'scripts/run test/model/overlaps.ts 1 3'
     }
   },
   attacks: { sources: [], tests: ['net/', 'fuzz/'] },
   qemu: { sources: src('slice/machines/qemu/ images/disk/ images/qemu-kernel.ts'), tests: ['qemu/'] },
   systems: {
     sources: [
-      ...inFolder('bin/', 'allow-userns apparmor.sh setup-host'),
+      'bin/allow-userns',
+      'scripts/apparmor.sh',
+      'scripts/setup-host',
       'config/debian/',
       'config/violin.apparmor',
       'config/violin-abi3.apparmor',

@@ -9,9 +9,9 @@ import { needs } from '../abilities.ts'
 
 const checkout = mkdtempSync(join(tmpdir(), 'violin-runner-'))
 after(() => rmSync(checkout, { recursive: true }))
-for (const folder of ['bin', 'test/core']) mkdirSync(join(checkout, folder), { recursive: true })
+for (const folder of ['scripts', 'test/core']) mkdirSync(join(checkout, folder), { recursive: true })
 // This checkout has nothing to bundle.
-writeFileSync(join(checkout, 'bin/run'), '#!/bin/sh\n', { mode: 0o755 })
+writeFileSync(join(checkout, 'scripts/run'), '#!/bin/sh\n', { mode: 0o755 })
 
 function statusOf(text: string, { args = [] as string[], CI = '' } = {}): number | null {
   writeFileSync(join(checkout, 'test/core/some.test.ts'), `import { test } from 'node:test'\n${text}\n`)

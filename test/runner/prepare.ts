@@ -8,7 +8,7 @@ import { type Job, quickGroup } from './jobs.ts'
 export async function prepare(jobs: readonly Job[], mayInstall: boolean): Promise<boolean> {
   const grouped = jobs.find(({ group }) => group !== quickGroup)
   if (grouped !== undefined) {
-    if (!run('bin/setup-tests', ...(mayInstall ? ['--install'] : []))) return false
+    if (!run('scripts/setup-tests', ...(mayInstall ? ['--install'] : []))) return false
     const { skip } = needs('root', 'TAP devices')
     if (skip !== false) {
       console.error(`test: the group ${grouped.group} ${skip}`)
@@ -17,7 +17,9 @@ export async function prepare(jobs: readonly Job[], mayInstall: boolean): Promis
   }
   // Building the packages replaces the bundle, from which the other jobs run.
   const needsPackages = jobs.some((job) => job.kind === 'program' && job.command.includes('--no-build'))
-  const isBuilt = needsPackages ? run('npm', 'run', '--silent', 'package') : run('bin/run', 'tools/bundle.ts')
+  const isBuilt = needsPackages
+    ? run('npm', 'run', '--silent', 'package')
+    : run('scripts/run', 'tools/bundle.ts')
   if (isBuilt) await fillCaches(jobs.filter(({ group }) => group !== quickGroup))
   return isBuilt
 }

@@ -9,7 +9,7 @@ test('package.json has at most 20 scripts, and each one that a text names', () =
   assert.ok(scripts.length <= 20)
   for (const file of globSync([
     '{src,sim,test,tools,examples}/**/*.ts',
-    'bin/!(adapters)',
+    'scripts/*',
     '{README,CONTRIBUTING}.md'
   ]))
     for (const [, name = ''] of read(file).matchAll(/npm run (?:--silent )?(\w+(?::\w+)?)/g))
@@ -20,6 +20,6 @@ test('`npm run bench` runs each benchmark that names it', () => {
   const named = globSync('test/bench/*.ts').flatMap(
     (file) => /command: 'npm run bench -- ([\w-]+)'/.exec(read(file))?.[1] ?? []
   )
-  const lists = [...read('bin/bench').matchAll(/^(?:names|studies)='(.*)'/gm)]
+  const lists = [...read('scripts/bench').matchAll(/^(?:names|studies)='(.*)'/gm)]
   assert.deepEqual(new Set(lists.flatMap(([, list = '']) => list.split(' '))), new Set(named))
 })

@@ -1,4 +1,4 @@
-/** Checks what the packages and the container are made of, without building them. bin/test-packages installs them. */
+/** Checks what the packages and the container are made of, without building them. scripts/test-packages installs them. */
 import assert from 'node:assert/strict'
 import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -77,7 +77,7 @@ test('`dependencies` has the libraries of the bundles, and no others', () => {
 
 test('an installation gets only the native modules, and from git npm unpacks them with the package', () => {
   assert.deepEqual(Object.keys(installedDependencies), nativeModules)
-  // Otherwise npm fetches all libraries, and fills the folder while bin/prepare replaces it.
+  // Otherwise npm fetches all libraries, and fills the folder while scripts/prepare replaces it.
   assert.equal(manifest.bundleDependencies, true)
 })
 

@@ -1,6 +1,6 @@
 /**
  * Records the interfaces of a release, after its commit was added to release.ts. Needs root:
- * bin/run tools/bundle.ts && bin/run test/upgrade/record-interfaces.ts 0.5.0
+ * scripts/run tools/bundle.ts && scripts/run test/upgrade/record-interfaces.ts 0.5.0
  */
 import { writeFileSync } from 'node:fs'
 import { Lab } from '#test-mesh/lab.ts'

@@ -1,6 +1,6 @@
 /**
  * Records the messages of hosts of release 0.1.0, with which this release must be compatible:
- * bin/run test/upgrade/record.ts
+ * scripts/run test/upgrade/record.ts
  */
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'

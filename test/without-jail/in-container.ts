@@ -1,4 +1,4 @@
-/** Two hosts under the rights of bin/plain-container. Each test continues from the one before. */
+/** Two hosts under the rights of scripts/plain-container. Each test continues from the one before. */
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'

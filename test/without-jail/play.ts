@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
 const root = resolve(import.meta.dirname, '../..')
-export const plainContainer: readonly string[] = [join(root, 'bin/plain-container')]
+export const plainContainer: readonly string[] = [join(root, 'scripts/plain-container')]
 
 /** `prepare` gets the scenario's working folder. */
 export function play(

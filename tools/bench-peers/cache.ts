@@ -1,4 +1,4 @@
-/** The programs with which benchmarks compare the data path, in a cache of the user. `bin/setup bench` fetches them. */
+/** The programs with which benchmarks compare the data path, in a cache of the user. `scripts/setup bench` fetches them. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { cacheFolder } from '../guest-system/install.ts'
@@ -27,5 +27,5 @@ export function hasPeer(peer: PeerName): boolean {
 export function needsPeers(...peers: readonly PeerName[]): void {
   const missing = peers.filter((peer) => !hasPeer(peer))
   if (missing.length > 0)
-    throw new Error(`it needs ${missing.join(', ')} of Debian unstable: bin/setup bench`)
+    throw new Error(`it needs ${missing.join(', ')} of Debian unstable: scripts/setup bench`)
 }

@@ -1,4 +1,4 @@
-/** The container of the Dockerfile. Its entry point, bin/container-init, runs the daemon of root's folder. */
+/** The container of the Dockerfile. Its entry point, scripts/container-init, runs the daemon of root's folder. */
 import { existsSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'

@@ -1,4 +1,4 @@
-/** Reads the state of AppArmor. bin/apparmor.sh enters the profile `violin` before Node starts. */
+/** Reads the state of AppArmor. scripts/apparmor.sh enters the profile `violin` before Node starts. */
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { quote } from '#core/base/shell.ts'

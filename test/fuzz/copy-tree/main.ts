@@ -1,4 +1,4 @@
-/** Fuzzes the receiver of copy-tree: `bin/run test/fuzz/copy-tree/main.ts [--minutes N] [--seed N] [--first INPUT]`. */
+/** Fuzzes the receiver of copy-tree: `scripts/run test/fuzz/copy-tree/main.ts [--minutes N] [--seed N] [--first INPUT]`. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -74,7 +74,7 @@ export async function chaos(options: ChaosOptions): Promise<ChaosResult> {
     }
     return { ...result, received: traffic.received }
   } catch (error: unknown) {
-    const again = `bin/run test/net/chaos.ts --seed ${seed} --hosts ${hosts.length} --minutes ${minutes}`
+    const again = `scripts/run test/net/chaos.ts --seed ${seed} --hosts ${hosts.length} --minutes ${minutes}`
     const reason = error instanceof Error ? error.message : String(error)
     throw new Error(
       `${reason}\nagain: ${again}\n${lines.slice(-30).join('\n')}\n${hosts.map(endOfLog).join('\n')}`,
