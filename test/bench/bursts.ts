@@ -2,7 +2,7 @@
 import { cpus } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { timingBetween, timingProblem } from '#core/status/timing.ts'
-import { apply, clientOf, inside, meshOf } from '../e2e/world.ts'
+import { apply, clientOf, inside, meshOf } from '../support/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { inNamespace, run } from '../slice/forwarder/underlay.ts'
 import { iperf, type IperfReport } from './iperf.ts'

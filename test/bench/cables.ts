@@ -2,7 +2,7 @@
 import { pingByBroadcast } from '#test-mesh/gap.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { maxNicsPerEntity } from '#core/spec/spec.ts'
-import { nearMs, show, succeeded, until } from '../e2e/world.ts'
+import { nearMs, show, succeeded, until } from '../support/world.ts'
 import { printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 

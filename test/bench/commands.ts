@@ -1,7 +1,7 @@
 /** Measures the processor time of short commands and their children, as a multiple of that of an empty Node program. */
 import { cpSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { apply, meshOf, succeeded } from '../e2e/world.ts'
+import { apply, meshOf, succeeded } from '../support/world.ts'
 import { printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 

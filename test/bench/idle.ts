@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
-import { nearMs, succeeded } from '../e2e/world.ts'
+import { nearMs, succeeded } from '../support/world.ts'
 import { printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 

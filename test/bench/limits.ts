@@ -1,9 +1,9 @@
-/** Runs the tests that record times (test/time-limits.ts), one file at a time, and compares each time with its limit. */
+/** Runs the tests that record times (test/support/time-limits.ts), one file at a time, and compares each time with its limit. */
 import { spawnSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { Timing } from '../time-limits.ts'
+import type { Timing } from '../support/time-limits.ts'
 import { printReport, row } from './report.ts'
 import { json, readOptions, words } from './usage.ts'
 

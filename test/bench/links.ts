@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { apply, exec, inside, meshOf } from '../e2e/world.ts'
+import { apply, exec, inside, meshOf } from '../support/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { printReport, type Row, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { Lab } from '#test-mesh/lab.ts'
 import { needsPeers, peerVersion } from '../../tools/bench-peers/cache.ts'
-import { addresses, hasMemoryGroups, joinAroundServer, SmallServer } from '../e2e/small-server.ts'
+import { addresses, hasMemoryGroups, joinAroundServer, SmallServer } from '../support/small-server.ts'
 import { iperf, type IperfEnds, type IperfSum } from './iperf.ts'
 import { Nebula } from './nebula.ts'
 import { printReport, row } from './report.ts'

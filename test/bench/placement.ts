@@ -12,7 +12,7 @@ import type { HostId } from '#core/base/ids.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { entity, host, id, lan, rank, router, topology } from '../core/topologies.ts'
 import { type City, europe, randomNumbers, roundTripsOf, world } from '../core/cities.ts'
-import { cloudRegions } from '../core/measured-delays.ts'
+import { cloudRegions } from './measured-delays.ts'
 import { readOptions, json, numberOption } from './usage.ts'
 
 /** Hosts at different places. */

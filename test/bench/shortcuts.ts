@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { RunningPing } from '#test-mesh/gap.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
-import { apply, inside, remove, succeeded } from '../e2e/world.ts'
+import { apply, inside, remove, succeeded } from '../support/world.ts'
 import { compared, printReport, row } from './report.ts'
 import { json, numberOption, readOptions } from './usage.ts'
 

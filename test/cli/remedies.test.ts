@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { buildApp } from '../../src/cli/app.ts'
+import { buildApp } from '#cli/app.ts'
 
 const { root } = await buildApp(() => 1)
 const globalFlags = ['dir', 'debug', 'help']

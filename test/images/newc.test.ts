@@ -8,7 +8,7 @@ import fc from 'fast-check'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { needs } from '../abilities.ts'
+import { needs } from '../support/abilities.ts'
 
 const withBusybox = needs('the guest system')
 

@@ -18,7 +18,7 @@ import { gunzipSync } from 'node:zlib'
 import { type GuestSystem, type KernelFiles, kernelFilesIn } from '#images/system.ts'
 import { buildTiny, linkQemuKernel, linkTiny } from '#images/tiny.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { fileNeeds } from '../abilities.ts'
+import { fileNeeds } from '../support/abilities.ts'
 
 await fileNeeds('the guest system')
 

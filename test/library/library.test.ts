@@ -10,7 +10,7 @@ import { maxCollectedBytes } from '#library/exec.ts'
 import { connect, type TopologyObject } from '#library/index.ts'
 import { maxUnreadBytes } from '#library/output.ts'
 import { startBench } from '../cli/violin.ts'
-import { until } from '../e2e/world.ts'
+import { until } from '../support/world.ts'
 import { findMismatch } from './answers.ts'
 
 const bench = await startBench()

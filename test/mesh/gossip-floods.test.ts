@@ -15,7 +15,7 @@ import {
   gossipPerSecond,
   maxStreamWindowBytes
 } from '#mesh/bounds.ts'
-import { type Rogue, type Rpc, rogueMember } from '../net/rogue/member.ts'
+import { type Rogue, type Rpc, rogueMember } from '../slow/attacks/rogue/member.ts'
 import { badge, bytes, join, meshId, node, timeoutSignal, text, type Node } from './nodes.ts'
 
 async function rogue(at: Node): Promise<Rogue> {

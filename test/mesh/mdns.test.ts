@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
-import { asNamespaceRoot, fileNeeds } from '../abilities.ts'
+import { asNamespaceRoot, fileNeeds } from '../support/abilities.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { MeshEvent } from '#mesh/contract.ts'
 

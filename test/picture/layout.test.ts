@@ -5,8 +5,8 @@ import { dotOf, mermaidOf } from '#picture/diagram-text.ts'
 import { arrange, type Board, type Density, fitBoard, nothingReserved, reserve } from '#picture/layout.ts'
 import { summarize } from '#picture/summary.ts'
 import { networkSvg } from '#picture/svg.ts'
-import { campus, campusFailover, largeNetwork } from '../ui/network.ts'
-import { fabric } from '../ui/shapes.ts'
+import { campus, campusFailover, largeNetwork } from '../slow/dashboard/network.ts'
+import { fabric } from '../slow/dashboard/shapes.ts'
 
 /** Returns cards that cover each other. */
 function overlaps({ cards }: Pick<Board, 'cards'>): string[] {

@@ -4,7 +4,7 @@ import type { ShowLan } from '#api/results.ts'
 import { arrange } from '#picture/layout.ts'
 import { arcsOf, describeOtherFrames, shortcutsOf } from '#picture/shortcuts.ts'
 import { networkSvg } from '#picture/svg.ts'
-import { campus, campusShortcuts } from '../ui/network.ts'
+import { campus, campusShortcuts } from '../slow/dashboard/network.ts'
 
 test('an arc joins the columns of its hosts on the line of its vLAN', () => {
   const board = arrange(campus, 900, 600, 0)

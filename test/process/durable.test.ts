@@ -18,7 +18,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { replaceFile } from '#process/durable.ts'
 import { run } from '#process/spawn.ts'
-import { needs, program } from '../abilities.ts'
+import { needs, program } from '../support/abilities.ts'
 
 const asRoot = needs('root')
 const nobody = 65_534

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runInFolder } from '#process/folder-jail.ts'
-import { forMachines, needs } from '../abilities.ts'
+import { forMachines, needs } from '../support/abilities.ts'
 
 test('the event loop runs between the starts of commands', needs(...forMachines), async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-jail-'))

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import { type TestContext, test } from 'node:test'
 import { run, runSync, spawn } from '#process/spawn.ts'
 import { check, close, libc } from '#syscalls/libc.ts'
-import { needs } from '../abilities.ts'
+import { needs } from '../support/abilities.ts'
 
 const withBusybox = needs('the guest system')
 

@@ -6,9 +6,9 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
-import { needs } from '../abilities.ts'
+import { needs } from '../support/abilities.ts'
 import { program, startBench } from '../cli/violin.ts'
-import { until } from '../until.ts'
+import { until } from '../support/until.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 const bench = await startBench()

@@ -4,7 +4,7 @@ import { globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { needs, program } from '../abilities.ts'
+import { needs, program } from '../support/abilities.ts'
 import { findChange } from './change.ts'
 import { changeBudgetSeconds, choose, shareSeconds } from './choice.ts'
 import { durationOf, readDurations, Stopwatch } from './durations.ts'
@@ -22,16 +22,25 @@ test('a changed source selects its whole group, and no other', () => {
   assert.deepEqual(names(forChange), names(jobs.filter(({ group }) => group === 'forwarding')))
 })
 
-const roleTests = 'e2e/sharing e2e/trust e2e/rights e2e/rights-own upgrade/roles upgrade/sharing'
+const roleTests = 'sharing/sharing sharing/trust sharing/rights sharing/rights-own.alone'
 for (const [area, pattern, tests] of [
   ['consent', 'src/**/*consent*', roleTests],
   ['sharing', 'src/{core/records/sharing/*,daemon/share/*,cli/verbs/share.ts}', roleTests],
-  ['revocation', 'src/**/{revocation/*,*revo[ck]*.ts}', 'e2e/revocation daemon/revocation e2e/trust'],
-  ['checkpoints', 'src/**/{checkpoints/*,checkpoint*.ts}', 'e2e/checkpoint e2e/copies qemu/checkpoint'],
+  ['the records of roles', 'src/core/records/sharing/*', 'upgrades/roles upgrades/sharing'],
+  [
+    'revocation',
+    'src/**/{revocation/*,*revo[ck]*.ts}',
+    'membership/revocation membership/revocation-records sharing/trust'
+  ],
+  [
+    'checkpoints',
+    'src/**/{checkpoints/*,checkpoint*.ts}',
+    'moves/checkpoint moves/copies.drivers qemu/checkpoint'
+  ],
   [
     'the packet filter',
     'src/{frame/filter/*,core/access/*,slice/**/lan-filter.ts}',
-    'e2e/access-rules e2e/access-devices e2e/site-to-site slice/forwarder/access net/devices'
+    'networks/access-rules networks/access-devices networks/site-to-site networks/devices forwarding/forwarder-access'
   ]
 ] as const)
   test(`a change of ${area} selects its slow tests, in one file and in all`, () => {
@@ -39,7 +48,7 @@ for (const [area, pattern, tests] of [
     for (const files of [...sources.map((source) => [source]), sources]) {
       const chosen = names(chooseFor(files).forChange)
       for (const name of tests.split(' '))
-        assert.ok(chosen.includes(`test/${name}.test.ts`), `${files.join()} misses ${name}`)
+        assert.ok(chosen.includes(`test/slow/${name}.test.ts`), `${files.join()} misses ${name}`)
     }
   })
 
@@ -61,9 +70,13 @@ test('a long job of the rotation does not prolong a change of everything', () =>
   }
 })
 
-test('a changed test selects its group, and a shared part the groups of its folder', () => {
-  assert.deepEqual(chooseFor(['test/e2e/keep.test.ts', 'test/core/doors.test.ts']).touchedGroups, ['moves'])
-  assert.deepEqual(chooseFor(['test/upgrade/release.ts']).touchedGroups, ['upgrades'])
+test('a changed test selects its group, and a part of all tests every group', () => {
+  assert.deepEqual(
+    chooseFor(['test/slow/moves/keep.drivers.test.ts', 'test/core/layout/doors.test.ts']).touchedGroups,
+    ['moves']
+  )
+  assert.deepEqual(chooseFor(['test/slow/upgrades/release.ts']).touchedGroups, ['upgrades'])
+  assert.deepEqual(chooseFor(['test/support/world.ts']).touchedGroups, Object.keys(groups).toSorted())
 })
 
 test('a change of everything stays within the budget, and each job is either chosen once or left out', () => {

@@ -1,7 +1,6 @@
 /** Chooses the jobs that CI runs after `npm test`, from the changed files and the committed durations alone. */
-import { dirname } from 'node:path'
 import { durationOf, type Durations } from './durations.ts'
-import { groupOfSource, type Job, quickGroup } from './jobs.ts'
+import { groupOfTest, groupsOfSource, type Job, quickGroup } from './jobs.ts'
 import { testsOfSubject } from './subjects.ts'
 
 /** Most time for the jobs of one area. Only the emulated machines of `qemu` and `systems` take longer. */
@@ -29,11 +28,11 @@ export interface Choice {
 export function choose(all: readonly Job[], durations: Durations, { files, number }: Change): Choice {
   const jobs = all.filter(({ group }) => group !== quickGroup)
   const cost = ({ name }: Job): number => durationOf(name, durations).costSeconds
-  const touched = new Set(files.flatMap((file) => groupsOf(file, all)))
+  const touched = new Set(files.flatMap((file) => groupsOf(file, jobs)))
   touched.delete(quickGroup)
   const sources = files
-    .map((file) => ({ group: groupOfSource(file), tests: testsOfSubject(file, jobs) }))
-    .filter(({ group }) => group !== null)
+    .map((file) => ({ groups: groupsOfSource(file), tests: testsOfSubject(file, jobs) }))
+    .filter(({ groups }) => groups.length > 0)
   const ofSubjects = new Set(sources.flatMap(({ tests }) => tests))
   const rank = (job: Job): number => (files.includes(job.name) ? 0 : ofSubjects.has(job) ? 1 : 2)
   // The cheapest jobs give the most checks within a budget.
@@ -41,7 +40,8 @@ export function choose(all: readonly Job[], durations: Durations, { files, numbe
     .filter((job) => touched.has(job.group) || ofSubjects.has(job))
     .toSorted((a, b) => rank(a) - rank(b) || cost(a) - cost(b))
   const { ofArea = [], others = [] } = Object.groupBy(wanted, (job) =>
-    sources.length > 0 && sources.every(({ group, tests }) => group === job.group || tests.includes(job))
+    sources.length > 0 &&
+    sources.every(({ groups, tests }) => groups.includes(job.group) || tests.includes(job))
       ? 'ofArea'
       : 'others'
   )
@@ -61,15 +61,10 @@ export function choose(all: readonly Job[], durations: Durations, { files, numbe
   }
 }
 
-/** Returns the groups of a changed file. A shared part of tests belongs to those of the tests in and below its folder. */
+/** Returns the groups of a changed file. All groups use `test/support`. */
 function groupsOf(file: string, jobs: readonly Job[]): string[] {
-  const ofSource = groupOfSource(file)
-  if (ofSource !== null) return [ofSource]
-  if (!file.startsWith('test/')) return []
-  const isAffected = file.endsWith('.test.ts')
-    ? ({ name }: Job) => name === file
-    : ({ name }: Job) => name.startsWith(`${dirname(file)}/`)
-  return jobs.filter(isAffected).map(({ group }) => group)
+  if (file.startsWith('test/support/')) return jobs.map(({ group }) => group)
+  return [groupOfTest(file), ...groupsOfSource(file)]
 }
 
 /** Returns the jobs that fit into a time, in their order. */

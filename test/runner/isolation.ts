@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 
-const raiseLoopback = [process.execPath, join(import.meta.dirname, '../newcomer/raise-loopback.ts')]
+const raiseLoopback = [process.execPath, join(import.meta.dirname, '../scripts/raise-loopback.ts')]
 
 /**
  * Returns the start of a command line that runs a program in a new network namespace with only the loopback interface.

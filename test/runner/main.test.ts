@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { needs } from '../abilities.ts'
+import { needs } from '../support/abilities.ts'
 
 const checkout = mkdtempSync(join(tmpdir(), 'violin-runner-'))
 after(() => rmSync(checkout, { recursive: true }))

@@ -1,6 +1,6 @@
 /** Lends meshes to the test files that call `sharedMesh`, each to one file at a time. They end with this process. */
 import type { Lab } from '#test-mesh/lab.ts'
-import { clientOf, createSharedMesh, remove } from '../e2e/world.ts'
+import { clientOf, createSharedMesh, remove } from '../support/world.ts'
 import type { Result } from './run-job.ts'
 
 export class Meshes implements AsyncDisposable {

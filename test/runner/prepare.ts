@@ -1,7 +1,7 @@
 /** Provides what jobs share, before any of them starts. */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { needs } from '../abilities.ts'
+import { needs } from '../support/abilities.ts'
 import { type Job, quickGroup } from './jobs.ts'
 
 /** Checks the computer for the jobs of groups, and builds what jobs use. Returns false after a message. */
@@ -31,7 +31,7 @@ async function fillCaches(jobs: readonly Job[]): Promise<void> {
   // These modules work only on Linux.
   if (isImported('router-image.ts')) await (await import('../images/router-image.ts')).routerImage()
   if (!isImported('release.ts')) return
-  const { unpackRelease, versions } = await import('../upgrade/release.ts')
+  const { unpackRelease, versions } = await import('../slow/upgrades/release.ts')
   for (const version of versions) unpackRelease(version)[Symbol.dispose]()
 }
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from '
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { needs } from '../abilities.ts'
+import { needs } from '../support/abilities.ts'
 import { findOfflineLauncher } from './isolation.ts'
 import { type Result, runJob, type RunOptions } from './run-job.ts'
 
@@ -15,7 +15,10 @@ const log = join(folder, 'log')
 function resultOf(text: string, options: Partial<RunOptions> = {}): Promise<Result> {
   const path = join(folder, 'some.test.mjs')
   writeFileSync(path, `import { test } from 'node:test'\n${text}\n`)
-  return runJob({ kind: 'file', name: 'some', group: 'quick', path }, { log, launcher: [], ...options })
+  return runJob(
+    { kind: 'file', name: 'some', group: 'quick', isAlone: false, path },
+    { log, launcher: [], ...options }
+  )
 }
 
 test('counts passed, failed and skipped tests, and keeps the output', async () => {
@@ -51,7 +54,7 @@ test('more results than a pipe holds are all reported, also where the file leave
 
 test('a file that lacks an ability is skipped, with the remedy', async () => {
   const result =
-    await resultOf(`import { fileNeeds, program } from '${import.meta.resolve('../abilities.ts')}'
+    await resultOf(`import { fileNeeds, program } from '${import.meta.resolve('../support/abilities.ts')}'
     await fileNeeds(program('no-such-program', 'its-package'))
     throw new Error('the file has continued')`)
   const skipped = ['needs no-such-program (install the package its-package)']
@@ -60,7 +63,7 @@ test('a file that lacks an ability is skipped, with the remedy', async () => {
 
 test('a program fails by its exit status', async () => {
   const run = (command: string): Promise<Result> =>
-    runJob({ kind: 'program', name: 'some', group: 'other', command }, { log, launcher: [] })
+    runJob({ kind: 'program', name: 'some', group: 'other', isAlone: false, command }, { log, launcher: [] })
   assert.deepEqual([(await run('true')).failed, (await run('false')).failed], [0, 1])
 })
 

@@ -92,7 +92,7 @@ function signalGroup({ pid, exitCode, signalCode }: ChildProcess, signal: NodeJS
 function testFileArgv(path: string, timeoutMs: number): string[] {
   return [
     process.execPath,
-    `--import=${import.meta.resolve('../seed.ts')}`,
+    `--import=${import.meta.resolve('../support/seed.ts')}`,
     `--test-reporter=${import.meta.resolve('./reporter.ts')}`,
     `--test-timeout=${timeoutMs}`,
     // A test that is cut off leaves what it opened; its file would never end by itself.

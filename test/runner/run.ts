@@ -1,17 +1,17 @@
 /** Runs jobs in parallel, prints a line for each, and the output of a single job or of those that fail. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { lacking } from '../abilities.ts'
+import { lacking } from '../support/abilities.ts'
 import { type Duration, durationOf, type Durations, Stopwatch } from './durations.ts'
 import { findOfflineLauncher } from './isolation.ts'
 import { runJobs } from './job-slots.ts'
-import { type Job, quickGroup, runsAlone } from './jobs.ts'
+import { type Job, quickGroup } from './jobs.ts'
 import type { Meshes } from './meshes.ts'
 import { type Result, runJob } from './run-job.ts'
 
 export const logFolder = '.scratch/tests'
 /** Tests that use nothing of Linux or x86-64. */
-const portable = /^test\/(core|frame|topology|picture|packet|plot|sim)\//
+const portable = /^test\/(core|frame|topology|importer|picture|packet|plot|sim)\//
 const isSupported = process.platform === 'linux' && process.arch === 'x64'
 
 export async function runAll(
@@ -38,11 +38,11 @@ export async function runAll(
   }
   // The long jobs start first, so that the short ones keep all processors busy until the end.
   const seconds = ({ name }: Job): number => durationOf(name, durations).seconds
-  const parallel = jobs.filter((job) => !runsAlone(job)).toSorted((a, b) => seconds(b) - seconds(a))
+  const parallel = jobs.filter(({ isAlone }) => !isAlone).toSorted((a, b) => seconds(b) - seconds(a))
   const processors = availableParallelism()
   await runJobs(parallel.map(startOf), { min: processors + 1, max: 2 * processors })
   await meshes?.[Symbol.asyncDispose]()
-  for (const job of jobs.filter(runsAlone)) await startOf(job)()
+  for (const job of jobs.filter(({ isAlone }) => isAlone)) await startOf(job)()
   return results
 }
 

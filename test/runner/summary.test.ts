@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { lacking } from '../abilities.ts'
+import { lacking } from '../support/abilities.ts'
 import { summarize } from './summary.ts'
 
 const withoutRoot = lacking('root', 'use sudo').skip

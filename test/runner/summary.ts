@@ -6,7 +6,7 @@ export interface Summary {
   readonly isPassed: boolean
 }
 
-/** `needs` of test/abilities.ts begins its reasons with this. Other tests are skipped for what no remedy provides. */
+/** `needs` of test/support/abilities.ts begins its reasons with this. Other tests are skipped for what no remedy provides. */
 const missingAbility = 'needs '
 
 /** Returns the last lines of a run. `isStrict`: a test that was skipped for a missing ability fails the run. */

@@ -10,8 +10,8 @@ import { Lab } from '#test-mesh/lab.ts'
 import { onLoopbackPorts } from '#test-mesh/loopback-ports.ts'
 import { findJailGap } from '#process/confinement/jail-gap.ts'
 import { isAlive } from '#process/process-id.ts'
-import { needs } from '../abilities.ts'
-import { until } from '../until.ts'
+import { needs } from '../support/abilities.ts'
+import { until } from '../support/until.ts'
 
 const sites = ['founder', 'member', 's1', 's2'].map((name) => ({ name }))
 const topology = `

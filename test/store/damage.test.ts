@@ -10,7 +10,7 @@ import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Store } from '#store/contract.ts'
 import { openOrRepair, openStore, repairStore } from '#store/level.ts'
-import { needs } from '../abilities.ts'
+import { needs } from '../support/abilities.ts'
 
 /** The user id of `nobody`. */
 const nobody = 65_534

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { openOrRepair, openStore } from '#store/level.ts'
-import { asNamespaceRoot, needs, program } from '../abilities.ts'
+import { asNamespaceRoot, needs, program } from '../support/abilities.ts'
 
 const run = promisify(execFile)
 

@@ -41,7 +41,7 @@ test('links of the manual lead to headings', () => {
 })
 
 test('the manual names only source files and tests that exist', () => {
-  const path = /`((?:src|test|sim|tools|examples|config|bin)\/[\w./-]*[a-z])`/g
+  const path = /`((?:src|test|sim|tools|examples|config|bin|scripts)\/[\w./-]*[a-z])`/g
   for (const page of pages)
     for (const [, file = ''] of readFileSync(join(root, page), 'utf8').matchAll(path))
       assert.ok(existsSync(join(root, file)), `${page}: ${file}`)

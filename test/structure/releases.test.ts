@@ -5,7 +5,7 @@ import { basename, resolve } from 'node:path'
 import { test } from 'node:test'
 import { hostCapabilities, oldestPeer } from '#core/spec/capabilities.ts'
 import { compareVersions, isOlderRelease } from '#core/spec/releases.ts'
-import { versions } from '../upgrade/release.ts'
+import { versions } from '../slow/upgrades/release.ts'
 
 test('the oldest peer is the release before this one', () => assert.equal(oldestPeer, versions.at(-1)))
 

@@ -24,7 +24,7 @@ import { checkGuestSystem } from '#daemon/doctor/guest-system.ts'
 import { aptAccess, aptMirrors } from '#images/debian/archive/apt-settings.ts'
 import { type Suite, withChosenMirror } from '#images/debian/archive/suites.ts'
 import { unpackPackages } from '#images/debian/packages.ts'
-import { fileNeeds, program } from '../abilities.ts'
+import { fileNeeds, program } from '../support/abilities.ts'
 import { fetchPackages } from '../../tools/guest-system/fetch-packages.ts'
 import { installPart, type Places, updatePart } from '../../tools/guest-system/install.ts'
 

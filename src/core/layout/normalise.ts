@@ -18,7 +18,7 @@ const frrLoad = /^load=-b\n[^]*?^\} 2>&1 \| while read -r l; /m
  * Returns the values that this release reads from the input of which release 0.4.0 read these. `wanted`: the values of the
  * machine's entry, for the parts of the input that release 0.4.0 ignored.
  *
- * A change of a reader that fails test/upgrade/unchanged-files.test.ts adds its step here. A step may replace only what
+ * A change of a reader that fails test/slow/upgrades/unchanged-files.test.ts adds its step here. A step may replace only what
  * release 0.4.0 generated: it would hide an edit if it changed text of the user. It must leave today's values as they are.
  */
 export function normalise(values: MachineValues, wanted: MachineValues, driver: DriverName): MachineValues {

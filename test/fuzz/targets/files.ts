@@ -31,8 +31,8 @@ import { formatAddress6, parseAddress, parseAddress6 } from '#importer/network/s
 import { parseTopology } from '#topology/parse.ts'
 import { parseChecks } from '#topology/checks/read.ts'
 import { parseScenario } from '#topology/scenario/scenario.ts'
-import { coreImn, coreXml, gns3, zipOf } from '../../topology/import/drawn-samples.ts'
-import { folderOf, graphml } from '../../topology/import/samples.ts'
+import { coreImn, coreXml, gns3, zipOf } from '../../importer/drawn-samples.ts'
+import { folderOf, graphml } from '../../importer/samples.ts'
 import { bytesOf, same, type Target, text } from '../target.ts'
 import { parseScript, quote } from '#core/base/shell.ts'
 

@@ -14,8 +14,8 @@ import { unpackMemory } from '#slice/machines/netns/memory.ts'
 import { ConsoleDevice } from '#slice/vhost/console-device.ts'
 import { openVhostPort } from '#slice/vhost/net-port.ts'
 import { allocate } from '#syscalls/libc.ts'
-import { unpackWork } from '../../../src/class/unpack-work.ts'
-import { unpack } from '../../../src/client/streams/unpack.ts'
+import { unpackWork } from '#class/unpack-work.ts'
+import { unpack } from '#client/streams/unpack.ts'
 import {
   Guest,
   HandLoop,

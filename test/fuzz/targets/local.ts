@@ -27,8 +27,8 @@ import { headerBytes, parseHeader, parseMessage, request } from '#slice/vhost/pr
 import { formatIp, parseIp } from '#syscalls/sockets/socket-address.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseAddress } from '#mesh/addresses.ts'
-import { receiveOutput } from '../../../src/client/streams/session.ts'
-import { parseDuration } from '../../../src/client/base/duration.ts'
+import { receiveOutput } from '#client/streams/session.ts'
+import { parseDuration } from '#client/base/duration.ts'
 import { type Target, bytesOf, text } from '../target.ts'
 
 const frame = (type: number, payload: string | Uint8Array): Uint8Array =>

@@ -9,7 +9,7 @@ import type { ImageConfig } from '#images/container/format.ts'
 import { programOf } from '#images/container/program.ts'
 import { programScript } from '#slice/machines/program-script.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { needs } from '../../abilities.ts'
+import { needs } from '../../support/abilities.ts'
 
 const options = { ...needs('the guest system'), timeout: 60_000 }
 const commands = [

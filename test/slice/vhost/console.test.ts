@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { finished } from 'node:stream/promises'
 import { type ConsoleDevice, Consoles } from '#slice/vhost/consoles.ts'
 import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
-import { fileNeeds, forMachines } from '../../abilities.ts'
+import { fileNeeds, forMachines } from '../../support/abilities.ts'
 import { type Machine, Machines } from './machines.ts'
 
 await fileNeeds(...forMachines)

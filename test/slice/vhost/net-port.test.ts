@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Report } from '#slice/forwarder/base/contract.ts'
-import { fileNeeds, forMachines } from '../../abilities.ts'
+import { fileNeeds, forMachines } from '../../support/abilities.ts'
 import { Machines } from './machines.ts'
 import { macOf, Network } from './network.ts'
 

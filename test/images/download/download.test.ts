@@ -1,0 +1,116 @@
+/** Downloads, with the proxies and CA certificates of the user. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer, type RequestListener } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { after, test, type TestContext } from 'node:test'
+import { download } from '#images/download/download.ts'
+import { aptProxyVariables, authorityOf, proxyFor } from '#images/download/proxy.ts'
+import { type Certificate, makeCertificate, startProxy } from '../proxies.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'violin-download-'))
+after(() => rmSync(folder, { recursive: true }))
+const trusted = makeCertificate(folder, 'files.test')
+// OpenSSL then takes this folder for /etc/ssl/certs.
+process.env['SSL_CERT_DIR'] = folder
+
+async function serve(context: TestContext, answer: RequestListener, tls?: Certificate): Promise<number> {
+  const server = tls === undefined ? createServer(answer) : createTlsServer(tls, answer)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  context.after(() => void server.close())
+  return (server.address() as AddressInfo).port
+}
+
+function chosen(url: string, env: NodeJS.ProcessEnv): string | null {
+  const proxy = proxyFor(new URL(url), env)
+  return proxy === null ? null : `${proxy.scheme} ${authorityOf(proxy)}`
+}
+
+test('reads the proxy variables as curl does', () => {
+  const cases: [NodeJS.ProcessEnv, https: string | null, http: string | null][] = [
+    [{ https_proxy: '127.0.0.1:3128' }, 'http 127.0.0.1:3128', null],
+    [{ https_proxy: 'a:80', HTTPS_PROXY: 'b:1', HTTP_PROXY: 'b:1' }, 'http a:80', null],
+    [{ https_proxy: '', HTTPS_PROXY: 'SOCKS5H://[fd00::1]/' }, 'socks5h [fd00::1]:1080', null],
+    [{ http_proxy: 'https://a', ALL_PROXY: 'socks://b:9' }, 'socks4 b:9', 'https a:443']
+  ]
+  for (const [env, ...expected] of cases)
+    assert.deepEqual([chosen('https://x.test', env), chosen('http://x.test', env)], expected)
+  for (const value of ['ftp://me:secret@a', 'a:port', 'http://'])
+    assert.throws(
+      () => chosen('https://x.test', { https_proxy: value }),
+      /^ViolinError: the variable https_proxy does not name a proxy$/
+    )
+})
+
+test('uses no proxy for loopback and the entries of no_proxy', () => {
+  const env = { all_proxy: 'p:1', NO_PROXY: 'Example.org, .lan 10.1.0.0/16,fd00::5,reg.test:5000' }
+  const direct = 'localhost 127.0.0.2 [::1] example.org a.example.org. lan 10.1.2.3 [fd00::5] reg.test:5000'
+  for (const host of direct.split(' ')) assert.equal(chosen(`https://${host}`, env), null, host)
+  for (const host of ['badexample.org', '10.2.0.1', '[fd00::6]', 'reg.test', '127.0.0.1.example.com'])
+    assert.equal(chosen(`https://${host}`, env), 'http p:1', host)
+  assert.equal(chosen('https://x.test', { all_proxy: 'invalid:', no_proxy: '*' }), null)
+})
+
+test('gives apt the proxies in the form that it reads', () => {
+  assert.deepEqual(
+    aptProxyVariables({ http_proxy: 'me:a%40b@p:3128', ALL_PROXY: 'socks5://s', NO_PROXY: 'lan' }),
+    {
+      http_proxy: 'http://me:a%40b@p:3128',
+      https_proxy: 'socks5h://s:1080',
+      no_proxy: 'localhost,127.0.0.1,lan'
+    }
+  )
+})
+
+test('downloads through HTTP and SOCKS proxies, and trusts the CAs of the system', async (t) => {
+  using proxy = await startProxy()
+  const answer: RequestListener = ({ url }, response) => void response.end(url)
+  const plain = await serve(t, answer)
+  const secure = await serve(t, answer, trusted)
+  for (const value of [`me:a%40b@${proxy.host}`, `socks5h://${proxy.host}`, `socks5h://me:pw@${proxy.host}`])
+    for (const origin of [`https://files.test:${secure}`, `http://files.test:${plain}`]) {
+      const { body } = await download(`${origin}/a?b`, { signal: t.signal, env: { all_proxy: value } })
+      assert.equal(await text(body), '/a?b')
+    }
+  assert.deepEqual(proxy.requests, [
+    'CONNECT files.test me:a@b',
+    'GET files.test me:a@b',
+    'SOCKS files.test',
+    'SOCKS files.test',
+    'SOCKS files.test me:pw',
+    'SOCKS files.test me:pw'
+  ])
+  await assert.rejects(
+    download(`https://other.test:${secure}`, { signal: t.signal, env: { all_proxy: proxy.host } }),
+    /the connection to other.test:\d+ through the proxy 127.0.0.1:\d+ failed: Hostname/
+  )
+  await assert.rejects(
+    download('https://files.test', { signal: t.signal, env: { all_proxy: `socks5h://127.0.0.1:${plain}` } }),
+    /failed: it does not answer as a SOCKS 5 proxy$/
+  )
+})
+
+test('a login follows redirects only within its server', async (t) => {
+  const other = await serve(t, ({ headers }, response) => void response.end(headers.authorization ?? 'none'))
+  const targets: Record<string, string> = {
+    '/here': '/end',
+    '/away': `http://127.0.0.1:${other}`,
+    '/loop': '/loop'
+  }
+  const port = await serve(t, ({ url = '', headers }, response) => {
+    const location = targets[url]
+    if (location !== undefined) response.writeHead(307, { location })
+    response.end(headers.authorization)
+  })
+  const get = async (path: string): Promise<string> => {
+    const options = { signal: t.signal, headers: { authorization: 'mine' } }
+    return text((await download(`http://127.0.0.1:${port}${path}`, options)).body)
+  }
+  assert.deepEqual([await get('/here'), await get('/away')], ['mine', 'none'])
+  await assert.rejects(get('/loop'), /redirects over 10 times/)
+})

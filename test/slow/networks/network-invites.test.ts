@@ -1,0 +1,42 @@
+/** The invite to a private network leads into that network, and into no other. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import type { CreatedInvite, NetworkRow } from '#api/results.ts'
+import type { LabHost } from '#test-mesh/host.ts'
+import { emptyHosts } from '../../support/joining.ts'
+import { refused, succeeded } from '../../support/world.ts'
+
+const lab = await emptyHosts(2)
+after(() => lab[Symbol.asyncDispose]())
+const [office, laptop] = lab.hosts as [LabHost, LabHost]
+
+async function joinedNetworks(): Promise<string[]> {
+  const rows = (await laptop.json('network', 'list')) as NetworkRow[]
+  return rows.filter(({ address }) => address !== null).map(({ name }) => name)
+}
+
+await office.violin('network', 'create', 'play', '--name', 'office')
+
+test('the printed command waits for the approval of its network, although another one is open', async () => {
+  const { stdout, stderr } = succeeded(await office.runViolin(['network', 'create', 'home', '--approve']))
+  const command = [...stdout.trim().split(' ').slice(1), '--name', 'laptop']
+  refused(await laptop.runViolin(command), /home admits only hosts that its owner approves/)
+  assert.deepEqual(await joinedNetworks(), [])
+  assert.match(stderr, /invited hosts can also join play@office$/m)
+  await office.violin('offer', 'home/lan', '--to', 'laptop')
+  await laptop.violin(...command)
+  await laptop.violin(...command)
+  assert.deepEqual(await joinedNetworks(), ['home'])
+})
+
+test('`invite --network` chooses among open networks, and its token joins none once that is deleted', async () => {
+  await office.violin('network', 'create', 'visitors')
+  refused(await office.runViolin(['invite', '--network', 'nope']), /nope does not name one private network/)
+  const { token, otherOpenNetworks } = (await office.json('invite', '--network', 'visitors')) as CreatedInvite
+  assert.deepEqual(otherOpenNetworks, ['play@office'])
+  await laptop.violin('network', 'join', token)
+  assert.deepEqual(await joinedNetworks(), ['home', 'visitors'])
+  await office.violin('delete', 'visitors', '--yes')
+  refused(await laptop.runViolin(['network', 'join', token]), /has the private network of the invite/)
+  assert.deepEqual(await joinedNetworks(), ['home'])
+})

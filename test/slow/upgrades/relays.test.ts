@@ -1,0 +1,40 @@
+/** The previous release and this one relay for each other. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { oldestPeer } from '#core/spec/capabilities.ts'
+import { until } from '../../support/world.ts'
+import { pingMember, tryPair } from '../../support/nat/pairs.ts'
+import { Sites } from '../../support/nat/sites.ts'
+import { unpackRelease } from './release.ts'
+
+for (const previous of ['office', 'home'])
+  test(`hosts behind NATs reach each other through a relay, with the previous release at ${previous}`, async () => {
+    using release = unpackRelease(oldestPeer)
+    await using sites = await Sites.create([
+      { nat: 'public', hosts: ['office'] },
+      { nat: 'symmetric', hosts: ['home'] },
+      { nat: 'symmetric', hosts: ['cafe'] }
+    ])
+    const { lab } = sites
+    const office = lab.host('office')
+    const home = lab.host('home')
+    const cafe = lab.host('cafe')
+    lab.host(previous).program = release.program
+    await office.violin('init', '--name', 'office')
+    await office.startDaemon()
+    const token = await lab.invite(2)
+    for (const host of [home, cafe]) {
+      await host.violin('join', token, '--name', host.name, '--via', sites.outsideAddress(office))
+      await host.startDaemon()
+    }
+    await until(
+      'a connection',
+      () => pingMember(cafe, home),
+      ({ via }) => via === 'office'
+    )
+    const pair = await tryPair(cafe, home)
+    assert.deepEqual(
+      [pair.connection, pair.exec, pair.frames],
+      ['relayed by office', true, 'relayed by office']
+    )
+  })
