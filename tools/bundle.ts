@@ -5,12 +5,14 @@
  * Run by `npm run build`.
  */
 import { execFileSync } from 'node:child_process'
+import { globSync } from 'node:fs'
 import { chmod, cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
-import { basename, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, type BuildOptions, type Plugin } from 'esbuild'
 import { nativeModules } from '#process/native-modules.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { writeDeclarations } from './declarations.ts'
 import { thirdPartyOf } from './third-party.ts'
 
@@ -96,6 +98,22 @@ const noiseEndOfData = patch(
   "throw (uint16BEDecode.endOfData ??= RangeError('Could not decode int16BE'))"
 )
 
+/** Replaces each call of `readShellFile` by its result. */
+const shellFiles: Plugin = {
+  name: 'shell-files',
+  setup(builder) {
+    const folders = globSync('src/**/*.sh', { cwd: root }).map(dirname)
+    builder.onLoad({ filter: new RegExp(`/(${folders.join('|')})/[^/]+\\.ts$`) }, async ({ path }) => {
+      const source = await readFile(path, 'utf8')
+      const contents = source.replaceAll(
+        /readShellFile\('([\w-]+\.sh)', import\.meta\.url\)/g,
+        (_, name: string) => JSON.stringify(readShellFile(name, pathToFileURL(path).href))
+      )
+      return { contents, loader: 'ts' }
+    })
+  }
+}
+
 const options: BuildOptions = {
   bundle: true,
   format: 'esm',
@@ -109,7 +127,7 @@ const options: BuildOptions = {
   keepNames: false,
   legalComments: 'none',
   external: [...nativeModules],
-  plugins: [lazyBuiltIns, ssdpVersion, noiseEndOfData],
+  plugins: [lazyBuiltIns, shellFiles, ssdpVersion, noiseEndOfData],
   banner: { js: banner },
   define: { violinCommit: JSON.stringify(commit()) },
   logLevel: 'warning'

@@ -6,6 +6,8 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
+import { withVariables } from '#core/base/shell.ts'
+import { readShellFile } from '#process/shell-file.ts'
 
 export interface PackRequest {
   readonly violin: string
@@ -21,51 +23,20 @@ const keptErrorsLength = 65_536
 /** Start of a line on standard error that names a skipped entry. */
 const skippedPrefix = 'violin-skipped: '
 
-/**
- * Writes a tar archive with the paths in its arguments that exist, and with the settings that are in no file. It links all
- * of them into one folder, so that one call of tar gets them. tar fails for a link that leads nowhere or in a circle, so
- * it gets a list of regular files. `add` counts the links on its way in $2: that of this script, and one of the student.
- * tar also fails for an empty list, which the folder `none` prevents.
- */
-const packScript = String.raw`d=$(mktemp -d /run/violin-collect.XXXXXX) && cd "$d" || exit 1
-trap 'rm -rf "$d"' EXIT
-save() { f=$1; shift; "$@" >"$f" 2>/dev/null; [ -s "$f" ] || rm "$f"; }
-save ${stateFiles.interfaces} sh -c 'ip -d link || { cd /sys/class/net && for n in *; do
-  ip link show dev "$n"; sed -n "s/^DEVTYPE=/    /p" "$n/uevent" # busybox prints no types.
-done; }'
-save ${stateFiles.queues} tc qdisc
-save ${stateFiles.addresses} ip addr
-save ${stateFiles.routes} sh -c 'list() { ip $1 route; ip $1 route show table all | grep " table " | grep -v " table local"; }
-  list -4; list -6 | sed "1i ${ipv6Heading}"'
-save ${stateFiles.rules} sh -c 'for f in -4 -6; do ip $f rule | sed "s/^/$f /"; done'
-save ${stateFiles.iptables} sh -c 'iptables -V | grep -qv nf_tables && for s in iptables-save ip6tables-save; do
-  $s || for t in filter nat mangle raw; do $s -t $t; done # A namespace may not list its tables.
-done'
-save ${stateFiles.forwarding} grep 1 /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv6/conf/all/forwarding
-save ${stateFiles.names} grep . /etc/hosts /etc/resolv.conf
-save ${stateFiles.frr} vtysh -c 'show running-config'
-save ${stateFiles.firewall} nft list ruleset
-mkdir files none
-for p; do
-  [ -e "$p" ] || [ -L "$p" ] || continue
-  mkdir -p "files$(dirname "$p")" && ln -s "$p" "files$p" || exit 1
-done
-skip() { printf '${skippedPrefix}%s\n' "${'$'}{1#./files}" >&2; }
-add() {
-  case $1 in *\\* | *'
-'*) skip "$1"; return ;; esac
-  [ ! -L "$1" ] || set -- "$1" "x$2"
-  if [ -f "$1" ]; then printf '%s\n' "$1"; return; fi
-  if [ ! -d "$1" ] || [ "$2" = xxx ] || [ ${'$'}{#1} -gt 1000 ]; then skip "$1"; return; fi
-  for e in "$1"/* "$1"/.[!.]* "$1"/..?*; do
-    if [ -e "$e" ] || [ -L "$e" ]; then add "$e" "$2"; fi
-  done
-}
-list=$(add . '')
-IFS='
-'
-set -f
-tar -chf - ./none $list`
+const packScript = withVariables(readShellFile('pack-work.sh', import.meta.url), {
+  interfaces_file: stateFiles.interfaces,
+  queues_file: stateFiles.queues,
+  addresses_file: stateFiles.addresses,
+  routes_file: stateFiles.routes,
+  rules_file: stateFiles.rules,
+  iptables_file: stateFiles.iptables,
+  forwarding_file: stateFiles.forwarding,
+  names_file: stateFiles.names,
+  frr_file: stateFiles.frr,
+  firewall_file: stateFiles.firewall,
+  ipv6_heading: ipv6Heading,
+  skipped_prefix: skippedPrefix
+})
 
 /** Returns a tar archive with these paths of a machine, and warns of skipped entries. Throws ViolinError. */
 export async function packWork(

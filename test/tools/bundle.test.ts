@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { violinProgram } from '#test-mesh/host.ts'
@@ -10,6 +10,13 @@ test('the programs are ASCII, because one other character doubles the memory for
     const source = readFileSync(join(dirname(violinProgram()), name), 'utf8')
     assert.equal(/[^\0-\x7f].{0,40}/.exec(source)?.[0], undefined, `write an escape in the source of ${name}`)
   }
+})
+
+test('the programs contain their shell files, which are not beside the bundle', () => {
+  const programs = globSync(join(dirname(violinProgram()), '*.js'))
+  const reading = programs.filter((program) => readFileSync(program, 'utf8').includes('readShellFile'))
+  assert.ok(programs.length > 0)
+  assert.deepEqual(reading, [])
 })
 
 test('a command loads no module of Node that only other commands need', () => {

@@ -9,6 +9,7 @@ import { runSession } from '#client/streams/session.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { quote } from '#core/base/shell.ts'
 import { firstStartPath } from '#core/files/kept-files.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { type Machine, runScript } from './machine.ts'
 
 /** Machines have their names before the correction. */
@@ -33,21 +34,7 @@ const packWritten = `[ -n "$(${filesByAge('<')})" ] || ${packAll}
 set -f; IFS='\n'
 tar --no-recursion -cf - $(find . -type d; ${filesByAge('>=')})`
 
-/** Spares this session, and the agent of a virtual machine, which alone is exempt from the OOM killer. */
-const freezeScript = String.raw`session_of() { read -r line </proc/$1/stat && set -- ${'$'}{line##*) } && session=$4; }
-session_of $$
-own=$session seen=" 1 $$ " found=yes
-while [ $found = yes ]; do
-  found=no
-  for pid in $(cd /proc; printf '%s\n' [0-9]* | sort -n); do
-    case $seen in *" $pid "*) continue ;; esac
-    session_of $pid && read -r score </proc/$pid/oom_score_adj || continue
-    [ $own = 0 ] || [ $session != $own ] || continue
-    [ $score != -1000 ] || [ ! -p /run/violin/out ] || continue
-    seen="$seen$pid " found=yes
-    kill -STOP $pid || :
-  done
-done`
+const freezeScript = readShellFile('freeze.sh', import.meta.url)
 
 /** Stops the programs of a machine until its restart. Sessions still work. Throws ViolinError. */
 export async function freezePrograms(machine: Machine): Promise<void> {

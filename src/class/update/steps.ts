@@ -12,6 +12,7 @@ import { servicePaths } from '#core/routing/config-paths.ts'
 import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
 import { fileStamp } from '#process/file-stamp.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { correctedMark, withLateCorrection } from './release-0.5/older-slices.ts'
 import { correctFunctions } from './shell-functions.ts'
 
@@ -20,48 +21,10 @@ export const ownPlace = ''
 /** The scripts and contents of one place, with paths relative to their folder. */
 export type Steps = readonly EntityFile[]
 
+/** corrector.sh has the same path. */
 const archivesFolder = '/var/lib/violin/carried'
-/** Time for which a machine waits while another one corrects their folder. */
-const lockWaitSeconds = 45
 
-/**
- * A failed step must not lock the student out, so the machine starts anyway, and `errors` prints the failure. A lock is named
- * by the last step, because all machines of a folder stop for a new one. Only a machine with the archive runs a join.
- */
-const corrector = String.raw`exec </dev/null
-part=$1 failed=
-export contents=$2 root archive
-is_due() {
-  name=${'$'}{step##*/}
-  archive=${archivesFolder}/$key-$name.tar log=/var/lib/violin/correction-$key-$name.log
-  case $name in *-join-*) [ -e $archive ] || return 1 ;; esac
-  ! grep -qsxF $name "$list"
-}
-take_lock() {
-  tries=0
-  until [ -z "$root" ] || ln -sn $machine "$lock" || [ "$(readlink "$lock")" = $machine ]; do
-    [ $((tries += 1)) -le ${lockWaitSeconds * 5} ] || return 1
-    sleep 0.2
-  done
-}
-run_step() {
-  take_lock || return
-  ! is_due || { sh -e $step && sync -f "${'$'}{list%/*}" && echo $name >>"$list"; }
-  status=$?
-  [ -z "$root" ] || rm -f "$lock"
-  return $status
-}
-place() {
-  key=$1 root=$2 list=${'$'}{2:-/var/lib/violin}/.violin-corrected
-  [ $part != own ] || [ -z "$root" ] || return 0
-  for step in ${correctionsFolder}/$key/*.step; do lock=$root/.violin-lock-${'$'}{step##*/}; done
-  for step in ${correctionsFolder}/$key/*.step; do
-    is_due || continue
-    if [ $part = errors ]; then tail -n 1 $log 2>/dev/null; return; fi
-    run_step >$log 2>&1 || { failed=1; return; }
-    rm $log
-  done
-}`
+const corrector = readShellFile('corrector.sh', import.meta.url)
 
 /** Returns the name of a step. Steps run in the order of their names, and `version` is that of the copy's record. */
 export function stepName(version: number, join?: number): string {

@@ -5,6 +5,12 @@ export function quote(word: string): string {
   return `'${word.replaceAll("'", "'\\''")}'`
 }
 
+/** Returns a script that begins with an assignment for each variable. */
+export function withVariables(script: string, variables: Readonly<Record<string, string | number>>): string {
+  const assignments = Object.entries(variables).map(([name, value]) => `${name}=${quote(String(value))}`)
+  return [...assignments, script].join('\n')
+}
+
 /** Matches a word of a command, with its quotes and escapes. */
 export const wordPattern: RegExp = /(?:[^\s'"\\]|\\[^]|'[^']*'|"(?:[^"\\]|\\[^])*")+/g
 
