@@ -12,6 +12,8 @@ import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { labNotePath, unfilledWord } from '#core/files/mirrored-folders.ts'
 import { busyboxFirst, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import { firstVersionsPath } from '#core/files/kept-binds.ts'
+import { withVariables } from '#core/base/shell.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { runSession } from '../streams/session.ts'
 import {
   type Base,
@@ -67,36 +69,11 @@ const listedEntry = /^(([\da-f]+) (\d+) (-?\d+) \S+ \S+ \S+) \.(\/.*)$/s
 /** A `netns` machine sees this owner for ids outside its own, and cannot give a file to it. */
 const unmappedOwner = '65534:65534'
 const packFiles = 'exec tar -cf - "$@"'
-/**
- * Reads updates, and prints the number of each one that it made. A file that changed since the list stays.
- * A replaced file keeps its owner and its mode, apart from the permission to execute. With an argument, a new entry gets the
- * owner of its folder. A frozen virtual machine may end without a shutdown, so it writes its disk at once.
- */
-const applyUpdates = `new=${ownPrefix}new$$ n=0 owns=$1; trap 'rm -f $new' EXIT
-same() { if [ -z "$stamp" ]; then [ ! -e "$path" ]; else [ "$(stat -c '${stampFormat}' "$path")" = "$stamp" ]; fi; }
-own() {
-  [ -n "$owns" ] || return 0
-  owner=$(stat -c %u:%g "$2" || stat -c %u:%g "\${2%/*}") && chmod go-w "$1" &&
-    { chown $owner "$1" || [ $owner = ${unmappedOwner} ]; }
-}
-inherit() {
-  [ -f "$path" ] || { chmod $mode $new && own $new "$path"; return; }
-  set -- $(stat -c '%u:%g 0%a' "$path")
-  bits=$(($2 & 0777))
-  [ $(((bits ^ 0$mode) & 0100)) = 0 ] || bits=$((0$mode & 0100 ? bits | 0100 | (bits & 044) >> 2 : bits & 0666))
-  { chown $1 $new || [ -z "$owns" ] || [ $1 = ${unmappedOwner} ]; } && chmod $(printf %o $bits) $new
-}
-while read -r kind mode size stamp && IFS= read -r path; do
-  case $kind in
-  folder) [ -d "$path" ] || { same && rm -f "$path" && mkdir -p "$path" && own "$path" "\${path%/*}"; };;
-  none) if [ -d "$path" ]; then rmdir "$path"; else same && rm "$path"; fi;;
-  file) dd of=$new bs=65536 count=$size iflag=count_bytes,fullblock && [ "$(stat -c %s $new)" = $size ] || exit
-    { [ -d "\${path%/*}" ] || mkdir -p "\${path%/*}"; } && inherit &&
-      if [ -d "$path" ]; then rmdir "$path"; else same; fi && mv -f $new "$path";;
-  esac && echo $n
-  n=$((n+1))
-done
-[ ! -e /violin/env ] || sync`
+const applyUpdates = withVariables(readShellFile('apply-updates.sh', import.meta.url), {
+  own_prefix: ownPrefix,
+  stamp_format: stampFormat,
+  unmapped_owner: unmappedOwner
+})
 
 /** A machine with the folder, and the path of the folder in it. */
 export interface Mount extends Place {

@@ -12,6 +12,7 @@ import { placeFolder, replaceFile } from '#process/durable.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { cannotWrite } from '../base/user-file.ts'
 import { runSession } from './session.ts'
 import { unpack } from './unpack.ts'
@@ -85,22 +86,7 @@ function temporaryName(): string {
   return `.violin-${randomBytes(8).toString('hex')}`
 }
 
-/** Unpacks into the temporary folder $3 and then renames, so that a full disk or an interruption changes no file. */
-const unpackFolder = `d=$1; [ -d "$d" ] && d=$d/$2
-case $d in /*) ;; *) d=./$d ;; esac
-if [ -d "$d" ]; then t=$d/$3; elif [ -e "$d" ]; then echo "$d is not a folder" >&2; exit 1; else t=$(dirname "$d")/$3; fi
-trap 'rm -rf "$t"' EXIT
-trap 'exit 1' HUP PIPE
-merge() {
-  if [ -L "$1" ] && [ -L "$2" ]; then rm -f "$2"; fi
-  if [ ! -d "$2" ]; then mv -f "$1" "$2"; return; fi
-  if [ -L "$1" ] || [ ! -d "$1" ]; then echo "$2 is a folder" >&2; return 1; fi
-  for path in "$1"/* "$1"/.[!.]* "$1"/..?*; do
-    if [ -e "$path" ] || [ -L "$path" ]; then merge "$path" "$2/\${path##*/}" || return; fi
-  done
-  chmod "$(stat -c %a "$1")" "$2" || :
-}
-mkdir -p "$t" && tar -C "$t" -xf - && merge "$t" "\${d%/}"`
+const unpackFolder = readShellFile('unpack-folder.sh', import.meta.url)
 
 async function copyFolderIn(service: Service, path: string, target: Remote): Promise<void> {
   const argv = ['sh', '-c', unpackFolder, 'sh', target.path, basename(path), temporaryName()]
