@@ -4,13 +4,14 @@
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { quote } from '#core/base/shell.ts'
+import { quote, withVariables } from '#core/base/shell.ts'
 import { correctionCommands, correctionsFolder, isCorrection, isInstalled } from '#core/files/corrections.ts'
 import { firstStartPath, stampsFolder } from '#core/files/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
 import { fileStamp } from '#process/file-stamp.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { contentsMount } from './stored-files.ts'
 
 /** Folder with the edits that each start has replaced, until the daemon has them in its trash (daemon/files/replaced-edits.ts). */
@@ -18,50 +19,13 @@ export const editsFolder = '/var/lib/violin/trash'
 /** Folder in memory from which the script takes the files. */
 const staging = '/run/violin/files'
 
-/**
- * Each file of the topology has a stamp, which is named by its digest and contains its path. A missing file with a stamp was
- * deleted by the user, unless its place is in memory, as /run is. A checksum shows whether the user has edited the file.
- * At the first start, all other files are those of the image. The corrections of a class empty the stamps of the files that
- * they handle (class/update/shell-functions.ts). `retire` takes the start of the paths, and the stamps that stay.
- */
-const functions = String.raw`stamps=${stampsFolder}
-sums=/var/lib/violin/sums
-edits=
-[ -d $stamps ] && has_run=1 || has_run=
-mkdir -p $stamps $sums
-[ -n "$has_run" ] || : >${firstStartPath}
-put_aside() {
-  [ -e "$1" ] || return 0
-  if [ -z "$has_run" ] && is_kept "$1"; then rm -rf "$1"; return; fi
-  [ -n "$edits" ] || { mkdir -p ${editsFolder}; edits=$(mktemp -d ${editsFolder}/XXXXXX); }
-  mkdir -p "$edits$(dirname "$1")"
-  mv -f "$1" "$edits$1"
-}
-retire() {
-  for stamp in $stamps/*; do
-    case " $* " in *" $(basename "$stamp") "*) continue ;; esac
-    [ -e "$stamp" ] || continue
-    path=$(cat $stamp) sum=$sums/$(basename $stamp)
-    case $path in "$1"*) ;; *) continue ;; esac
-    if [ -f "$path" ] && [ -f $sum ] && [ "$(md5sum <"$path")" = "$(cat $sum)" ]; then rm "$path"; else put_aside "$path"; fi
-    rm -f $stamp $sum
-  done
-}
-write() {
-  mkdir -p "$(dirname "$2")"
-  if [ $# = 2 ]; then cp -p ${staging}/$1 "$2.$1"; else cp ${contentsMount}/$3 "$2.$1"; chmod $4 "$2.$1"; fi
-  sync "$2.$1"
-  mv -f "$2.$1" "$2"
-  md5sum <"$2" >$sums/$1
-  printf %s "$2" >$stamps/$1
-}
-is_kept() {
-  [ -d "$1" ] || { is_kept "$(dirname "$1")"; return; }
-  [ $(stat -L -c %d "$1") = $(stat -c %d $stamps) ]
-}
-offer() {
-  [ -e $stamps/$1 ] && { [ -e "$2" ] || is_kept "$2"; } || { put_aside "$2"; write "$@"; }
-}`
+const functions = withVariables(readShellFile('kept-setup.sh', import.meta.url), {
+  stamps: stampsFolder,
+  first_start: firstStartPath,
+  edits_folder: editsFolder,
+  staging_folder: staging,
+  contents_mount: contentsMount
+})
 
 /** Returns the files to write into the machine, and the script (`sh -e`, with busybox) that then installs them. `contents`: the folder with its stored files. */
 export function keptSetup(

@@ -1,7 +1,5 @@
-/**
- * Generates the script that starts and stops the program of a container image in a machine, for all drivers. Pure.
- */
-import { quote } from '#core/base/shell.ts'
+/** Generates the script that starts and stops the program of a container image in a machine, for all drivers. */
+import { quote, withVariables } from '#core/base/shell.ts'
 import { programLogPath as logPath } from '#core/routing/config-paths.ts'
 import {
   failMachine,
@@ -13,6 +11,7 @@ import {
 import type { ContainerSettings } from '#core/spec/words.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
+import { readShellFile } from '#process/shell-file.ts'
 
 /** Time for the program to end after its stop signal. */
 export const programStopMs = 3_000
@@ -27,29 +26,6 @@ const healthPath = '/run/violin/health'
 const failuresPath = '/run/violin/program.failures'
 /** Empty during the start, then `proven`, and at last `stopped`. */
 const phasePath = '/run/violin/program.phase'
-
-const launch = `${tools}/setsid ${tools}/start-stop-daemon -S -m -p ${pidPath} $2 -x "$0" -- launch`
-
-/**
- * Failures count only after the start, because the program may need what `run:` prepares. A user who ends it by SIGINT or
- * SIGTERM keeps the machine. SIGKILL may be the kernel's, for lack of memory.
- */
-const launchAgain = `  failures=0 total=0
-  while :; do
-    began=$(${tools}/date +%s)
-    ${launch}; status=$?
-    read -r phase <${phasePath}
-    case $status in 0 | 130 | 143) break ;; esac
-    [ "$phase" != stopped ] || break
-    echo $((total += 1)) >${failuresPath}
-    [ $(($(${tools}/date +%s) - began)) -lt ${stableSeconds} ] || failures=0
-    if [ -n "$phase" ] && [ $((failures += 1)) -ge ${maxFailures} ]; then
-      ${failMachine(programFailures.command)}
-      break
-    fi
-    ${tools}/sleep 1
-  done
-  echo $status >${statusPath}`
 
 function isNamed({ entrypoint, command }: ContainerSettings = {}): boolean {
   return (entrypoint ?? command) !== undefined
@@ -82,45 +58,30 @@ export function programScript(
   hasUsers: boolean,
   settings: ContainerSettings = {}
 ): string {
+  const script = withVariables(readShellFile('program.sh', import.meta.url), {
+    violin_tools: tools,
+    violin_folder: program.folder,
+    violin_stop_signal: program.stopSignal,
+    violin_restarts: String(isNamed(settings)),
+    violin_log: logPath,
+    violin_pid_file: pidPath,
+    violin_status_file: statusPath,
+    violin_failures_file: failuresPath,
+    violin_phase_file: phasePath,
+    violin_stable_seconds: stableSeconds,
+    violin_max_failures: maxFailures,
+    violin_stop_polls: programStopMs / pollMs,
+    violin_poll_us: pollMs * 1_000,
+    violin_early_end_us: earlyEndMs * 1_000
+  })
   const lines = [
     `#!${tools}/sh`,
-    'case $1 in',
-    'launch)',
-    `  umask 022 && cd ${quote(program.folder)} && exec >>${logPath} 2>&1 </dev/null`,
-    // Tini ends zombie processes only as the first process, or if this variable is set.
-    '  export TINI_SUBREAPER=',
-    `  exec ${program.argv.map(quote).join(' ')}`,
-    '  ;;',
-    'watch)',
-    isNamed(settings) ? launchAgain : `  ${launch}; echo $? >${statusPath}`,
-    '  exit',
-    '  ;;',
-    'stop)',
-    `  echo stopped >${phasePath}`,
-    `  read -r id <${pidPath} && kill -s ${program.stopSignal} "$id" || exit 0`,
-    '  tries=0',
-    `  while [ -e "/proc/$id/exe" ] && [ $((tries += 1)) -le ${programStopMs / pollMs} ]; do`,
-    `    ${tools}/usleep ${pollMs * 1_000}`,
-    '  done',
-    '  exit 0',
-    '  ;;',
-    'esac',
-    `${tools}/mkdir -p ${quote(program.folder)} /run/violin /var/log`,
-    // Programs of other users open the log again as /dev/stdout.
-    `: >${logPath} && ${tools}/chmod 666 ${logPath}`,
-    // As in Docker, every user can listen on every port.
-    'echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start',
-    ...(hasUsers && program.user !== '' ? userLines(program.user) : []),
-    `: >${pidPath}; : >${statusPath}; : >${phasePath}; : >${failuresPath}`,
-    `${tools}/start-stop-daemon -S -b -p ${pidPath} -x "$0" -- watch "$VIOLIN_USER" || exit`,
-    `until [ -s ${pidPath} ] || [ -s ${statusPath} ]; do ${tools}/usleep 10000; done`,
-    `${tools}/usleep ${earlyEndMs * 1_000}`,
-    `read -r id <${pidPath}`,
-    `if read -r status <${statusPath}; then`,
-    `  output=$(${tools}/tail -n 3 ${logPath})`,
-    '  [ $status = 0 ] || echo "the program of its image ended with status $status${output:+: }"$output',
-    '  exit 0',
-    'fi',
+    `exec_program() { exec ${program.argv.map(quote).join(' ')}; }`,
+    `fail_machine() { ${failMachine(programFailures.command)}; }`,
+    'select_user() {',
+    ...(hasUsers && program.user !== '' ? userLines(program.user) : [':']),
+    '}',
+    script,
     ...healthLines(program.health)
   ]
   return `${lines.join('\n')}\n`

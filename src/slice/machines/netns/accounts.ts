@@ -2,15 +2,17 @@
  * Commands that set up the accounts of a `netns` machine and the owners of its files, when its image has been copied.
  * They run in the machine's first shell, where a failure only leaves a file as it is.
  */
+import { withVariables } from '#core/base/shell.ts'
 import { attributesPath } from '#images/container/attributes.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { machineIds } from '#process/ids/subordinate-ids.ts'
+import { readShellFile } from '#process/shell-file.ts'
 
 /** Most memory for copies of the files in /usr that need another owner or mode, and the most such copies. */
 export const maxOwnedMiB = 16
 export const maxOwnedCopies = 200
 
-/** Shell variable with the first path of /usr that did not get its owner. */
+/** Variable of restore-owners.sh with the first path of /usr that did not get its owner. */
 export const unownedVariable = 'unowned'
 
 const tools = `/${toolsFolder}`
@@ -35,33 +37,16 @@ const containerOfRoot = [
   `${tools}/sed -i -E 's/^([^:]*:[^:]*):[0-9]+:/\\1:0:/' /etc/group`
 ]
 
-/**
- * Restores owners and modes. The files of /usr belong to the host, so a read-only copy is mounted over each one that
- * belongs to a user, or that others must not read. Root stands in for ids that the machine lacks.
- */
-const containerWithUsers = String.raw`store=/usr/.owned copies=0
-copy() {
-  [ $copies != 0 ] || { ${tools}/mkdir $store && ${tools}/mount -t tmpfs -o size=${maxOwnedMiB}m,mode=700 owned $store; }
-  [ $((copies += 1)) -le ${maxOwnedCopies} ] || return
-  ${tools}/cp -a "$1" $store/$copies && ${ownCopies('$store/$copies')} &&
-    ${tools}/mount -o bind $store/$copies "$1" && return
-  ${tools}/rm -rf $store/$copies
-  return 1
-}
-own() {
-  owner=$((${'$'}{1%:*} < ${machineIds} ? ${'$'}{1%:*} : 0)):$((${'$'}{1#*:} < ${machineIds} ? ${'$'}{1#*:} : 0)) mode=$2
-  shift 2
-  ${tools}/chown $owner "$@" || case $owner/$mode in
-    0:*/*[4-7]) ;;
-    *) for path; do
-      [ -z "$${unownedVariable}" ] || break
-      ${tools}/chown $owner "$path" || { copy "$path" && ${tools}/chown $owner "$path"; } || ${unownedVariable}=$path
-    done ;;
-  esac
-  ${tools}/chmod $mode "$@"
-}
-${applyAttributes}
-[ $copies = 0 ] || ${tools}/mount -o remount,ro owned $store`
+const containerWithUsers = [
+  `give_to_root() { ${ownCopies('"$1"')}; }`,
+  withVariables(readShellFile('restore-owners.sh', import.meta.url), {
+    tools,
+    attributes_file: attributesPath,
+    machine_ids: machineIds,
+    max_copies: maxOwnedCopies,
+    max_copies_mib: maxOwnedMiB
+  })
+]
 
 /**
  * Debian images give the users of services the id of root (images/debian/services.ts). This gives each its own: the one
@@ -100,7 +85,7 @@ export function accountsScript(image: 'tiny' | 'host' | 'debian' | 'container', 
     tiny: tinyAccounts,
     host: hostAccounts,
     debian: serviceAccounts,
-    container: [containerWithUsers]
+    container: containerWithUsers
   }
   const withRoot = { tiny: [], host: hostAccounts, debian: [], container: containerOfRoot }
   const commands = hasUsers ? ['umask 022', ...commonPlaces, ...withUsers[image]] : withRoot[image]

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { Commands, type Fields, fieldsOf } from './commands.ts'
 import type { Connections } from './guest.ts'
 import { openInGuest } from './session-ports.ts'
@@ -15,29 +16,7 @@ const minPollMs = 25
 const maxPollMs = 1_000
 const maxErrorLength = 300
 
-/** Arguments: the ports of the standard streams. The first line of the input is the quoted program. See src/guest/session. */
-export const sessionScript: string = String.raw`
-set -- /dev/vport*p$1 /dev/vport*p$2 /dev/vport*p$3
-exec <"$1" >"$2" 4>"$3" || exit 125
-IFS= read -r words || exit 125
-newline='
-'
-eval "set -- $words"
-pipes=$(mktemp -d) && mkfifo "$pipes/out" "$pipes/err" || exit 125
-cat <"$pipes/out" 4>&- &
-cat <"$pipes/err" >&4 4>&- &
-trap : HUP
-(
-  exec >"$pipes/out" 2>"$pipes/err" 4>&-
-  rm -r "$pipes"
-  export HOME=/root USER=root
-  cd /root 2>/dev/null
-  [ ! -e /violin/env ] || . /violin/env
-  exec "$@"
-)
-status=$?
-[ ! -e /violin/keep ] || sync
-exit $status`
+export const sessionScript: string = readShellFile('session.sh', import.meta.url)
 
 export class GuestAgent {
   readonly #commands: Commands

@@ -1,10 +1,10 @@
 /**
  * Creates the archive that turns the image `tiny` into an entity. The guest's kernel unpacks the archive over the
  * image. It contains the network configuration, names, environment, files and scripts. For other images and with `keep:`, the
- * files are in a second archive inside the first one, and the guest unpacks them after it has mounted its root. Pure.
+ * files are in a second archive inside the first one, and the guest unpacks them after it has mounted its root.
  */
 import { ViolinError } from '#core/base/errors.ts'
-import { quote } from '#core/base/shell.ts'
+import { quote, withVariables } from '#core/base/shell.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { prepareKernel } from '#core/run/kernel-needs.ts'
 import { hasOffloads } from '#core/run/offload.ts'
@@ -14,6 +14,7 @@ import { tinyFolders, tinyLinks } from '#images/layout.ts'
 import { machineSettings } from '#core/run/kernel-settings/table.ts'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
 import { environmentOf, networkScript, runScriptOf, settingsScript } from '../guest-setup.ts'
@@ -151,24 +152,9 @@ function mountScript(folders: readonly HostFolder[]): string {
 
 /** Returns a script that finds each vNIC by its MAC address, and sets its name and options. The kernel numbers them as it detects them. */
 export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'macs'>): string {
-  const lines = [
-    'name() {',
-    '  for path in /sys/class/net/*; do',
-    // The driver for bonds adds a file to this folder.
-    '    [ -e $path/address ] || continue',
-    '    read -r mac <$path/address',
-    '    [ "$mac" = "$1" ] || continue',
-    '    [ "${path##*/}" = "$2" ] && return',
-    '    [ -e "/sys/class/net/$2" ] && ip link set "$2" name "$3"',
-    '    ip link set "${path##*/}" name "$2"',
-    '    return',
-    '  done',
-    '  echo "there is no vNIC $1"',
-    '  return 1',
-    '}'
-  ]
+  const lines = [readShellFile('name-nic.sh', import.meta.url)]
   for (const [index, { name }] of entity.nics.entries())
-    lines.push(`name ${quote(macs.get(name) ?? '')} ${quote(name)} aside${index}`)
+    lines.push(`name_nic ${quote(macs.get(name) ?? '')} ${quote(name)} aside${index}`)
   // An emulated card cannot announce its MTU.
   for (const { name, mtu } of entity.nicModel === undefined ? [] : entity.nics)
     if (mtu !== undefined) lines.push(`ip link set ${quote(name)} mtu ${mtu}`)
@@ -202,41 +188,19 @@ export function negotiationScript(entity: Pick<SpecEntity, 'driver' | 'nics' | '
 
 /**
  * Returns a script that replaces the processes which report the interfaces that are down: a virtio device cannot see that.
- * A machine without cables has none. A machine that release 0.4.0 has saved lacks `link-events`, and polls instead.
+ * A machine without cables has none.
  */
 export function cableScript({ nics }: Pick<SpecEntity, 'nics'>): string {
-  const names = nics.flatMap(({ name, cable }) => (cable === true ? [quote(name)] : []))
+  const names = nics.flatMap(({ name, cable }) => (cable === true ? [name] : []))
   const stop = `
 if [ -e /run/violin/cables.pid ]; then kill $(cat /run/violin/cables.pid) || :; rm /run/violin/cables.pid; fi
 `
   if (names.length === 0) return stop
-  return `${stop}[ -p /run/violin/idle ] || mkfifo /run/violin/idle
-if events=$(PATH=${guestProgramPath}; command -v link-events); then
-  poll=
-  $events </dev/null 1<>/run/violin/idle 2>/dev/null 3>&- &
-  echo $! >/run/violin/cables.pid
-else
-  poll='-t 0.1'
-fi
-(
-  set +e
-  # An init may mount its own /run.
-  cd /run/violin
-  reported=unknown
-  while :; do
-    down=
-    for name in ${names.join(' ')}; do
-      flags=1
-      read -r flags <"/sys/class/net/$name/flags"
-      [ $((flags & 1)) = 1 ] || down="$down $name"
-    done
-    [ "$down" = "$reported" ] || echo "down$down" >out
-    reported=$down
-    read -r $poll _
-  done
-) <>/run/violin/idle >/dev/null 2>&1 3>&- &
-echo $! >>/run/violin/cables.pid
-`
+  const watch = withVariables(readShellFile('watch-cables.sh', import.meta.url), {
+    cable_names: names.join(' '),
+    program_path: guestProgramPath
+  })
+  return `${stop}${watch}\n`
 }
 
 function environmentScript(entity: SpecEntity, program: ImageProgram | null): string {

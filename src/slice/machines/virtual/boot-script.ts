@@ -1,8 +1,9 @@
-/** Generates the script that starts and stops the init of a container image (src/guest/system). Pure. */
-import { quote } from '#core/base/shell.ts'
+/** Generates the script that starts and stops the init of a container image (src/guest/system). */
+import { quote, withVariables } from '#core/base/shell.ts'
 import { programLogPath } from '#core/routing/config-paths.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
+import { readShellFile } from '#process/shell-file.ts'
 import { healthLines } from '../program-script.ts'
 
 /** Time for an init to stop its services, after which they are killed. */
@@ -26,58 +27,24 @@ const masks = [
   'udev/rules.d/80-net-setup-link.rules'
 ]
 
-/**
- * Returns a shell script. Without an argument it lets the first process start the init, waits for the services, and prints
- * warnings. With `stop` it asks the init to shut down, and ends with it or after the time-out.
- */
+/** Returns boot.sh for an image, followed by its health check. */
 export function bootScript(program: ImageProgram): string {
+  const script = withVariables(readShellFile('boot.sh', import.meta.url), {
+    violin_tools: tools,
+    violin_log: programLogPath,
+    violin_masks: masks.join(' '),
+    violin_stop_signal: program.stopSignal,
+    violin_poweroff_signal: systemdPoweroff,
+    violin_stop_seconds: initStopMs / 1_000,
+    violin_exec_seconds: systemdExecMs / 1_000,
+    violin_start_seconds: systemdStartMs / 1_000
+  })
   const lines = [
     `#!${tools}/sh`,
-    'case $1 in',
-    'launch)',
-    `  umask 022 && exec >${programLogPath} 2>&1 </dev/null`,
-    // Inits leave the hardware alone in a container. OpenRC knows only a few values.
-    '  export container="${container:-lxc}"',
-    `  exec ${program.argv.map(quote).join(' ')}`,
-    '  ;;',
-    'stop)',
-    ...stopLines(program.stopSignal),
-    `  exec ${tools}/sleep ${initStopMs / 1_000}`,
-    '  ;;',
-    'esac',
-    'if [ -e /lib/systemd/systemd ]; then',
-    `  ${tools}/mkdir -p /run/systemd/system /run/udev/rules.d`,
-    `  for mask in ${masks.join(' ')}; do ${tools}/ln -s /dev/null /run/$mask; done`,
-    'fi',
-    'echo >/run/violin/boot',
-    `${tools}/sleep 1`,
-    ...systemdLines,
+    `exec_init() { exec ${program.argv.map(quote).join(' ')}; }`,
+    script,
     'id=1',
     ...healthLines(program.health)
   ]
   return `${lines.join('\n')}\n`
 }
-
-/** On SIGTERM systemd only executes itself again, and sysvinit does nothing. */
-function stopLines(signal: string): string[] {
-  if (signal !== 'TERM') return [`  kill -s ${signal} 1`]
-  return [
-    `  if [ /proc/1/exe -ef /lib/systemd/systemd ]; then kill -${systemdPoweroff} 1`,
-    '  elif [ -p /run/initctl ]; then kill -s INT 1',
-    '  else kill -s TERM 1; fi'
-  ]
-}
-
-const systemdLines = String.raw`tries=0
-while [ -e /lib/systemd/systemd ] && ! [ /proc/1/exe -ef /lib/systemd/systemd ]; do
-  [ $((tries += 1)) -le ${systemdExecMs / 1_000} ] && ${tools}/sleep 1 || break
-done
-if [ /proc/1/exe -ef /lib/systemd/systemd ]; then
-  ${tools}/timeout ${systemdStartMs / 1_000} ${tools}/sh -c 'until [ -S /run/systemd/private ]; do ${tools}/sleep 0.2; done
-    exec systemctl is-system-running --wait' >/dev/null 2>&1
-  case $(systemctl is-system-running 2>&1) in
-    running) ;;
-    degraded) echo 'units of systemd have failed:' $(systemctl --failed --plain --no-legend | ${tools}/cut -d ' ' -f 1) ;;
-    *) echo 'systemd has not started all units after ${systemdStartMs / 1_000} s; see systemctl list-jobs' ;;
-  esac
-fi`.split('\n')

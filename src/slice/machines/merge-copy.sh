@@ -1,0 +1,22 @@
+# Adds the files of the folder $copy_folder to the root, and deletes that folder (`sh -e`, with busybox).
+# shellcheck shell=dash
+: "${copy_folder:?}"
+
+# A file without data replaces nothing: it stands for a mount point, or for a file of its image.
+merge() {
+  local folder="$1" path
+  for path in "$folder"/* "$folder"/.[!.]* "$folder"/..?*; do
+    if [ -L "$path" ]; then [ -e "/$path" ] || mv "$path" "/$path" || :
+    elif [ ! -d "$path" ] && [ ! -f "$path" ]; then continue
+    elif [ ! -e "/$path" ] && [ ! -L "/$path" ]; then mv "$path" "/$path"
+    elif [ -d "$path" ]; then merge "$path"
+    elif [ "$(stat -c %b "$path")" != 0 ]; then mv -f "$path" "/$path"
+    fi
+  done
+}
+
+cd "$copy_folder" || exit
+find . -type c -exec rm {} +
+merge .
+cd /
+rm -rf "$copy_folder"
