@@ -16,16 +16,16 @@ const units: Readonly<Record<string, number>> = {
   days: 24 * 3_600_000
 }
 
-/** Returns the value of a constant or field that a source file defines as a product or power of numbers. */
+/** Returns the value of a constant, a field or a shell variable's default that is a product or power of numbers. */
 function valueIn(source: string, name: string): number {
   const text =
-    new RegExp(`\\b${name}(?:: number)?(?: =|:) ([\\d_ *]+)`).exec(source)?.[1] ?? assert.fail(name)
+    new RegExp(`\\b${name}(?:: number)?(?: = |: |:-)([\\d_ *]+)`).exec(source)?.[1] ?? assert.fail(name)
   const value = text
     .replaceAll('_', '')
     .split(/(?<!\*) ?\* ?(?!\*)/)
     .map((part) => part.split('**').map(Number))
     .reduce((product, [base = NaN, power = 1]) => product * base ** power, 1)
-  if (name.endsWith('Seconds')) return value * 1_000
+  if (/seconds$/i.test(name)) return value * 1_000
   return name.endsWith('MiB') ? value * 2 ** 20 : value
 }
 
