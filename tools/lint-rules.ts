@@ -1,4 +1,4 @@
-/** The project's own rules for oxlint. They reject idioms whose only effect is that the formatter prints fewer lines. */
+/** The project's own rules for oxlint. They reject code that evades the formatter or shellcheck. */
 
 interface Node {
   readonly type: string
@@ -9,6 +9,8 @@ interface Node {
   readonly init?: Node | null
   readonly elements?: readonly (Node | null)[]
   readonly declarations?: readonly Node[]
+  readonly value?: unknown
+  readonly quasis?: readonly { readonly value: { readonly raw: string } }[]
 }
 
 interface Rule {
@@ -51,9 +53,39 @@ const oneDeclaration: Rule = {
   }
 }
 
+const maxShellLines = 20
+/** Matches the end of a shell's compound command, or a test in brackets. */
+const shellSyntax = /(?:^|;)\s*(?:fi|done|esac)\b|\[ .* \] (?:\|\||&&)/m
+
+/** Returns the fixed text of a string, or of an array of lines. */
+function textOf(node: Node | null): string {
+  if (node?.elements !== undefined) return node.elements.map(textOf).join('\n')
+  if (node?.quasis !== undefined) return node.quasis.map(({ value }) => value.raw).join('')
+  return typeof node?.value === 'string' ? node.value : ''
+}
+
+const noLongShell: Rule = {
+  create(context) {
+    const check = (node: Node): void => {
+      const text = textOf(node)
+      const lines = text.split('\n').filter((line) => line !== '')
+      if (lines.length > maxShellLines && shellSyntax.test(text))
+        context.report({
+          node,
+          message: 'Move this shell program to a file, and load it with readShellFile.'
+        })
+    }
+    return { TemplateLiteral: check, ArrayExpression: check }
+  }
+}
+
 const plugin: { readonly meta: { readonly name: string }; readonly rules: Readonly<Record<string, Rule>> } = {
   meta: { name: 'violin' },
-  rules: { 'no-literal-spread': noLiteralSpread, 'one-declaration': oneDeclaration }
+  rules: {
+    'no-literal-spread': noLiteralSpread,
+    'no-long-shell': noLongShell,
+    'one-declaration': oneDeclaration
+  }
 }
 
 export default plugin

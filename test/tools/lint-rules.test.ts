@@ -6,10 +6,14 @@ import { join, resolve } from 'node:path'
 import { test } from 'node:test'
 
 const root = resolve(import.meta.dirname, '../..')
-const rules = { 'violin/no-literal-spread': 'error', 'violin/one-declaration': 'error' }
+const rules = {
+  'violin/no-literal-spread': 'error',
+  'violin/no-long-shell': 'error',
+  'violin/one-declaration': 'error'
+}
 
-/** Returns the lines that the rules reject. */
-function rejected(lines: readonly string[]): string[] {
+/** Returns the statements that the rules reject. */
+function rejected(statements: readonly string[]): string[] {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-lint-'))
   const settings = {
     jsPlugins: [join(root, 'tools/lint-rules.ts')],
@@ -17,11 +21,12 @@ function rejected(lines: readonly string[]): string[] {
     rules
   }
   writeFileSync(join(folder.path, '.oxlintrc.json'), JSON.stringify(settings))
-  writeFileSync(join(folder.path, 'sample.tsx'), lines.map((line) => `{ ${line} }\n`).join(''))
+  for (const [index, statement] of statements.entries())
+    writeFileSync(join(folder.path, `${index}.tsx`), statement)
   const linter = [join(root, 'node_modules/oxlint/bin/oxlint'), '--format', 'unix']
   const { stdout } = spawnSync(process.execPath, linter, { cwd: folder.path, encoding: 'utf8' })
-  const numbers = Array.from(stdout.matchAll(/^sample\.tsx:(\d+):.*violin/gm), ([, line]) => Number(line))
-  return lines.filter((_, index) => numbers.includes(index + 1))
+  const numbers = Array.from(stdout.matchAll(/^(\d+)\.tsx:.*violin/gm), ([, number]) => Number(number))
+  return statements.filter((_, index) => numbers.includes(index))
 }
 
 test('the linter rejects spreads of literals and pairs of declarations, and nothing like them', () => {
@@ -44,4 +49,14 @@ test('the linter rejects spreads of literals and pairs of declarations, and noth
     '[a, b] = [b, a]'
   ]
   assert.deepEqual(rejected([...evasive, ...ordinary]), evasive)
+})
+
+test('the linter rejects a long shell program in a string or an array, but no short one and no prose', () => {
+  const loop = (length: number): string[] => ['for a; do', ...Array<string>(length - 2).fill('rm $a'), 'done']
+  const asString = (lines: string[]): string => `f(\`${lines.join('\n')}\`)`
+  const asArray = (lines: string[]): string => `f(${JSON.stringify(lines)})`
+  const prose = Array<string>(30).fill('This is done.')
+  const long = [asString(loop(21)), asArray(loop(21))]
+  const others = [loop(20), prose].flatMap((lines) => [asString(lines), asArray(lines)])
+  assert.deepEqual(rejected([...long, ...others]), long)
 })

@@ -7,6 +7,7 @@ const state = '/run/violin/click'
 /** Returns the commands that start the program, and restart it whenever it ends. Its output goes to the machine's log. */
 export function clickStart(program: string, logKiB: number): string[] {
   const failure = programFailures.click
+  // oxlint-disable-next-line violin/no-long-shell -- The core reads no files.
   return `[ -x ${program} ] || { echo "there is no program ${program}"; exit 1; }
 syslogd -C${logKiB}
 echo 0 >${state}
