@@ -1,4 +1,5 @@
 # Sourced by scripts whose programs create user namespaces. docs/install.md describes the AppArmor profile `violin`.
+# shellcheck shell=sh
 
 # Succeeds if AppArmor restricts user namespaces, as on Ubuntu.
 restricts_userns() {

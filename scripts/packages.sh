@@ -1,4 +1,5 @@
 # Sourced by the scripts that install packages of Debian.
+# shellcheck shell=sh
 
 # install_packages WHY PACKAGE…: fails without apt, without root or sudo, or if the archive is unreachable.
 install_packages() (

@@ -4,7 +4,7 @@
 exec {never}<> <(:)
 shopt -s nullglob
 environment=(PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root DEBIAN_FRONTEND=noninteractive)
-cd /share
+cd /share || exit
 while true; do
   for script in jobs/*.sh; do
     job=${script%.sh}
