@@ -1,6 +1,6 @@
 /** Runs the runner in a checkout that has a single test file. */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,11 +13,17 @@ for (const folder of ['scripts', 'test/core']) mkdirSync(join(checkout, folder),
 // This checkout has nothing to bundle.
 writeFileSync(join(checkout, 'scripts/run'), '#!/bin/sh\n', { mode: 0o755 })
 
-function statusOf(text: string, { args = [] as string[], CI = '' } = {}): number | null {
+function run(text: string, { args = [] as string[], CI = '' } = {}): SpawnSyncReturns<string> {
   writeFileSync(join(checkout, 'test/core/some.test.ts'), `import { test } from 'node:test'\n${text}\n`)
   const main = join(import.meta.dirname, 'main.ts')
-  return spawnSync(process.execPath, [main, ...args], { cwd: checkout, env: { ...process.env, CI } }).status
+  return spawnSync(process.execPath, [main, ...args], {
+    cwd: checkout,
+    env: { ...process.env, CI },
+    encoding: 'utf8'
+  })
 }
+
+const statusOf = (...args: Parameters<typeof run>): number | null => run(...args).status
 
 test('the exit status is 1 if a test fails, and in CI also if one lacks an ability', () => {
   const lacking = "test('a', { skip: 'needs wings (grow some)' })"
@@ -43,4 +49,35 @@ test('a test of `npm test` runs in a network namespace of its own', needs('names
   const text = `import { readlinkSync } from 'node:fs'
     test('a', (t) => t.assert.notEqual(readlinkSync('/proc/self/ns/net'), '${readlinkSync('/proc/self/ns/net')}'))`
   assert.equal(statusOf(text), 0)
+})
+
+test('--coverage counts the lines of code that ran, and a file that no test loads as uncovered', () => {
+  const source = `/** Größe ≥ 0. */
+export interface Signed {
+  readonly value: number
+}
+
+export function sign({ value }: Signed): string {
+  if (value < 0) {
+    return 'negative'
+  }
+  return 'positive'
+}
+`
+  for (const folder of ['src/loaded', 'src/unused']) {
+    mkdirSync(join(checkout, folder), { recursive: true })
+    writeFileSync(join(checkout, folder, 'sign.ts'), source)
+  }
+  const text = "import { sign } from '../../src/loaded/sign.ts'\ntest('a', () => void sign({ value: 1 }))"
+  // This run fills the compile cache.
+  assert.doesNotMatch(run(text).stdout, /covered/)
+  const { stdout } = run(text, { args: ['--coverage'] })
+  const report = stdout.slice(stdout.indexOf('covered')).split('\n')
+  assert.deepEqual(report.slice(0, 4), [
+    'covered  missed   lines  path',
+    '   75 %       1       4  src/loaded',
+    '    0 %       4       4  src/unused',
+    '   37 %       5       8  all'
+  ])
+  assert.ok(report.every(({ length }) => length <= 80))
 })

@@ -1,19 +1,20 @@
 /**
  * Runs tests: `npm test` and `npm run test:all`.
  *
- *     main.ts [--all] [--install] [--record] [GROUP | JOB | FOLDER]...
+ *     main.ts [--all] [--install] [--record] [--coverage] [GROUP | JOB | FOLDER]...
  *
  * Without names it runs the quick tests, or with `--all` every job. `--install` installs the packages that groups need.
- * `--record` stores how long the jobs took.
+ * `--record` stores how long the jobs took. `--coverage` prints which share of each folder of `src` they ran.
  */
 import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { reportCoverage } from './coverage.ts'
 import { readDurations, writeDurations } from './durations.ts'
 import { groups } from './groups.ts'
 import { type Job, jobsNamed, listJobs, quickGroup } from './jobs.ts'
 import { prepare } from './prepare.ts'
-import { logFolder, runAll } from './run.ts'
+import { coverageFolder, logFolder, runAll } from './run.ts'
 import { incompleteJobs, summarize } from './summary.ts'
 
 const flag = { type: 'boolean', default: false } as const
@@ -32,7 +33,7 @@ process.env['VIOLIN_ACCEL'] = 'tcg'
 process.setMaxListeners(0)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(130))
 if (!(await prepare(chosen, values.install))) process.exit(1)
-const results = await runAll(chosen, durations)
+const results = await runAll(chosen, durations, values.coverage)
 if (values.record) {
   const measured = [...results].filter(([, { failed }]) => failed === 0)
   const names = jobs.map(({ name }) => name)
@@ -40,15 +41,21 @@ if (values.record) {
 }
 // CI runs these again after it has installed their programs.
 writeFileSync(`${logFolder}/incomplete.txt`, incompleteJobs(results).join('\n'))
+if (values.coverage) console.log(reportCoverage(coverageFolder).join('\n'))
 const { lines, isPassed } = summarize(results, !['', 'false', '0'].includes(process.env['CI'] ?? ''))
 console.log(lines.join('\n'))
 process.exitCode = isPassed ? 0 : 1
 
 function readArguments() {
   try {
-    return parseArgs({ allowPositionals: true, options: { all: flag, install: flag, record: flag } })
+    return parseArgs({
+      allowPositionals: true,
+      options: { all: flag, install: flag, record: flag, coverage: flag }
+    })
   } catch (error: unknown) {
-    return refuse(`${(error as Error).message.split('. ')[0]}; the options are --install and --record`)
+    return refuse(
+      `${(error as Error).message.split('. ')[0]}; the options are --install, --record and --coverage`
+    )
   }
 }
 

@@ -22,6 +22,8 @@ export interface RunOptions {
   /** Program and arguments that start the job's own, such as `unshare --net`. */
   readonly launcher: readonly string[]
   readonly env?: Readonly<Record<string, string>>
+  /** File that gets the lines that a test file has run. */
+  readonly coverage?: string
   /** Time limit for a process to exit after its last test. Node can deadlock while it exits (nodejs/node#54918). */
   readonly exitMs?: number
 }
@@ -34,21 +36,24 @@ const maxSilenceMs = 900_000
 const programMs = 3_600_000
 
 export async function runJob(job: Job, options: RunOptions): Promise<Result> {
-  const { log, launcher, env, exitMs = 30_000 } = options
+  const { log, launcher, env, coverage, exitMs = 30_000 } = options
   const isFile = job.kind === 'file'
   const [program = '', ...args] = [
     ...launcher,
     ...(isFile
-      ? testFileArgv(job.path, isEmulated(job) ? programMs : testMs)
+      ? testFileArgv(job.path, isEmulated(job) ? programMs : testMs, coverage !== undefined)
       : ['sh', '-c', `exec ${job.command}`])
   ]
+  // V8 does not count the branches of code from the compile cache.
+  const recording =
+    isFile && coverage !== undefined ? { TEST_COVERAGE: coverage, NODE_DISABLE_COMPILE_CACHE: '1' } : {}
   const output = openSync(log, 'w')
   const child = spawn(program, args, {
     // Linux divides the processors among sessions. In a shared one, tests that compute would starve the nice machines.
     detached: true,
     stdio: ['ignore', output, output, isFile ? 'pipe' : 'ignore'],
     // Below `node --test`, this variable would replace the reporter.
-    env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env, ...(isFile ? job.env : {}) }
+    env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env, ...recording, ...(isFile ? job.env : {}) }
   })
   closeSync(output)
   const interrupt = (): void => signalGroup(child, 'SIGINT')
@@ -89,9 +94,10 @@ function signalGroup({ pid, exitCode, signalCode }: ChildProcess, signal: NodeJS
   if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, signal)
 }
 
-function testFileArgv(path: string, timeoutMs: number): string[] {
+function testFileArgv(path: string, timeoutMs: number, recordsCoverage: boolean): string[] {
   return [
     process.execPath,
+    ...(recordsCoverage ? [`--import=${import.meta.resolve('./record-coverage.ts')}`] : []),
     `--import=${import.meta.resolve('../support/seed.ts')}`,
     `--test-reporter=${import.meta.resolve('./reporter.ts')}`,
     `--test-timeout=${timeoutMs}`,

@@ -1,24 +1,31 @@
 /** Runs jobs in parallel, prints a line for each, and the output of a single job or of those that fail. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { resolve } from 'node:path'
 import { lacking } from '../support/abilities.ts'
 import { type Duration, durationOf, type Durations, Stopwatch } from './durations.ts'
 import { findOfflineLauncher } from './isolation.ts'
 import { runJobs } from './job-slots.ts'
 import { type Job, quickGroup } from './jobs.ts'
 import type { Meshes } from './meshes.ts'
-import { type Result, runJob } from './run-job.ts'
+import { type Result, runJob, type RunOptions } from './run-job.ts'
 
 export const logFolder = '.scratch/tests'
+export const coverageFolder = '.scratch/coverage'
 /** Tests that use nothing of Linux or x86-64. */
 const portable = /^test\/(core|frame|topology|importer|picture|packet|plot|sim)\//
 const isSupported = process.platform === 'linux' && process.arch === 'x64'
 
 export async function runAll(
   jobs: readonly Job[],
-  durations: Durations
+  durations: Durations,
+  recordsCoverage: boolean
 ): Promise<Map<string, Result & Duration>> {
   mkdirSync(logFolder, { recursive: true })
+  if (recordsCoverage) {
+    rmSync(coverageFolder, { recursive: true, force: true })
+    mkdirSync(coverageFolder)
+  }
   await using stack = new AsyncDisposableStack()
   // Labs load parts of the product that work only on Linux.
   const meshes = jobs.some(sharesMesh) ? stack.use(new (await import('./meshes.ts')).Meshes()) : null
@@ -26,12 +33,14 @@ export async function runAll(
   const stopwatch = new Stopwatch()
   const results = new Map<string, Result & Duration>()
   const startOf = (job: Job) => async (): Promise<void> => {
-    const log = `${logFolder}/${job.name.replaceAll(/\W/g, '-')}.log`
+    const stem = job.name.replaceAll(/\W/g, '-')
+    const log = `${logFolder}/${stem}.log`
+    const recording = recordsCoverage ? { coverage: resolve(coverageFolder, `${stem}.json`) } : {}
     rmSync(log, { force: true })
     const stop = stopwatch.start()
     // Jobs of groups have the network, from which some build images. Their hosts run in namespaces of their own.
     const launcher = job.group === quickGroup ? offline : []
-    const result = { ...(await runOne(job, log, launcher, meshes)), ...stop() }
+    const result = { ...(await runOne(job, { log, launcher, ...recording }, meshes)), ...stop() }
     results.set(job.name, result)
     console.log(describe(job, result))
     if (result.failed > 0 || jobs.length === 1) printLog(log)
@@ -46,14 +55,14 @@ export async function runAll(
   return results
 }
 
-async function runOne(job: Job, log: string, launcher: string[], meshes: Meshes | null): Promise<Result> {
+async function runOne(job: Job, options: RunOptions, meshes: Meshes | null): Promise<Result> {
   if (!isSupported && !portable.test(job.name))
     return { passed: 0, failed: 0, skipped: [lacking('Linux on x86-64', 'use a virtual machine').skip] }
   try {
-    if (meshes === null || !sharesMesh(job)) return await runJob(job, { log, launcher })
-    return await meshes.lend((lab) => runJob(job, { log, launcher, env: { TEST_MESH: lab } }))
+    if (meshes === null || !sharesMesh(job)) return await runJob(job, options)
+    return await meshes.lend((lab) => runJob(job, { ...options, env: { TEST_MESH: lab } }))
   } catch (error: unknown) {
-    appendFileSync(log, `\n${error instanceof Error ? error.stack : String(error)}\n`)
+    appendFileSync(options.log, `\n${error instanceof Error ? error.stack : String(error)}\n`)
     return { passed: 0, failed: 1, skipped: [] }
   }
 }
