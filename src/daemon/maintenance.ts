@@ -1,5 +1,6 @@
 /** Keeps a running host's records, membership, images and settings current. */
 import { errorData } from '#core/base/errors.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import { watchNeighbourTables } from './doctor/neighbour-tables.ts'
 import type { ControlPlane } from './control-plane.ts'
 import { listenPort } from './local/ports.ts'
@@ -86,7 +87,7 @@ function maintain(plane: ControlPlane, publish: () => Promise<boolean>): void {
 
 function runsNamespaces(reconciler: Reconciler): boolean {
   const running = [...reconciler.violins.all().values()]
-  return running.some(({ part }) => part?.entities.some(({ driver }) => driver === 'netns'))
+  return running.some(({ part }) => part?.entities.some(isNamespace))
 }
 
 /** Returns the ports of the daemon and of the trunks of all VIOLINs. */

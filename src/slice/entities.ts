@@ -25,7 +25,7 @@ import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { mirroredFoldersOf } from '#core/files/mirrored-folders.ts'
 import { freezeProgram } from '#core/files/freeze-session.ts'
-import { type DriverName, isMachine } from '#core/spec/drivers.ts'
+import { type DriverName, driverTraits, isMachine, isNamespace } from '#core/spec/drivers.ts'
 import { keptName, type SharedFolder } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
 import { EntityPorts, type PortOptions } from './entity-ports.ts'
@@ -370,7 +370,7 @@ export class Entities {
     if (existsSync(folder)) await removeGuestFiles(folder)
     await mkdir(folder, { recursive: true, mode: 0o700 })
     // The driver refuses such a machine, and names the cause. A measurement would fail for the files of its users.
-    const lacksIds = spec.driver === 'netns' && spec.users === true && inheritedUsers() === null
+    const lacksIds = isNamespace(spec) && spec.users === true && inheritedUsers() === null
     const kept = lacksIds ? null : await this.#measureKeptFiles(spec)
     const contents = join(options.contents, entry.name)
     const folders = await Promise.all(
@@ -398,7 +398,7 @@ export class Entities {
       limitMiB: this.#keptMiB,
       atStartMiB: 0
     }
-    for (const watched of [kept ?? (spec.driver === 'qemu' ? own : null), binds].filter(
+    for (const watched of [kept ?? (driverTraits[spec.driver].bootsDiskImages ? own : null), binds].filter(
       (one) => one !== null
     ))
       void watchUsage(

@@ -2,7 +2,7 @@
  * Reads the hosts and routers of a topology file: their settings, machines and vNICs.
  */
 import { fromFields } from '#core/base/fields.ts'
-import { defaultDriver, type DriverName, driverTraits } from '#core/spec/drivers.ts'
+import { defaultDriver, type DriverName, driverTraits, isNamespace } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { looksLikeReference, parseReference, referenceRemedy } from '#core/spec/image-reference.ts'
 import { cutOf, mergeLinkSettings, type LinkSettings, linkSettingsOrNull } from '#core/spec/link.ts'
@@ -165,12 +165,12 @@ function checkNeedsNoSeed(
 }
 
 function declinesUsers({ users, usr }: FileSettings, driver: DriverName, image: string): boolean {
-  return users === false && driver === 'netns' && (usr === 'host' || !ownImages.has(image))
+  return users === false && isNamespace({ driver }) && (usr === 'host' || !ownImages.has(image))
 }
 
 /** Virtual machines always have users, so `users:` changes nothing in them. */
 function usersIn(driver: DriverName, settings: FileSettings): FileSettings {
-  return driver === 'netns' ? settings : { ...settings, users: false }
+  return isNamespace({ driver }) ? settings : { ...settings, users: false }
 }
 
 function checkDriverWords(source: Source, path: Path, entity: FileEntity, driver: DriverName): void {

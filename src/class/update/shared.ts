@@ -16,6 +16,7 @@ import {
   renewedSource
 } from '#core/class/folder-origins.ts'
 import { sharedIdentity } from '#core/run/shared-folders.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import type { EntityFile, SharedFolder } from '#core/spec/spec.ts'
 import { type Carriage, findFifos, hasWrittenFiles } from './carry-folders.ts'
 import { forecastConflicts } from './forecast.ts'
@@ -165,7 +166,7 @@ export class SharedUpdate {
     const running = mounts.filter(({ machine }) => isRunning(this.#parts.copy, machine))
     const withOwners = running.filter(({ machine }) => {
       const entity = findByName(this.#parts.applied.entities, machine)
-      return entity?.driver === 'netns' && entity.users === true
+      return entity?.users === true && isNamespace(entity)
     })
     return withOwners.length > 0 ? withOwners : running
   }

@@ -10,7 +10,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { deletionNotice } from '#core/plan/plan.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
-import { driverTraits, isMachine } from '#core/spec/drivers.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { paragraph, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
@@ -143,11 +143,7 @@ async function* withKernelWarning(
   rows: AsyncIterable<Progress>,
   { entities }: Topology
 ): AsyncGenerator<Progress> {
-  const shared = new Set(
-    entities.flatMap((entity) =>
-      isMachine(entity) && driverTraits[entity.driver].sharesHostKernel ? [entity.name] : []
-    )
-  )
+  const shared = new Set(entities.flatMap((entity) => (isNamespace(entity) ? [entity.name] : [])))
   const text =
     'machines with `driver: netns` share the kernel of their hosts: run untrusted programs with `driver: uml`'
   for await (const row of rows) {

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
@@ -246,8 +247,8 @@ function withNeededMemory(entities: readonly TopologyEntity[], rows: readonly Im
   const neededMiB = new Map(rows.flatMap((row) => row.names.map((name) => [name, row.neededMiB ?? 0])))
   return entities.map((entity) => {
     const needed = (neededMiB.get(imageNameOf(entity.image)) ?? 0) + filesMemory(entity)
-    const { driver, memoryMiB, written } = entity
-    if (driver !== 'netns' || needed <= memoryMiB) return entity
+    const { memoryMiB, written } = entity
+    if (!isNamespace(entity) || needed <= memoryMiB) return entity
     const { limitsPrograms: _, ...raised } = {
       ...entity,
       memoryMiB: needed,

@@ -6,6 +6,7 @@ import type { Service } from '#api/contract.ts'
 import { uploadFiles } from '#api/file-upload.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { driverTraits } from '#core/spec/drivers.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import type { Freezes } from '../lab-folder/freezes.ts'
 import { describeLateEdits } from '../lab-folder/late-edits.ts'
@@ -159,7 +160,7 @@ export class Lifecycle {
     const folders = await lab.foldersInUse()
     if (folders.length > 0) await this.#save(lab)
     const hasMemory = ({ name, driver }: TopologyEntity): boolean =>
-      driver === 'qemu' && folders.some(({ entity }) => entity === name)
+      driverTraits[driver].checkpointsMemory && folders.some(({ entity }) => entity === name)
     if (lab.entities.some(hasMemory))
       this.#notify('the bound folders of qemu machines are rolled back, also in the folder of the lab')
     else if (folders.some(({ bind }) => bind !== undefined))

@@ -10,7 +10,7 @@ import { listFirst } from '../base/list-first.ts'
 import { isName, maxNameLength } from '../base/name.ts'
 import type { RunsRecord } from '../records/record.ts'
 import type { ViolinView } from '../records/view.ts'
-import { isMachine } from '../spec/drivers.ts'
+import { driverTraits, isMachine } from '../spec/drivers.ts'
 import { specLimits } from '../spec/limits.ts'
 import {
   type Checkpoint,
@@ -36,7 +36,7 @@ export function ownMachinesOf({ entities }: Spec): SpecEntity[] {
 }
 
 export function savesMemory({ driver, stopped }: SpecEntity): boolean {
-  return driver === 'qemu' && stopped !== true
+  return driverTraits[driver].checkpointsMemory && stopped !== true
 }
 
 /** Returns whether a checkpoint saves anything of a machine. */

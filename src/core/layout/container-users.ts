@@ -1,6 +1,7 @@
 /** Gives `netns` machines users if they run programs that expect them: those of a container image, or of the host. */
 import { findByName } from '../base/find-by-name.ts'
 import { listFirst } from '../base/list-first.ts'
+import { isNamespace } from '../spec/drivers.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import type { Spec, Topology, TopologyEntity } from '../spec/spec.ts'
 import type { Programs } from './inits.ts'
@@ -25,7 +26,12 @@ export function withContainerUsers(
   const getsUsers = ({ name, image, usr, on }: TopologyEntity): boolean => {
     const running = findByName(former?.entities ?? [], name)
     if (running?.users === true) return true
-    if (running?.driver === 'netns' && running.image.name === imageNameOf(image) && running.usr === usr)
+    if (
+      running !== undefined &&
+      isNamespace(running) &&
+      running.image.name === imageNameOf(image) &&
+      running.usr === usr
+    )
       return false
     return lacking.every((host) => on !== undefined && host.name !== on && host.id !== on)
   }
@@ -54,6 +60,9 @@ export function rootOnlyWarnings(
 function isUndecided({ name, driver, usr, users, hasOnlyRoot }: TopologyEntity, programs: Programs): boolean {
   const isContainer = (programs.get(name) ?? 'no container') !== 'no container'
   return (
-    driver === 'netns' && (isContainer || usr === 'host') && users === undefined && hasOnlyRoot === undefined
+    isNamespace({ driver }) &&
+    (isContainer || usr === 'host') &&
+    users === undefined &&
+    hasOnlyRoot === undefined
   )
 }

@@ -1,5 +1,6 @@
 /** Decides which machines start their container image as a system, with its init as the first process. */
 import { ViolinError } from '../base/errors.ts'
+import { driverTraits } from '../spec/drivers.ts'
 import { filesMemory, hasStandardUmlMemory, nicsMemory } from '../spec/memory.ts'
 import type { Topology, TopologyEntity } from '../spec/spec.ts'
 import type { Inherited } from './inherited.ts'
@@ -19,7 +20,7 @@ export function withInits(topology: Topology, programs: Programs, inherited: rea
   const staying = new Set(inherited.map(({ entity }) => entity.name))
   const decide = (entity: TopologyEntity): TopologyEntity => {
     const { name, driver, container } = entity
-    const isVirtual = driver === 'uml' || driver === 'qemu'
+    const isVirtual = !driverTraits[driver].sharesHostKernel
     const isFound = isVirtual && programs.get(name) === 'init' && !staying.has(name)
     const boot = container?.boot ?? (isFound ? 'init' : 'program')
     if (boot === 'program') return entity

@@ -1,6 +1,7 @@
 /** Binds a machine with `keep:` to its disk image, because its overlay has only the blocks that differ from that image. */
 import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
+import { driverTraits } from '../spec/drivers.ts'
 import { diskImageFormat, type ImageFormat, type ImageHash } from '../spec/image.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
@@ -10,7 +11,7 @@ type Formats = ReadonlyMap<string, { readonly format: ImageFormat }>
 
 /** Returns the images below the kept files of `qemu` machines. */
 export function keptQemuImages(spec: Spec | null): readonly ImageHash[] {
-  return (spec?.entities ?? []).filter(keepsUnderQemu).flatMap(({ image }) => image.hash ?? [])
+  return (spec?.entities ?? []).filter(mayKeepDisk).flatMap(({ image }) => image.hash ?? [])
 }
 
 /**
@@ -20,7 +21,12 @@ export function keptQemuImages(spec: Spec | null): readonly ImageHash[] {
 export function withKeptDisks(topology: Topology, former: Spec | null, formats: Formats): Topology {
   const bind = (entity: TopologyEntity): TopologyEntity => {
     const running = findByName(former?.entities ?? [], entity.name)
-    if (entity.keep !== true || entity.driver !== 'qemu' || running === undefined || !keepsUnderQemu(running))
+    if (
+      entity.keep !== true ||
+      !driverTraits[entity.driver].bootsDiskImages ||
+      running === undefined ||
+      !mayKeepDisk(running)
+    )
       return entity
     const { name, hash } = running.image
     // An image that this host lacks may be a disk.
@@ -36,6 +42,6 @@ export function withKeptDisks(topology: Topology, former: Spec | null, formats: 
   return { ...topology, entities: topology.entities.map(bind) }
 }
 
-function keepsUnderQemu({ driver, keptSince }: SpecEntity): boolean {
-  return driver === 'qemu' && keptSince !== undefined
+function mayKeepDisk({ driver, keptSince }: SpecEntity): boolean {
+  return driverTraits[driver].bootsDiskImages && keptSince !== undefined
 }

@@ -1,4 +1,5 @@
 /** The values of a machine that a reader derives from its input, and that a running machine can keep (inherited.ts). */
+import { isNamespace } from '../spec/drivers.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import { limitsPrograms } from '../spec/memory.ts'
 import type { EntityFile, SpecEntity, TopologyEntity } from '../spec/spec.ts'
@@ -19,12 +20,12 @@ export interface MachineValues {
 }
 
 export function valuesOf(entity: TopologyEntity | SpecEntity): MachineValues {
-  const { driver, image, memoryMiB, env, files, run = '', container } = entity
+  const { image, memoryMiB, env, files, run = '', container } = entity
   const { users: _, ...words } = pickWords(entityWords, entity)
   return {
     image: typeof image === 'string' ? imageNameOf(image) : image.name,
     memoryMiB,
-    limitsPrograms: driver === 'netns' && limitsPrograms(entity),
+    limitsPrograms: isNamespace(entity) && limitsPrograms(entity),
     env,
     files,
     run,

@@ -1,4 +1,5 @@
 /** What a host with the setting `withoutJail` can run. Pure. */
+import { driverTraits } from '../spec/drivers.ts'
 import type { SpecEntity, TopologyEntity } from '../spec/spec.ts'
 
 /** The parts of a resolved or unresolved entity that can need a jail. */
@@ -9,7 +10,7 @@ export const withoutJailCommand = 'violin settings set withoutJail true'
 
 /** Returns the setting of an entity that needs a jail; null: the entity can run without one. */
 export function needOfJail(entity: JailNeeds): string | null {
-  if (entity.driver !== 'uml') return `the driver ${entity.driver}`
+  if (driverTraits[entity.driver].needsJail) return `the driver ${entity.driver}`
   if (entity.keep === true || entity.keptSince !== undefined) return '`keep:`'
   if (entity.shared !== undefined && entity.shared.length > 0) return '`shared:`'
   return entity.snapshotSeconds === undefined ? null : '`snapshot:`'

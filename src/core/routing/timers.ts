@@ -1,4 +1,5 @@
 /** The timers of BFD and OSPF, which are slower where a router could not keep up with the usual ones. Pure. */
+import { isNamespace } from '../spec/drivers.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 
@@ -30,7 +31,7 @@ export function timersFor(spec: Spec, routers: readonly SpecEntity[]): Timers {
 }
 
 function isCrowded({ entities }: Spec, { name, driver, nics }: SpecEntity): boolean {
-  if (driver === 'netns' || nics.length <= maxFastLinks) return false
+  if (isNamespace({ driver }) || nics.length <= maxFastLinks) return false
   const isOtherRouter = (other: SpecEntity): boolean => other.kind === 'router' && other.name !== name
   return nics.filter(({ lan }) => entitiesOn(entities, lan).some(isOtherRouter)).length > maxFastLinks
 }

@@ -1,6 +1,8 @@
 /**
- * Drivers of entities and how they differ. To add one, name it here: the compiler then reports every other place that
- * needs an entry, such as its start (slice/main.ts) and its detection (daemon/peers/drivers.ts).
+ * Drivers of entities and how they differ. To add one, name it here: the compiler then asks for its traits and for its
+ * entry in each table of drivers, such as its start (slice/main.ts) and its detection (daemon/peers/drivers.ts).
+ * The compiler does not report code that compares with a name. Such code serves that one driver, for example with its
+ * default memory or its disk for binds: search for the name of the most similar driver.
  */
 
 /** Drivers that run a machine, which topology files may name. */
@@ -35,6 +37,14 @@ export interface DriverTraits {
   readonly forwardsIpv6Multicast: boolean
   /** Its kernel loads IPv6 as a module, which the image `tiny` does not have. */
   readonly loadsIpv6FromImage: boolean
+  /** It cannot run on a host without jails. */
+  readonly needsJail: boolean
+  /** It boots disk images, and writes their changes to an overlay. */
+  readonly bootsDiskImages: boolean
+  /** A checkpoint saves the memory of a running machine, and not only its files. */
+  readonly checkpointsMemory: boolean
+  /** It uses KVM, and emulates the processor on a host without KVM. */
+  readonly canUseKvm: boolean
 }
 
 /** Entities in the kernel of their host. */
@@ -44,7 +54,11 @@ const hostKernel: DriverTraits = {
   packetFilter: 'nftables',
   sharesHostKernel: true,
   forwardsIpv6Multicast: true,
-  loadsIpv6FromImage: false
+  loadsIpv6FromImage: false,
+  needsJail: true,
+  bootsDiskImages: false,
+  checkpointsMemory: false,
+  canUseKvm: false
 }
 
 export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
@@ -55,7 +69,11 @@ export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
     packetFilter: 'iptables',
     sharesHostKernel: false,
     forwardsIpv6Multicast: false,
-    loadsIpv6FromImage: true
+    loadsIpv6FromImage: true,
+    needsJail: false,
+    bootsDiskImages: false,
+    checkpointsMemory: false,
+    canUseKvm: false
   },
   /** Debian's kernel for PCs, or that of a disk image. */
   qemu: {
@@ -66,7 +84,11 @@ export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
     packetFilter: 'nftables',
     sharesHostKernel: false,
     forwardsIpv6Multicast: true,
-    loadsIpv6FromImage: false
+    loadsIpv6FromImage: false,
+    needsJail: true,
+    bootsDiskImages: true,
+    checkpointsMemory: true,
+    canUseKvm: true
   },
   netns: hostKernel,
   tap: hostKernel
@@ -75,4 +97,9 @@ export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
 /** Returns whether an entity is a machine, not a network device of a real host. */
 export function isMachine({ driver }: { readonly driver: DriverName }): boolean {
   return driver !== 'tap'
+}
+
+/** Returns whether an entity is a machine in the kernel of its host. It uses the host's memory and user ids. */
+export function isNamespace(entity: { readonly driver: DriverName }): boolean {
+  return isMachine(entity) && driverTraits[entity.driver].sharesHostKernel
 }

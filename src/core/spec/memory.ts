@@ -1,5 +1,5 @@
 /** The memory of machines: its defaults, and when it limits programs. */
-import type { DriverName } from './drivers.ts'
+import { type DriverName, isNamespace } from './drivers.ts'
 import { type ImageRef, tinyImage } from './image.ts'
 import { formerMaxNics, type SpecEntity, type TopologyEntity } from './spec.ts'
 import { sizeOfFile } from './stored-files.ts'
@@ -47,7 +47,7 @@ export function limitsProgramsField(
   size: Omit<SizedEntity, 'limitsPrograms'>,
   isLimit: boolean
 ): boolean | undefined {
-  return size.driver !== 'netns' || limitsPrograms(size) === isLimit ? undefined : isLimit
+  return !isNamespace(size) || limitsPrograms(size) === isLimit ? undefined : isLimit
 }
 
 /** Returns whether a `uml` entity has the memory that it would have without `memory:`, and without an init. */

@@ -6,7 +6,7 @@ import type { HostId } from '#core/base/ids.ts'
 import { hostGroupName, type GroupLimits } from '#core/run/control-groups.ts'
 import { missingLimits } from '#core/run/missing-limits.ts'
 import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
-import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
+import { driverTraits, type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { withoutDoctorAdvice, withoutRetryNotice } from '#core/status/reasons.ts'
@@ -55,7 +55,7 @@ export async function runTrial(options: TrialOptions): Promise<readonly Check[]>
   const { dir, missing, limits, bootsLinux, isUnjailed, signal } = options
   const drivers = machineDrivers.filter((driver) => !missing.has(driver))
   const gaps = machineDrivers.flatMap((driver) =>
-    isUnjailed && driver !== 'uml'
+    isUnjailed && driverTraits[driver].needsJail
       ? limited(driverName(driver), 'it needs a jail')
       : gapCheck(driver, missing.get(driver))
   )
@@ -157,7 +157,7 @@ function trialSpec(
     driver: name,
     image: tinyImage,
     memoryMiB: machineMemoryMiB[name],
-    ...(name === 'qemu' && disk !== null ? ({ image: disk, seed: 'none' } as const) : {}),
+    ...(driverTraits[name].bootsDiskImages && disk !== null ? ({ image: disk, seed: 'none' } as const) : {}),
     nics: [{ name: 'eth0', lan: 'lan', ips: [`${ip}/24`] }],
     routes: [],
     env: {},

@@ -10,6 +10,7 @@ import type { TrashOrigin } from '#core/files/trash.ts'
 import { hasRoomForTrash } from '#core/files/trash-eviction.ts'
 import { announcedOwners } from '#core/records/format/bodies.ts'
 import type { MeshView } from '#core/records/view.ts'
+import { driverTraits } from '#core/spec/drivers.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sliceFiles } from '#slice/contract.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
@@ -135,7 +136,7 @@ export class OwnerUsage {
     // The overlay of a disk image is in the machine's folder, unless it is kept.
     const hasOverlays = records.view.violins
       .get(violin)
-      ?.spec?.entities.some(({ driver }) => driver === 'qemu')
+      ?.spec?.entities.some(({ driver }) => driverTraits[driver].bootsDiskImages)
     const paths = [
       keptFilesFolder(join(dir, 'kept'), violin),
       ...copyFolders.map((name) => join(dir, name, violin)),

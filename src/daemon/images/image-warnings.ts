@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ProgramKind, Programs } from '#core/layout/inits.ts'
+import { driverTraits } from '#core/spec/drivers.ts'
 import { contentBytesOf, type ImageHash } from '#core/spec/image.ts'
 import type { SpecEntity, TopologyEntity } from '#core/spec/spec.ts'
 import {
@@ -25,7 +26,7 @@ export async function imageWarnings(store: ImageStore, entities: readonly SpecEn
     const program = await storedProgram(store, image.hash)
     const problems =
       program === null ? [] : unsupportedBy(driver, withSettings(program, container), container?.boot, users)
-    if (driver === 'netns') {
+    if (driverTraits[driver].sharesHostKernel) {
       const neededMiB = memory.get(image.hash) ?? (await neededMemoryMiB(store, image.hash))
       memory.set(image.hash, neededMiB)
       if (memoryMiB < neededMiB)

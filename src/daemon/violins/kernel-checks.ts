@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import type { HostId } from '#core/base/ids.ts'
 import { type KernelGaps, kernelNeedsOf, kernelWarnings } from '#core/run/kernel-needs.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import { kernelImageName } from '#core/spec/image.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
@@ -54,7 +55,7 @@ export class KernelChecks {
     )
     // A script can enter any machine, so one `netns` machine stands for all of its host.
     const entered = new Map(
-      own.flatMap(({ entity, id }) => (entity.driver === 'netns' ? [[id, entity] as const] : []))
+      own.flatMap(({ entity, id }) => (isNamespace(entity) ? [[id, entity] as const] : []))
     )
     const needing = [
       ...own,

@@ -4,6 +4,7 @@ import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { Change } from '#core/plan/plan.ts'
 import { describeRefusals, type RefusedValues } from '#core/run/kernel-settings/refusals.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -51,7 +52,7 @@ export class SettingsChecks {
       ({ kind, what }) => what === 'entity' && (kind === 'add' || kind === 'restart')
     )
     const starting = new Set(starts.map(({ name }) => name))
-    const machines = entities.filter(({ name, driver }) => driver === 'netns' && starting.has(name))
+    const machines = entities.filter((entity) => isNamespace(entity) && starting.has(entity.name))
     const answers = Array.from(new Set(machines.map(hostOf)), async (id) => {
       const refusals = describeRefusals(await this.#refusedOn(id).catch(() => ({})))
       return refusals.map(({ problem, remedy }) => ({ id, text: `${problem}; ${remedy}` }))

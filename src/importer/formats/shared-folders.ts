@@ -1,5 +1,5 @@
 /** Decides how the bound folders of a lab follow its folder: as shared folders, or among the files of a machine. */
-import type { MachineDriver } from '#core/spec/drivers.ts'
+import { defaultDriver, driverTraits, type MachineDriver } from '#core/spec/drivers.ts'
 import { isEntityPath, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { systemFolders } from '#topology/files.ts'
 import type { ForeignFile, ForeignFolder, ForeignNode, Notes, Place } from '../foreign.ts'
@@ -53,7 +53,7 @@ export function withOwnBinds(
 ): ForeignNode[] {
   return nodes.map(withoutSharedKeys).map((node) => {
     // A `qemu` machine with a shared folder can have no checkpoint.
-    if (driver === 'qemu' || node.disk !== undefined) return node
+    if (driverTraits[driver ?? defaultDriver].checkpointsMemory || node.disk !== undefined) return node
     const shared = [...(node.shared ?? [])]
     for (const bind of unmountedBindsOf(node))
       if (takesChanges(bind.source) && !ownedFolders.test(bind.path) && isMountable(node, bind, shared))

@@ -37,7 +37,7 @@ export function readNode(
   const image = ownImageOf(foreign, missingImages, notes)
   const nics = readNics(foreign, driver, notes)
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
-  const writable = driver === 'netns' ? withoutPrograms(foreign, notes) : foreign.files
+  const writable = driverTraits[driver].sharesHostKernel ? withoutPrograms(foreign, notes) : foreign.files
   const files = writable.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, writable[index]]))

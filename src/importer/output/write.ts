@@ -1,5 +1,6 @@
 /** Converts an imported lab to a topology file and the files that it needs. */
 import { isAlias, toValidName } from '#core/base/name.ts'
+import { defaultDriver, driverTraits } from '#core/spec/drivers.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { type EntityKind, maxCableEnds, noAddress, noGateway } from '#core/spec/spec.ts'
 import { lanMtu, type LanWords } from '#core/spec/words.ts'
@@ -373,7 +374,7 @@ function replacementImage(
   // A start command alone must not keep a lab from a host without the image `router`.
   const started = options.isMinimal === true ? node : withStartCommand(node, tool)
   // A virtual machine has its own kernel, whose module for IPv6 only the image `router` contains.
-  const needsIpv6 = options.driver !== 'netns' && usesIpv6(started)
+  const needsIpv6 = !driverTraits[options.driver ?? defaultDriver].sharesHostKernel && usesIpv6(started)
   const exceedsBusybox = options.isMinimal === true ? plainlyNeedsRouterImage : needsRouterImage
   const hasTools = options.givesTools === true && isToolbox(node.foreign.image?.reference ?? '')
   const needsPrograms =

@@ -1,5 +1,5 @@
 /** Converts the limits of a container to those of a machine. */
-import { defaultDriver } from '#core/spec/drivers.ts'
+import { defaultDriver, driverTraits } from '#core/spec/drivers.ts'
 import { filesMemory, nicsMemory } from '#core/spec/memory.ts'
 import type { Notes } from '../foreign.ts'
 import type { Node, NodeOptions } from '../node.ts'
@@ -23,23 +23,27 @@ export function memoryOf(node: Node, { driver = defaultDriver }: NodeOptions, no
   const filesMiB = filesMemory({ files: node.files })
   const isPlain = node.frr === null && disk === undefined
   // A namespace has one limit for its files and its programs.
-  const isSmall = isPlain && (driver !== 'netns' || filesMiB === 0)
+  const isSmall = isPlain && (!driverTraits[driver].sharesHostKernel || filesMiB === 0)
   const leastMiB = isSmall ? smallMemoryMiB : usualMemoryMiB
   if (statedMiB < leastMiB)
     notes.add(place, 'memory', `${node.name} gets ${leastMiB} MiB of memory instead of ${statedMiB}`)
   // The limit of a container does not cover the buffers of its interfaces.
   const nicsMiB = disk === undefined ? nicsMemory({ driver, nics: node.nics }) : 0
   const mib = Math.max(leastMiB, Math.min(statedMiB, 999_999 - nicsMiB))
-  return driver === 'netns' || mib >= usualMemoryMiB
+  return driverTraits[driver].sharesHostKernel || mib >= usualMemoryMiB
     ? { machineMiB: mib + nicsMiB, programsMiB: null }
     : { machineMiB: usualMemoryMiB + filesMiB + nicsMiB + mib, programsMiB: mib }
 }
 
 /** Adds a note if a node can use more processors than the lab permits. A virtual machine has one, unless its disk states more. */
-export function noteCpuLimit({ name, foreign }: Node, { driver }: NodeOptions, notes: Notes): void {
+export function noteCpuLimit(
+  { name, foreign }: Node,
+  { driver = defaultDriver }: NodeOptions,
+  notes: Notes
+): void {
   const { cpuLimit, disk } = foreign
   if (cpuLimit === undefined) return
-  const cpus = disk === undefined ? (driver === 'netns' ? Infinity : 1) : (disk.cpus ?? 1)
+  const cpus = disk === undefined ? (driverTraits[driver].sharesHostKernel ? Infinity : 1) : (disk.cpus ?? 1)
   if (cpus <= cpuLimit.cpus) return
   const can =
     cpus === Infinity

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
 import { hasState, holdLeaseMs, stagedName } from '#core/files/checkpoints.ts'
-import { isMachine } from '#core/spec/drivers.ts'
+import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import { renameDurably } from '#process/durable.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
@@ -183,7 +183,7 @@ export class Hold {
         if (step === 'pause') {
           this.#paused.add(run)
           await run.machine.pause?.()
-        } else if (step === 'save' && run.spec.driver === 'qemu') {
+        } else if (step === 'save' && driverTraits[run.spec.driver].checkpointsMemory) {
           if (run.machine.save === undefined) throw new Error('its driver saves no memory')
           const folder = join(this.#options.kept ?? '', stagedName(entry.name, id, 'memory'))
           await mkdir(folder, { mode: 0o700 })

@@ -2,6 +2,7 @@
 import { dirname } from 'node:path'
 import { quote } from '#core/base/shell.ts'
 import { correctionCommands, isInstalled } from '#core/files/corrections.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { MachineSetup } from './contract.ts'
 
@@ -29,7 +30,7 @@ export interface HostFolder {
 export function hostFolders({ entity, contents, shared = [], bindStore }: MachineSetup): HostFolder[] {
   const own = contents !== undefined && hasStoredFiles(entity) ? [contents] : []
   // A virtual machine has its bind store as a disk.
-  const binds = bindStore !== undefined && entity.driver === 'netns' ? [bindStore] : []
+  const binds = bindStore !== undefined && isNamespace(entity) ? [bindStore] : []
   return [
     ...binds.map((source) => ({ source, target: bindStoreMount, isWritable: true })),
     ...own.map((source) => ({ source, target: contentsMount, isWritable: false })),

@@ -2,7 +2,7 @@
 import { ViolinError } from '../../base/errors.ts'
 import { type Announcements } from '../../spec/capabilities.ts'
 import type { EntitySize } from '../limits.ts'
-import type { DriverName } from '../../spec/drivers.ts'
+import { type DriverName, driverTraits } from '../../spec/drivers.ts'
 import { diskImageFormat, type ImageFormat, tinyImage } from '../../spec/image.ts'
 
 /** The properties of an image that limit its hosts. */
@@ -37,7 +37,7 @@ export function assertDriverBoots(
   image: string,
   format: ImageFormat | undefined
 ): void {
-  if (format !== diskImageFormat || entity.driver === 'qemu') return
+  if (format !== diskImageFormat || driverTraits[entity.driver].bootsDiskImages) return
   throw new ViolinError(
     'refused',
     `${entity.name} has the disk image ${image}, which the driver ${entity.driver} cannot boot`,

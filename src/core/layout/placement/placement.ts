@@ -19,7 +19,7 @@ import { memoryOf, type EntitySize } from '../limits.ts'
 import { needOfJail, withoutJailCommand } from '../without-jail.ts'
 import type { Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec/driver-gaps.ts'
-import type { Acceleration, DriverName } from '../../spec/drivers.ts'
+import { type Acceleration, type DriverName, driverTraits } from '../../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity } from '../../spec/spec.ts'
 import { cableCosts } from './cable-costs.ts'
@@ -255,7 +255,7 @@ function placeEntity(
     if (lastResort === undefined) throw cannotPlace(entity, rooms)
     return { ...take(lastResort, 'no chosen host can run it'), isLastResort: true }
   }
-  const usesKvm = entity.driver === 'qemu' && !emulates(best.host, entity)
+  const usesKvm = driverTraits[entity.driver].canUseKvm && !emulates(best.host, entity)
   return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest machines, then most memory free`)
 }
 
@@ -397,7 +397,7 @@ function lackOf(host: PlacementHost, entity: EntitySize): { text: string; comman
 }
 
 function emulates(host: PlacementHost | undefined, { driver }: EntitySize): boolean {
-  return driver === 'qemu' && host?.acceleration !== 'kvm'
+  return driverTraits[driver].canUseKvm && host?.acceleration !== 'kvm'
 }
 
 /** Returns whether a move would take KVM from a machine. Emulation costs more than any shorter path gains. */
