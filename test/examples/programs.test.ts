@@ -54,7 +54,7 @@ test('bytes that are no packet of theirs are nothing to the programs', () => {
   const [packet] = videoPackets(testPicture(0), 0, 0, 7) as [Buffer]
   const cut = fc.integer({ min: 0, max: packet.length - 1 }).map((length) => packet.subarray(0, length))
   fc.assert(
-    fc.property(fc.oneof(fc.uint8Array({ maxLength: 2_000 }), cut), (bytes) => {
+    fc.property(fc.oneof(fc.uint8Array({ maxLength: 2_000, size: 'max' }), cut), (bytes) => {
       assert.equal(readVideo(bytes), null)
       assert.equal(decode(bytes), null)
     })

@@ -23,7 +23,7 @@ import { readPcapng } from './pcapng-reader.ts'
 const u32 = fc.nat(0xffffffff)
 const stamp = fc.record({ seconds: u32, nanoseconds: fc.nat(999_999_999) })
 const direction = fc.constantFrom(...Object.values(captureDirection))
-const frame = fc.uint8Array({ minLength: 14, maxLength: 1600 })
+const frame = fc.uint8Array({ minLength: 14, maxLength: 1600, size: 'max' })
 const mac = fc.record({ high: fc.nat(0xffff), low: u32 })
 const name = fc.stringMatching(/^[a-z0-9:-]{1,64}$/)
 

@@ -14,7 +14,7 @@ const items = fc.array(
     {
       type: fc.nat({ max: 255 }),
       lan: fc.nat({ max: 0xffffffff }),
-      body: fc.uint8Array({ maxLength: 100 })
+      body: fc.uint8Array({ maxLength: 100, size: 'max' })
     },
     { noNullPrototype: true }
   ),
@@ -46,7 +46,7 @@ test('rejects a truncated list of control items', () => {
 
 test('decodes random control bytes to a list or null', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 1440 }), (bytes) => {
+    fc.property(fc.uint8Array({ maxLength: 1440, size: 'max' }), (bytes) => {
       memory.set(bytes, 64)
       const read = readControlItems(memory, view, 64, bytes.length)
       const total = read?.reduce((sum, item) => sum + 7 + item.body.length, 0)
@@ -66,11 +66,18 @@ test('decodes encoded rekeys only', () => {
       }
     )
   )
+  const rekeyBytes = 34
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
-      const rekey = decodeRekey(bytes)
-      if (rekey !== null) assert.deepEqual(encodeRekey(rekey), bytes)
-    })
+    fc.property(
+      fc.nat(3),
+      fc.uint8Array({ minLength: rekeyBytes - 1, maxLength: rekeyBytes + 1 }),
+      (answer, bytes) => {
+        bytes[1] = answer
+        const rekey = decodeRekey(bytes)
+        assert.equal(rekey !== null, bytes.length === rekeyBytes && answer <= 1)
+        if (rekey !== null) assert.deepEqual(encodeRekey(rekey), bytes)
+      }
+    )
   )
 })
 
@@ -104,7 +111,7 @@ test('the replay window accepts each counter once and no old ones', () => {
   const near = fc.integer({ min: 0, max: 300 })
   const far = fc.integer({ min: 0, max: 3 * replayWindow })
   fc.assert(
-    fc.property(fc.array(fc.oneof(near, far), { maxLength: 400 }), (counters) => {
+    fc.property(fc.array(fc.oneof(near, far), { maxLength: 400, size: 'max' }), (counters) => {
       const window = new ReplayWindow()
       const seen = new Set<number>()
       let highest = -1
@@ -131,7 +138,7 @@ test('parses formatted MACs', () => {
 
 test('completes a requested checksum and clears the virtio header', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ minLength: 40, maxLength: 100 }), (payload) => {
+    fc.property(fc.uint8Array({ minLength: 40, maxLength: 100, size: 'max' }), (payload) => {
       const at = 500
       memory.fill(0, at, at + 12)
       memory.set(payload, at + 12)

@@ -37,7 +37,7 @@ test('forgetting MACs behind trunks keeps local ones', () => {
 test('always knows the newest MAC and all static ones', () => {
   const mac = fc.tuple(fc.nat({ max: 0xffff }), fc.nat({ max: 0xffffffff }))
   fc.assert(
-    fc.property(fc.array(mac, { minLength: 1, maxLength: 300 }), (macs) => {
+    fc.property(fc.array(mac, { minLength: 1, maxLength: 300, size: 'max' }), (macs) => {
       const table = new MacTable(16)
       table.setStatic(0x1ff, 0xffffffff, 42)
       for (const [time, [high, low]] of macs.entries()) {

@@ -63,7 +63,7 @@ test('divides a long TCP frame into segments that continue each other', () => {
         ip6: fc.boolean(),
         tags: fc.integer({ min: 0, max: 2 }),
         segment: fc.integer({ min: 48, max: 1460 }),
-        payload: fc.uint8Array({ minLength: 1, maxLength: 9000 })
+        payload: fc.uint8Array({ minLength: 1, maxLength: 9000, size: 'max' })
       }),
       (made) => {
         const length = write({ ...made, flags: 0x89 })

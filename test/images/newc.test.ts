@@ -21,7 +21,7 @@ test('busybox unpacks an archive to the same files, modes and links', withBusybo
   const file = fc.record({
     name,
     mode: fc.integer({ min: 0, max: 0o777 }),
-    data: fc.uint8Array({ maxLength: 300 })
+    data: fc.uint8Array({ maxLength: 300, size: 'max' })
   })
   fc.assert(
     fc.property(fc.uniqueArray(file, { selector: (one) => one.name, maxLength: 12 }), (files) => {

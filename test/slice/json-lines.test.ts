@@ -6,7 +6,7 @@ import { decodeLine, encodeLine, LineSplitter } from '#slice/json-lines.ts'
 
 test('decodes encoded messages with byte arrays and Buffers', () => {
   fc.assert(
-    fc.property(fc.jsonValue(), fc.uint8Array({ maxLength: 300 }), (value, bytes) => {
+    fc.property(fc.jsonValue(), fc.uint8Array({ maxLength: 300, size: 'max' }), (value, bytes) => {
       const line = encodeLine({ value, bytes, buffer: Buffer.from(bytes) })
       const { value: got, ...rest } = decodeLine(line) as Record<string, unknown>
       assert.deepEqual(got, JSON.parse(JSON.stringify(value)))

@@ -24,7 +24,7 @@ test('seals like node:crypto, and opens sealed bytes', () => {
     fc.property(
       nonce,
       fc.uint8Array({ minLength: 16, maxLength: 16 }),
-      fc.uint8Array({ maxLength: 1500 }),
+      fc.uint8Array({ maxLength: 1500, size: 'max' }),
       (iv, aad, plain) => {
         bytes.set(iv, 0)
         bytes.set(aad, 16)

@@ -146,7 +146,7 @@ test('rejects a chain of another mesh', () => {
 
 test('rejects arbitrary bytes as a chain without throwing', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) =>
+    fc.property(fc.uint8Array({ maxLength: 400, size: 'max' }), (bytes) =>
       isInvalidChain(verifyChain(bytes, root.publicKey, crypto))
     )
   )

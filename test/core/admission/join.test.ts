@@ -144,7 +144,7 @@ test('decodes encoded join answers, and replaces control characters in them', ()
 
 test('rejects arbitrary bytes as a join request or answer without throwing', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
+    fc.property(fc.uint8Array({ maxLength: 200, size: 'max' }), (bytes) => {
       assert.equal(decodeJoinAnswer(bytes).kind, 'refused')
       assert.ok(parseJoinRequest(bytes, crypto) instanceof ViolinError)
     })

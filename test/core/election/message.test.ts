@@ -89,17 +89,26 @@ test('rejects truncated messages and trailing bytes', () => {
 })
 
 test('arbitrary bytes are rejected or decode to a message that encodes to the same bytes', () => {
-  const bytes = fc.uint8Array({ maxLength: 200 }).map((array) => {
+  const random = fc.uint8Array({ maxLength: 200, size: 'max' }).map((array) => {
     if (array.length > 0) array[0] = (array[0] as number) % 6
     return array
   })
+  // Random bytes are almost never a message.
+  const damaged = fc.tuple(message, fc.nat(), fc.nat(255)).map(([sent, at, byte]) => {
+    const bytes = encodeMessage(sent)
+    return bytes.with(at % bytes.length, byte)
+  })
+  let accepted = 0
   fc.assert(
-    fc.property(bytes, (hostile) => {
+    fc.property(fc.oneof(random, damaged), (hostile) => {
       const decoded = decodeMessage(hostile)
-      if (decoded !== null) assert.deepEqual(encodeMessage(decoded), hostile)
+      if (decoded === null) return
+      accepted++
+      assert.deepEqual(encodeMessage(decoded), hostile)
     }),
     { numRuns: 2_000 }
   )
+  assert.ok(accepted > 100, `${accepted} of 2000 were accepted`)
 })
 
 test('a changed byte gives null or a different message, and never throws', () => {

@@ -78,7 +78,7 @@ const input: fc.Arbitrary<ElectionInput<ElectionMessage>> = fc.oneof(
 )
 
 test('any sequence of inputs neither throws, leaks tags, nor leaves a past deadline', () => {
-  const steps = fc.array(fc.record({ input, afterMs: fc.nat({ max: 900 }) }), { maxLength: 120 })
+  const steps = fc.array(fc.record({ input, afterMs: fc.nat({ max: 900 }) }), { maxLength: 120, size: 'max' })
   fc.assert(
     fc.property(steps, (all) => {
       let now = 5_000

@@ -55,7 +55,7 @@ test('rejects a changed byte, another mesh, and trailing bytes', () => {
 
 test('arbitrary bytes never make it throw', () => {
   const anything = fc.oneof(
-    fc.uint8Array({ maxLength: 400 }),
+    fc.uint8Array({ maxLength: 400, size: 'max' }),
     fc.anything().map((value) => {
       try {
         return encodeCbor(value)

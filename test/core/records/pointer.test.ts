@@ -102,7 +102,7 @@ test('rejects a pointer with any bit flipped, and arbitrary bytes', () => {
     assert.equal(verifyPointer(altered, root.publicKey, crypto), null, `byte ${index}`)
   }
   const none = (any: Uint8Array): boolean => verifyPointer(any, root.publicKey, crypto) === null
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), none))
+  fc.assert(fc.property(fc.uint8Array({ maxLength: 400, size: 'max' }), none))
   assert.ok(none(new Uint8Array(maxPointerBytes + 1)))
 })
 

@@ -127,7 +127,7 @@ test('rejects truncated records, trailing bytes, and records of another mesh', (
 
 test('rejects arbitrary bytes as a record without throwing', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 500 }), (bytes) =>
+    fc.property(fc.uint8Array({ maxLength: 500, size: 'max' }), (bytes) =>
       isInvalidRecord(verifyRecord(bytes, root.publicKey, crypto))
     )
   )
@@ -202,7 +202,8 @@ test('each kind of record has a maximum lifetime', () => {
 
 test('record versions range from 1 to 2^31', () => {
   assert.ok(hostRecord(member, {}, { version: 2 ** 31 }))
-  for (const version of [0, -1, 1.5, 2 ** 31 + 1]) assert.throws(() => hostRecord(member, {}, { version }))
+  for (const version of [0, -1, 1.5, 2 ** 31 + 1])
+    assert.throws(() => hostRecord(member, {}, { version }), /version is not/)
 })
 
 test("a record expires with its author's membership, except revocations and ends of VIOLINs", () => {

@@ -288,7 +288,7 @@ test('distinguishes renewal requests from join requests, and rejects arbitrary b
   assert.ok(!isRenewRequest(join))
   assert.ok(isRenewRequest(encodeRenewRequest(plain.chain)))
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
+    fc.property(fc.uint8Array({ maxLength: 300, size: 'max' }), (bytes) => {
       isRenewRequest(bytes)
       const from = hostIdOf(plain.signer.publicKey)
       assert.equal(

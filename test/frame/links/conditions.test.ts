@@ -127,7 +127,7 @@ describe('a link', () => {
       fc.property(
         fc.integer({ min: 1, max: 1_000 }),
         fc.integer({ min: 1, max: 50 }),
-        fc.array(fc.tuple(fc.nat(20), fc.integer({ min: 60, max: 1_514 })), { maxLength: 200 }),
+        fc.array(fc.tuple(fc.nat(20), fc.integer({ min: 60, max: 1_514 })), { maxLength: 200, size: 'max' }),
         (kbit, queueFrames, frames) => {
           const link = new TestLink({ rateBps: kbit * 1_000, queueFrames })
           let now = 0

@@ -80,7 +80,7 @@ test('every frame leaves once, in the order of its flow, or is counted as droppe
     waitMs: fc.integer({ min: 0, max: 30 })
   })
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
+    fc.property(fc.array(step, { maxLength: 300, size: 'max' }), (steps) => {
       const packets = new Packets()
       const received: number[] = []
       let nowMs = 0

@@ -6,7 +6,7 @@ import { FrameQueue } from '#frame/queues/frame-queue.ts'
 test('returns frames of any length whole and in order', () => {
   const step = fc.oneof(fc.integer({ min: 1, max: 300 }), fc.constant(null))
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
+    fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const memory = new Uint8Array(512)
       const queue = new FrameQueue(memory, 8)
       const expected: number[][] = []

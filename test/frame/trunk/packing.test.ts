@@ -3,7 +3,13 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { DropCounters } from '#frame/drops.ts'
 import { maxFrameBytes } from '#frame/ethernet.ts'
-import { type DatagramSink, dataHeaderBytes, Packer } from '#frame/trunk/packer.ts'
+import {
+  type DatagramSink,
+  dataHeaderBytes,
+  frameHeaderBytes,
+  frameKind,
+  Packer
+} from '#frame/trunk/packer.ts'
 import { FragmentPool } from '#frame/trunk/fragment-pool.ts'
 import { assemblyBytes, Unpacker } from '#frame/trunk/unpacker.ts'
 
@@ -63,7 +69,7 @@ class Bench implements DatagramSink {
 
 const frames = fc.array(
   fc.record({
-    bytes: fc.uint8Array({ minLength: 14, maxLength: 400 }),
+    bytes: fc.uint8Array({ minLength: 14, maxLength: 400, size: 'max' }),
     tag: fc.integer({ min: 1, max: 65_535 }),
     finish: fc.boolean()
   }),
@@ -181,10 +187,22 @@ test('a small pool drops the oldest parts and continues', () => {
 })
 
 test('random plaintexts deliver no frame of invalid length and do not break later ones', () => {
+  // Random bytes almost never contain the header of a frame.
+  const withHeader = fc
+    .tuple(fc.nat(60), fc.uint8Array({ minLength: 80, maxLength: 80 }))
+    .map(([length, bytes]) => {
+      const view = new DataView(bytes.buffer)
+      view.setUint16(4, 0)
+      view.setUint32(dataHeaderBytes, (frameKind.plain << 24) | length)
+      return bytes.fill(frameKind.padding, dataHeaderBytes + frameHeaderBytes + length)
+    })
+  const plaintext = fc.oneof(fc.uint8Array({ maxLength: 300, size: 'max' }), withHeader)
+  let delivered = 0
   fc.assert(
-    fc.property(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 20 }), (datagrams) => {
+    fc.property(fc.array(plaintext, { maxLength: 20 }), (datagrams) => {
       const bench = new Bench(256)
       for (const datagram of datagrams) bench.receive(datagram)
+      delivered += bench.received.length
       for (const text of bench.received) {
         const bytes = text.slice(text.indexOf(':') + 1).length / 2
         assert.ok(bytes >= 14 && bytes <= maxFrameBytes)
@@ -199,6 +217,7 @@ test('random plaintexts deliver no frame of invalid length and do not break late
     }),
     { numRuns: 300 }
   )
+  assert.ok(delivered > 100, `${delivered} frames were delivered`)
 })
 
 test('counts and skips invalid headers in valid streams', () => {

@@ -38,7 +38,7 @@ function expected(datagram: Uint8Array, owner: number, counter: number): Buffer 
 const datagram = fc.record({
   owner: fc.nat({ max: 1 }),
   counter: fc.nat({ max: 2 ** 32 - 1 }),
-  text: fc.uint8Array({ maxLength: 1440 })
+  text: fc.uint8Array({ maxLength: 1440, size: 'max' })
 })
 
 for (const isSingle of [false, true]) {

@@ -69,15 +69,19 @@ test('rejects invalid names of environment variables, and accepts any value', wi
 
 test('decodes encoded telnet input, however it is split', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 200 }), fc.integer({ min: 1, max: 7 }), (bytes, step) => {
-      const doubled = [...encodeTelnet(bytes.filter((byte) => byte !== 13))]
-      const negotiation = [255, 253, 1, 255, 250, 31, 0, 80, 255, 240]
-      const wire = Uint8Array.from([...negotiation, ...doubled, ...encodeSize(24, 80)])
-      const decoder = new TelnetDecoder()
-      const out: number[] = []
-      for (let at = 0; at < wire.length; at += step) out.push(...decoder.push(wire.subarray(at, at + step)))
-      assert.deepEqual(out, [...bytes.filter((byte) => byte !== 13)])
-    })
+    fc.property(
+      fc.uint8Array({ maxLength: 200, size: 'max' }),
+      fc.integer({ min: 1, max: 7 }),
+      (bytes, step) => {
+        const doubled = [...encodeTelnet(bytes.filter((byte) => byte !== 13))]
+        const negotiation = [255, 253, 1, 255, 250, 31, 0, 80, 255, 240]
+        const wire = Uint8Array.from([...negotiation, ...doubled, ...encodeSize(24, 80)])
+        const decoder = new TelnetDecoder()
+        const out: number[] = []
+        for (let at = 0; at < wire.length; at += step) out.push(...decoder.push(wire.subarray(at, at + step)))
+        assert.deepEqual(out, [...bytes.filter((byte) => byte !== 13)])
+      }
+    )
   )
 })
 
