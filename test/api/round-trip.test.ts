@@ -259,7 +259,9 @@ describe('the socket', () => {
     const left = join(folder, 'left.sock')
     const { execFileSync } = await import('node:child_process')
     const script = `require('net').createServer().listen(${JSON.stringify(left)}, () => process.kill(process.pid, 'SIGKILL'))`
-    assert.throws(() => execFileSync(process.execPath, ['-e', script], { stdio: 'ignore' }))
+    assert.throws(() => execFileSync(process.execPath, ['-e', script], { stdio: 'ignore' }), {
+      signal: 'SIGKILL'
+    })
     assert.ok((await stat(left)).isSocket())
     const second = await serveApi(left, memory)
     assert.equal((await connectApi(left).about({})).name, 'princeton')
@@ -404,7 +406,7 @@ describe('the socket', () => {
       'GET /session HTTP/1.1\r\nUpgrade: violin-session\r\nConnection: Upgrade\r\n\r\n'
     )
     await fc.assert(
-      fc.asyncProperty(begin, fc.uint8Array({ maxLength: 300 }), async (head, noise) => {
+      fc.asyncProperty(begin, fc.uint8Array({ maxLength: 300, size: 'max' }), async (head, noise) => {
         const socket = createConnection(path)
         socket.on('error', () => {})
         socket.write(head)

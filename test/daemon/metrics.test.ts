@@ -108,7 +108,7 @@ test(
       await a.settings.reload()
       await server.update()
     }
-    await assert.rejects(fetch(`http://${address}/metrics`))
+    await assert.rejects(fetch(`http://${address}/metrics`), /fetch failed/)
     await set({ metrics: address })
     const text = await (await fetch(`http://${address}/metrics`)).text()
     assert.match(text, /^violin_entities\{violin="net",state="running"\} 1$/m)
@@ -117,7 +117,7 @@ test(
       /^violin_nic_transmit_bytes_total\{violin="net",lan="lan1",entity="vhost1",nic="eth0"\} 200$/m
     )
     await set({})
-    await assert.rejects(fetch(`http://${address}/metrics`))
+    await assert.rejects(fetch(`http://${address}/metrics`), /fetch failed/)
   }
 )
 

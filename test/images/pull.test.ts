@@ -116,7 +116,8 @@ test('asks another source for damaged pieces, and stores nothing if none has the
   }
   const requests: (number | null)[] = []
   await assert.rejects(
-    pullImage(here.target, here.image, { fetch: fetching([liar], requests), signal: never })
+    pullImage(here.target, here.image, { fetch: fetching([liar], requests), signal: never }),
+    /nobody has it/
   )
   assert.deepEqual(requests, [null])
   assert.deepEqual(await here.target.list(), [])
@@ -130,7 +131,10 @@ test('an interrupted pull fetches only missing and damaged pieces', async (t) =>
     if (piece !== null && piece >= 5) throw new Error('broken off')
     return honest(here)(piece)
   }
-  await assert.rejects(pullImage(here.target, here.image, { fetch: fetching([broken]), signal: never }))
+  await assert.rejects(
+    pullImage(here.target, here.image, { fetch: fetching([broken]), signal: never }),
+    /broken off/
+  )
   const content = join(here.target.folder, `.pull-${here.image}`, 'content')
   assert.equal(statSync(content).size, 5 * pieceBytes)
   // Damages the fourth piece and truncates the last one.

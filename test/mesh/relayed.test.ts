@@ -40,7 +40,7 @@ test('the other end refuses a relayed peer without a membership', async () => {
   await using b = await node('b', { ...hidden, admit: (peer) => peer === relay.id })
   await join(a, relay)
   await join(b, relay)
-  await assert.rejects(a.mesh.connect(b.id, [], timeoutSignal()))
+  await assert.rejects(a.mesh.connect(b.id, [], timeoutSignal()), { code: 'nobody-reachable' })
   assert.equal(b.mesh.isMember(a.id), false)
 })
 
@@ -88,7 +88,7 @@ test('a host whose operator refuses relaying connects nobody, and ends what it r
   await a.mesh.connect(b.id, [], timeoutSignal())
   relays = false
   await a.event('member-disconnected', b.id)
-  await assert.rejects(a.mesh.connect(b.id, [], timeoutSignal()))
+  await assert.rejects(a.mesh.connect(b.id, [], timeoutSignal()), { code: 'nobody-reachable' })
 })
 
 test('one member cannot exceed the relayed bytes of its share', async () => {

@@ -53,7 +53,7 @@ test('a writer waits while the other end does not read', async () => {
   reader.resume()
   await once(stream, 'drain', { signal: timeoutSignal() })
   stream.destroy()
-  await assert.rejects(once(reader, 'end', { signal: timeoutSignal() }))
+  await assert.rejects(once(reader, 'end', { signal: timeoutSignal() }), { name: 'StreamResetError' })
 })
 
 test('writes that wait for a slow reader end with the connection', async () => {

@@ -79,9 +79,10 @@ export function storeContract(
           store.write([
             { section: 's', key: 'good', value: bytes('1') },
             { section: 's', key: '', value: bytes('2') }
-          ])
+          ]),
+          /not a key/
         )
-        await assert.rejects(store.write([{ section: 'No', key: 'k', value: null }]))
+        await assert.rejects(store.write([{ section: 'No', key: 'k', value: null }]), /not a section: No/)
         assert.deepEqual(store.entries('s'), [])
         return store
       }))

@@ -4,10 +4,11 @@ import { resolve } from 'node:path'
 import { test } from 'node:test'
 import { loadLibrary } from '#syscalls/libc.ts'
 import { hashOfSource } from '../../tools/native-sources.ts'
+import { nonEmpty } from '../support/non-empty.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 
-for (const name of globSync('src/**/*.c', { cwd: root })) {
+for (const name of nonEmpty(globSync('src/**/*.c', { cwd: root }))) {
   test(`the libraries of ${name} are current, and this machine can load its own`, () => {
     const source = resolve(root, name)
     const library = (arch: string): string => source.replace(/\.c$/, `-${arch}.so`)

@@ -385,12 +385,12 @@ test('a lab that was moved, and a copy that is being removed or unmounted, remov
   await pass()
   for (const folder of [lab, theirs]) {
     renameSync(folder, `${folder}.moved`)
-    await assert.rejects(pass())
+    await assert.rejects(pass(), /ENOENT.*\/lab'|cannot list/)
     renameSync(`${folder}.moved`, folder)
   }
   rmSync(join(theirs, 'file'))
   chmodSync(theirs, 0)
-  await assert.rejects(pass())
+  await assert.rejects(pass(), /cannot list/)
   chmodSync(theirs, 0o777)
   await pass()
   assert.deepEqual([textsOf(ours), textsOf(theirs)], [{ file: 'first' }, { file: 'first' }])

@@ -119,7 +119,10 @@ describe('an archive cannot leave its folder', () => {
     ['by a link in the place of a file', entry('a', '0', 'x'), entry('a', '2', '', 'b')]
   ] as const) {
     it(what, async () => {
-      await assert.rejects(unpack(pieces(Buffer.concat([...parts, end]), 512), target))
+      await assert.rejects(
+        unpack(pieces(Buffer.concat([...parts, end]), 512), target),
+        /unsafe path|EEXIST|ENOTDIR|ENOENT.* link /
+      )
       assert.deepEqual(await readdir(folder), ['target'])
     })
   }

@@ -155,5 +155,6 @@ test('decodes an encoded lineage, and rejects long and repeated ones', () => {
   const wire = (all: unknown): unknown => ({ ...(bodyToWire('violin', none) as object), upon: all })
   const [own] = (bodyToWire('violin', body) as { upon: [[unknown, unknown]] }).upon
   const wrong = [[], null, [own, own], [[own[0], -1]], [[own[0]]], Array.from({ length: 9 }, () => own)]
-  for (const all of wrong) assert.throws(() => bodyFromWire('violin', wire(all)))
+  for (const all of wrong)
+    assert.throws(() => bodyFromWire('violin', wire(all)), { name: 'MalformedDataError' })
 })

@@ -66,6 +66,9 @@ const servers = [
 ]
 after(() => servers.forEach((server) => server.close()))
 
+/** The error of `dig` if the server accepts its connection, and closes it without an answer. */
+const closedByServer = { stdout: /end of file|connection reset/ }
+
 async function dig(from: string, words: string): Promise<string> {
   const args = ['-r', '-b', from, `@${address}`, '-p', String(port), '+time=20', ...words.split(' ')]
   const { stdout } = await promisify(execFile)('dig', args)
@@ -148,14 +151,14 @@ test('does not respond to a stranger', withDig, async () => {
   await dig(member, 'purdue')
   socket.close()
   assert.deepEqual(received, [])
-  await assert.rejects(dig(stranger, '+tcp +tries=1 purdue'))
+  await assert.rejects(dig(stranger, '+tcp +tries=1 purdue'), closedByServer)
 })
 
 test('one client cannot take all connections or all forwarded queries', withDig, async () => {
   const open = (): ReturnType<typeof connect> => connect({ host: address, port, localAddress: loopback(7) })
   const sockets = Array.from({ length: maxClientConnections }, open)
   await Promise.all(sockets.map((socket) => once(socket, 'connect')))
-  await assert.rejects(dig(loopback(7), '+tcp +tries=1 purdue'))
+  await assert.rejects(dig(loopback(7), '+tcp +tries=1 purdue'), closedByServer)
   assert.equal(await dig(member, '+short +tcp purdue'), '10.84.3.2')
   for (const socket of sockets) socket.destroy()
 

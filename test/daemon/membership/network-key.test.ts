@@ -61,7 +61,7 @@ test('only hosts with the network key can join a closed mesh, and a wrong key fa
   }
   const keyless = await createMesh({ ...open, log: () => {} })
   stack.defer(() => keyless.close())
-  await assert.rejects(keyless.dial(a.mesh.addresses(), AbortSignal.timeout(2_000)))
+  await assert.rejects(keyless.dial(a.mesh.addresses(), AbortSignal.timeout(2_000)), /has no network key/)
   assert.ok(host.publicKey.length > 0 && keyless.members().length === 0)
 })
 

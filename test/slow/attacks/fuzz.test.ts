@@ -6,6 +6,7 @@ import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { Random } from '../../../sim/random.ts'
+import { nonEmpty } from '../../support/non-empty.ts'
 import { seed } from '../../support/seed.ts'
 import { greedy, inputFrom } from '../../fuzz/mutate.ts'
 import { fuzz, shares, targets } from '../../fuzz/run.ts'
@@ -81,7 +82,7 @@ test('every decoder of the source is fuzzed', () => {
   entered.add('images/debian/packages.ts unpackPackages')
   // Decoders of single fields, which the decoders of records and chains call.
   const parts = /^core\/(records|admission)\/[\w/-]+\.ts \w+FromWire$|Unix$/
-  for (const file of globSync('src/**/*.ts')) {
+  for (const file of nonEmpty(globSync('src/**/*.ts'))) {
     for (const [, name] of readFileSync(file, 'utf8').matchAll(decoder)) {
       const entry = `${file.slice('src/'.length)} ${name}`
       assert.ok(entered.has(entry) || own.has(entry) || parts.test(entry), `${entry} is fuzzed by nothing`)

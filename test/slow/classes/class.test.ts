@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Outcome } from '#test-mesh/host.ts'
 import { giveRouterImage } from '../../images/router-image.ts'
+import { failed, hasFailed } from '../../support/failures.ts'
 import { exec, inside, meshOf, refused, show, succeeded, until } from '../../support/world.ts'
 
 const lab = await meshOf('teacher', 'laptop')
@@ -50,7 +51,7 @@ test("a student's host cannot enter its copy from `withdraw` until `links` or `s
     )
     succeeded(await run('class', 'withdraw', 'ex', '--all'))
     assert.equal((await exec(laptop, 'ex-ada/a', 'true')).status, 125)
-    assert.notEqual((await session).status, 0)
+    failed(await session, /role in ex-ada was withdrawn/)
     succeeded(await admit())
     assert.equal(await inside(laptop, 'ex-ada/a', 'cat', '/etc/answer'), 'ada')
   }
@@ -89,7 +90,7 @@ test('after a restart of the daemon, a longer roster adds only the new copy, and
   assert.equal(await inside(teacher, 'ex-ada/a', 'cat', '/etc/answer'), 'ada')
   assert.deepEqual((await show(teacher, 'ex-ada')).roles?.length, 1)
   const enter = (): Promise<Outcome> => exec(laptop, 'ex-ada/a', 'true')
-  await until('the withdrawal', enter, ({ status }) => status !== 0)
+  await until('the withdrawal', enter, (outcome) => hasFailed(outcome, /knows no VIOLIN ex-ada/))
 })
 
 test('a paused copy is neither graded nor collected, and the others are', async () => {

@@ -15,6 +15,7 @@ import {
   topology,
   startBench
 } from '../../cli/violin.ts'
+import { nonEmpty } from '../../support/non-empty.ts'
 
 let bench: Bench
 
@@ -99,7 +100,9 @@ describe('the output', () => {
   it('of show has no signature, standby or term with one host, unless it is wide', async (t) => {
     const show = await bench.service.show({ name: 'net' })
     t.mock.method(bench.service, 'show', async () => ({ ...show, hosts: ['princeton'] }))
-    assert.doesNotMatch((await bench.violin(['show', 'net'])).stdout, /signed|standby|term/i)
+    const { stdout } = await bench.violin(['show', 'net'])
+    assert.match(stdout, /^version 1, owned by princeton/m)
+    assert.doesNotMatch(stdout, /signed|standby|term/i)
     assert.match((await bench.violin(['show', 'net', '--wide'])).stdout, /STANDBY +TERM[^]*signed/)
   })
 
@@ -154,7 +157,7 @@ describe('the output', () => {
     assert.ok(new Set(seconds).size >= 2, stdout)
     assert.match(drawn.at(-1) ?? '', /✔.* late runs\r\n$/)
     const json = jsonLines(await bench.violin(['apply', file, '--json'])) as { kind: string }[]
-    assert.ok(json.every(({ kind }) => kind !== 'waiting'))
+    assert.ok(nonEmpty(json).every(({ kind }) => kind !== 'waiting'))
     await bench.violin(['delete', 'late'])
   })
 

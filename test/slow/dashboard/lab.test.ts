@@ -8,6 +8,7 @@ import type { ShowEntity } from '#api/results.ts'
 import type { ConditionName } from '#core/spec/link/conditions.ts'
 import { serveDashboard } from '#web/ui/server.ts'
 import type { Lab } from '#test-mesh/lab.ts'
+import { hasFailed, isAnswered } from '../../support/failures.ts'
 import { recordTime } from '../../support/time-limits.ts'
 import { apply, exec, meshOf, show, until } from '../../support/world.ts'
 import { openBrowser, openPage } from './browser.ts'
@@ -135,7 +136,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await until(
       'the end of the shell',
       () => exec(lab.host('p1'), 'net/b', 'kill', '-0', shell),
-      ({ status }) => status !== 0
+      (outcome) => hasFailed(outcome, /No such process/)
     )
     await page.click('text=What happened')
     assert.deepEqual(errors, [])
@@ -143,7 +144,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
 
   it('cuts, restores and shapes a link, and stops and starts a machine', async () => {
     const answers = async (): Promise<boolean> =>
-      (await exec(lab.host('p1'), 'net/a', 'ping', '-c', '1', '-W', '1', '10.0.0.2')).status === 0
+      isAnswered(await exec(lab.host('p1'), 'net/a', 'ping', '-c', '1', '-W', '1', '10.0.0.2'))
     const entity = async (name: string): Promise<ShowEntity | undefined> =>
       (await show(lab.host('p1'), 'net')).entities.find((one) => one.name === name)
     await page.click('[data-link="a:eth0"] em')
@@ -153,7 +154,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     assert.equal(await answers(), false)
     await page.click('.panel >> text=Restore')
     await page.waitForSelector('text=The link of a:eth0 is restored')
-    await until('an answer', answers, (isAnswered) => isAnswered)
+    await until('an answer', answers, Boolean)
     await page.click('.panel >> text=Unplug')
     await page.waitForSelector('.link.cut em >> text=unplugged')
     await page.click('.panel >> text=Restore')
@@ -208,7 +209,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     assert.equal(await answers(), false)
     await page.click('.panel button:text-is("Start")')
     await page.waitForSelector('.message >> text=b runs')
-    await until('an answer', answers, (isAnswered) => isAnswered)
+    await until('an answer', answers, Boolean)
     assert.deepEqual(errors, [])
   })
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { longestGap, macOf, Network, type VirtualHost } from '../../core/election/virtual-network.ts'
+import { nonEmpty } from '../../support/non-empty.ts'
 
 /** Time within which the election settles after the last disturbance. */
 const settleMs = 5_000
@@ -326,7 +327,7 @@ test('a planned handoff loses and duplicates no frame', () => {
         if (target !== null) assert.equal(onlyActive(network).index, target)
         assert.notEqual(onlyActive(network), before)
         const sent = network.frames.filter((frame) => frame.sentAt >= from)
-        assert.ok(sent.every((frame) => frame.reached.size === hosts - 1))
+        assert.ok(nonEmpty(sent).every((frame) => frame.reached.size === hosts - 1))
         assertConnected(network)
       }
     ),

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { flowLeaseMs } from '#core/shortcuts/flow-cache.ts'
 import { readPcapng } from '../../frame/pcapng-reader.ts'
 import { assertCached, cacheNetwork, inNetwork, networkOf, sliceOf } from '../../support/cache-namespace.ts'
+import { isAnswered } from '../../support/failures.ts'
 import { apply, clientOf, exec, inside, meshOf, remove, show, until } from '../../support/world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -22,7 +23,7 @@ hosts: { a: { lan: lan, ip: 10.0.0.1 }, b: { lan: lan, ip: 10.0.0.2 }, c: { lan:
 await apply(host, topology)
 
 const sh = (machine: string, script: string) => inside(host, `net/${machine}`, 'sh', '-ec', script)
-const answers = async () => (await exec(host, 'net/a', 'ping', '-c1', '-W1', 'b')).status === 0
+const answers = async () => isAnswered(await exec(host, 'net/a', 'ping', '-c1', '-W1', 'b'))
 /** Returns the number of pings that a machine has received. */
 const echoesAt = async (machine: string) =>
   Number(await sh(machine, "awk '/^Icmp: [0-9]/ { print $10 }' /proc/net/snmp"))
@@ -150,7 +151,7 @@ test('flows outlast the daemon, but not a frozen slice', async () => {
   try {
     ping()
     await sleep(flowLeaseMs)
-    assert.throws(ping)
+    assert.throws(ping, { stdout: / 100% packet loss/ })
   } finally {
     process.kill(sliceOf(host), 'SIGCONT')
     await host.startDaemon()

@@ -1,10 +1,10 @@
 /** Two sites behind NATs keep working as one network after their only public member is gone. */
-import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import type { LabHost } from '#test-mesh/host.ts'
+import { unanswered } from '../../support/failures.ts'
 import { until } from '../../support/world.ts'
 import { pingMember } from '../../support/nat/pairs.ts'
 import { Sites } from '../../support/nat/sites.ts'
@@ -72,5 +72,5 @@ test('a revocation reaches the other site', async () => {
     () => home.json('hosts') as Promise<HostRow[]>,
     (rows) => rows.every(({ name }) => name !== 'laptop')
   )
-  assert.notEqual((await laptop.run(['ping', '-c', '1', '-W', '1', addresses.home])).status, 0)
+  unanswered(await laptop.run(['ping', '-c', '1', '-W', '1', addresses.home]))
 })

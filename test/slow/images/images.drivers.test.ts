@@ -17,6 +17,7 @@ import {
   withCapabilities
 } from '../../images/saved-image.ts'
 import { vmDriver } from '../../support/drivers.ts'
+import { failed, unanswered } from '../../support/failures.ts'
 import { exec, inside, meshOf, refused, remove, succeeded } from '../../support/world.ts'
 
 const lab = await meshOf('here', 'there')
@@ -132,7 +133,7 @@ ps >/dev/null; echo $?
     const [shut, open] = filters[router]
     succeeded(await reached())
     await inside(here, `net/${router}`, 'sh', '-ec', shut)
-    assert.notEqual((await reached()).status, 0)
+    unanswered(await reached())
     await inside(here, `net/${router}`, 'sh', '-ec', open)
     succeeded(await reached())
   })
@@ -313,7 +314,7 @@ test('entities run a container image without shell and network tools as a contai
     const run = (...words: string[]): Promise<string> => inside(here, `web/${from}`, ...words)
     assert.equal(await run('wget', '-q', '-O', '-', `http://${to}/page`), 'page')
     assert.equal(await run('/usr/local/bin/tool'), 'tool .')
-    assert.notEqual((await exec(here, `web/${from}`, 'ls', '/www/gone')).status, 0)
+    failed(await exec(here, `web/${from}`, 'ls', '/www/gone'), /No such file/)
     assert.equal(await run('cat', '/data/user'), user)
     assert.match(await run('cat', '/data/ping'), /1 packets received/)
     for (const names of ['/opt/ping*', '/mnt/?', '/usr/share/?', '/var/tmp/?'])

@@ -75,7 +75,7 @@ test('pulls an image with a token, continues after lost connections, and names i
 test('gives up on a registry that ignores ranges and always cuts a layer', async (t) => {
   const { registry, pull } = await world(t)
   Object.assign(registry, { cuts: 20, ignoresRanges: true })
-  await assert.rejects(pull())
+  await assert.rejects(pull(), /the connection to \S+ failed/)
   assert.ok(registry.cuts > 0)
 })
 
@@ -83,7 +83,7 @@ test('continues an interrupted download in the next pull', async (t) => {
   const { registry, pull } = await world(t)
   registry.cuts = 1
   registry.statusAfterCut = 403
-  await assert.rejects(pull())
+  await assert.rejects(pull(), /has no public image/)
   registry.status = 0
   registry.blobs.length = 0
   await pull()

@@ -12,6 +12,7 @@ import { containerlab, containerlabFiles, kathara } from '../../importer/samples
 import { giveRouterImage } from '../../images/router-image.ts'
 import { readLab } from '../../public-labs/read.ts'
 import { runLab } from '../../public-labs/run.ts'
+import { hasFailed, isAnswered } from '../../support/failures.ts'
 import { Outside, serverAddress } from '../../support/outside.ts'
 import { exec, inside, meshOf, remove, show, succeeded, until, workload } from '../../support/world.ts'
 
@@ -466,7 +467,7 @@ test('a device with `bridged` reaches the outside only while its host permits th
     'b.startup': 'ip address add 172.17.0.9/16 dev eth0\nip route add default via 172.17.0.1\n'
   })
   const passes = async (machine: string): Promise<boolean> =>
-    (await exec(home, machine, 'ping', '-c', '1', '-W', '1', serverAddress)).status === 0
+    isAnswered(await exec(home, machine, 'ping', '-c', '1', '-W', '1', serverAddress))
   assert.match(
     await apply(folder, '--local'),
     /no connection to the real network through bridged: [^]*violin\s+jetway\s+allow\s+p1/
@@ -496,7 +497,8 @@ topology:
     - endpoints: [a:eth1, host:${end}]
 `
   })
-  const isMissing = async (): Promise<boolean> => (await home.run(['ip', 'link', 'show', end])).status !== 0
+  const isMissing = async (): Promise<boolean> =>
+    hasFailed(await home.run(['ip', 'link', 'show', end]), /does not exist/)
   await home.violin('jetway', 'allow', 'p1')
   assert.match(await apply(folder, '--local'), /no connection [^]*allow\s+p1\s+--reach\s+host/)
   assert.ok(await isMissing())

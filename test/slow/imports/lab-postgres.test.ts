@@ -85,7 +85,7 @@ for (const driver of testedDrivers)
     await mesh.waitUntilConverged()
     assert.equal(await rowCount(), 3_000)
     await home.violin('save', 'db')
-    assert.doesNotMatch((await home.runViolin(['status'])).stdout, /rejected/)
+    assert.doesNotMatch((await home.runViolin(['status'])).stdout, /rejected|^$/)
 
     await moveTo('other')
     assert.equal(await rowCount(), 3_000)

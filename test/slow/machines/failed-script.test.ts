@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { testedDrivers } from '../../support/drivers.ts'
+import { isAnswered } from '../../support/failures.ts'
 import {
   apply,
   exec,
@@ -32,8 +33,7 @@ hosts:
 `
 const up = (words: string) => home.runViolin(['up', '-'], { input: topologyOf(words) })
 const machine = async () => (await show(home, 'net')).entities[0] ?? assert.fail()
-const pings = async (): Promise<boolean> =>
-  (await exec(home, 'net/b', 'ping', '-c1', '-W2', 'a')).status === 0
+const pings = async (): Promise<boolean> => isAnswered(await exec(home, 'net/b', 'ping', '-c1', '-W2', 'a'))
 const ownScript = 'keep: true, run: "touch /etc/own; sh /etc/own"'
 const spoil = (target: string) => inside(home, target, 'sh', '-c', 'echo "echo typo; exit 3" >/etc/own')
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { frrPath } from '#core/routing/config-paths.ts'
 import { vmDriver } from '../../support/drivers.ts'
+import { isAnswered } from '../../support/failures.ts'
 import { exec, inside, sharedMesh, refused, remove, show, succeeded, until } from '../../support/world.ts'
 
 const lab = await sharedMesh()
@@ -62,7 +63,7 @@ class Flow implements AsyncDisposable {
 const bootId = (entity: string): Promise<string> =>
   inside(here, `net/${entity}`, 'cat', '/proc/sys/kernel/random/boot_id')
 const reaches = async (): Promise<boolean> =>
-  (await exec(here, 'net/c', 'ping', '-c', '1', '-W', '2', '10.0.1.1')).status === 0
+  isAnswered(await exec(here, 'net/c', 'ping', '-c', '1', '-W', '2', '10.0.1.1'))
 const namesOf = async (entity: string): Promise<(string | undefined)[]> => {
   const found = (await show(here, 'net')).entities.find(({ name }) => name === entity)
   return (found?.nics ?? []).map(({ name, lan, ips, up }) => `${name} ${lan} ${ips.join()} ${up}`)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { argumentsOf } from '#test-mesh/processes.ts'
 import { vmDriver } from '../../support/drivers.ts'
+import { failed, unanswered } from '../../support/failures.ts'
 import { apply, exec, inside, sharedMesh, refused, show, succeeded, workload } from '../../support/world.ts'
 
 const lab = await sharedMesh()
@@ -33,7 +34,7 @@ test('a stopped router stays stopped on all its hosts until it is started', asyn
   succeeded(await home.runViolin(['stop', 'net/r']))
   assert.equal(await stateOf('r'), 'stopped')
   assert.equal((await show(home, 'net')).state, 'running', 'what was stopped is not missed')
-  assert.notEqual((await exec(home, 'net/a', 'ping', '-c', '1', '-W', '1', 'b')).status, 0)
+  unanswered(await exec(home, 'net/a', 'ping', '-c', '1', '-W', '1', 'b'))
   assert.equal((await exec(home, 'net/r', 'true')).status, 125)
   succeeded(await home.runViolin(['start', 'net/r']))
   const now = (await show(home, 'net')).entities.find(({ name }) => name === 'r')
@@ -48,7 +49,7 @@ test('a stopped router stays stopped on all its hosts until it is started', asyn
 test('restart uses the image, and apply starts stopped entities', async () => {
   await inside(home, 'net/b', 'touch', '/tmp/gone')
   succeeded(await home.runViolin(['restart', 'net/b']))
-  assert.notEqual((await exec(home, 'net/b', 'ls', '/tmp/gone')).status, 0)
+  failed(await exec(home, 'net/b', 'ls', '/tmp/gone'), /No such file/)
   succeeded(await home.runViolin(['stop', 'net/b']))
   const planned = succeeded(await home.runViolin(['plan', '-'], { input: topology })).stdout
   assert.match(planned, /restart.*b.*it was stopped/)
@@ -67,15 +68,15 @@ test('a stopped virtual machine boots from its image when it is started', async 
   succeeded(await home.runViolin(['stop', 'net/m']))
   assert.deepEqual([await stateOf('m'), machines()], ['stopped', []])
   assert.equal((await exec(home, 'net/m', 'true')).status, 125)
-  assert.notEqual((await exec(home, 'net/a', 'ping', '-c', '1', '-W', '1', 'm')).status, 0)
+  unanswered(await exec(home, 'net/a', 'ping', '-c', '1', '-W', '1', 'm'))
   succeeded(await home.runViolin(['start', 'net/m']))
-  assert.notEqual((await exec(home, 'net/m', 'ls', '/tmp/gone')).status, 0)
+  failed(await exec(home, 'net/m', 'ls', '/tmp/gone'), /No such file/)
   // The first ping may wait for address resolution, which failed while m was off.
   await inside(home, 'net/a', 'ping', '-c', '3', '-W', '10', 'm')
   await inside(home, 'net/m', 'touch', '/tmp/gone')
   const before = machines()
   succeeded(await home.runViolin(['restart', 'net/m']))
-  assert.notEqual((await exec(home, 'net/m', 'ls', '/tmp/gone')).status, 0)
+  failed(await exec(home, 'net/m', 'ls', '/tmp/gone'), /No such file/)
   await inside(home, 'net/m', 'ping', '-c', '1', '-W', '10', 'b')
   assert.deepEqual(
     machines().filter((pid) => before.includes(pid)),

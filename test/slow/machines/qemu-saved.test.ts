@@ -78,7 +78,11 @@ test('a machine continues after a save that failed, and after one that was cance
   await assert.rejects(saving().save(join(world.folder, 'missing')), /ENOENT/)
   await saving().resume()
   await saving().pause()
-  const cancelled = assert.rejects(saving().save(mkdtempSync(join(world.folder, 'cancelled'))))
+  // The cancellation closes the socket of the state, and QEMU may report that first.
+  const cancelled = assert.rejects(
+    saving().save(mkdtempSync(join(world.folder, 'cancelled'))),
+    /cancelled|aborted|Unable to write to socket/
+  )
   await saving().resume()
   await cancelled
   await sh('ping -c 1 -W 60 10.0.0.9')

@@ -26,6 +26,7 @@ import { close } from '#syscalls/libc.ts'
 import { openUdp } from '#syscalls/sockets/udp.ts'
 import { forMachines, needs } from '../../support/abilities.ts'
 import { specEntity } from '../../core/topologies.ts'
+import { unanswered } from '../../support/failures.ts'
 
 const withJails = { ...needs(...forMachines), timeout: 60_000 }
 const withTaps = { ...needs(...forMachines, 'TAP devices'), timeout: 90_000 }
@@ -438,11 +439,11 @@ test('of two copies of an entity, only the port with the higher claim is open', 
   const once = ['ping', '-c', '1', '-W', '1', '192.168.5.2']
   const reach = ['sh', '-c', `until ${once.join(' ')}; do :; done`]
   assert.equal((await exec(other, 'a', reach)).status, 0)
-  assert.notEqual((await exec(one, 'a', once)).status, 0)
+  unanswered(await exec(one, 'a', once))
   await one.configure(specOf(2, [a(3)], [peer]))
   await right.until('the other is shut', () => right.entity('a')?.superseded?.claim === 3)
   assert.equal((await exec(one, 'a', reach)).status, 0)
-  assert.notEqual((await exec(other, 'a', once)).status, 0)
+  unanswered(await exec(other, 'a', once))
 })
 
 test('a virtual machine and a namespace on a vLAN reach each other', uml, async (context) => {
@@ -582,7 +583,7 @@ test('a slice sees neither the identity of its host nor other slices', withTaps,
     'ls',
     join(host.folder, 'slices', second.slice(0, 16))
   ])
-  assert.notEqual(tried.status, 0)
+  assert.match(tried.stderr.toString(), /^ls: .*Permission denied/)
 })
 
 test('reports a dead slice, and starts a new process for it', withTaps, async (context) => {

@@ -9,6 +9,7 @@ import type { LabHost } from '#test-mesh/host.ts'
 import { controlGroupsOf } from '#test-mesh/control-groups.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { hostNamed } from '#test-mesh/plan.ts'
+import { failed } from '../../support/failures.ts'
 import { inside, nearMs, refused, succeeded, until, workload } from '../../support/world.ts'
 
 const lab = await Lab.create(['first', 'running', 'stopped'].map((name) => ({ name, delayMs: nearMs })))
@@ -75,7 +76,9 @@ for (const name of ['running', 'stopped'])
     await up()
     const token = await inviteOf(first)
     refused(await host.runViolin(['join', '--start', token]), /already contains a host; .*--yes, which ends/)
-    assert.doesNotMatch((await answer(token.slice(0, -9), 'y')).stdout, /Give it up/)
+    const damaged = await answer(token.slice(0, -9), 'y')
+    failed(damaged, /the invite is (incomplete|damaged)/)
+    assert.doesNotMatch(damaged.stdout, /Give it up/)
     assert.match((await answer(token, 'n')).stdout, new RegExp(`ends\\s+${name},.*trash.*not confirmed`, 's'))
     assert.match((await answer(usedToken, 'y')).stdout, /used up/)
     await inside(host, `${name}/a`, 'sh', '-c', 'echo work >/root/file')

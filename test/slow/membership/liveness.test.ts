@@ -170,7 +170,7 @@ test('a peer that is pinged rarely is lost as soon as a request gets no answer',
   b.kill('SIGSTOP')
   await setTimeout(4 * quick.pingTimeoutMs)
   assert.deepEqual(a.mesh.members(), [b.id])
-  await assert.rejects(a.mesh.request(b.id, 'load', bytes('?'), timeoutSignal()))
+  await assert.rejects(a.mesh.request(b.id, 'load', bytes('?'), timeoutSignal()), /the peer is silent/)
   await a.event('member-disconnected', b.id)
 })
 

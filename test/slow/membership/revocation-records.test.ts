@@ -39,7 +39,9 @@ test('a revoked member loses its connections, records and trunks on every host',
   await stays.reconciled(peers)
   // The members reject its membership, so it cannot reconnect.
   await until([goes], () => goes.mesh.members().length === 0)
-  await assert.rejects(goes.mesh.dial(owner.mesh.addresses(), AbortSignal.timeout(5_000)))
+  await assert.rejects(goes.mesh.dial(owner.mesh.addresses(), AbortSignal.timeout(5_000)), {
+    code: 'not-a-member'
+  })
   assert.deepEqual(owner.mesh.members(), [idOf(stays)])
 })
 

@@ -92,7 +92,7 @@ test("a joined host keeps an invite's secret only if the invite has other slots"
     const { token } = await founder.invites.create({ expiresMs: 60_000, uses, role: 'member' })
     await joinMesh(joinPath(dir, name), token, { name, listen })
   }
-  await assert.rejects(access(joinPath(dir, 'single', 'identity', 'invite')))
+  await assert.rejects(access(joinPath(dir, 'single', 'identity', 'invite')), { code: 'ENOENT' })
   assert.equal((await stat(joinPath(dir, 'shared', 'identity', 'invite'))).mode & 0o777, 0o600)
 })
 

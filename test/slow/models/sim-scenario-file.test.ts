@@ -8,6 +8,7 @@ import { Random } from '../../../sim/random.ts'
 import type { Scenario } from '../../../sim/scenario.ts'
 import { families } from '../../../sim/scenarios/list.ts'
 import { randomScenario } from '../../../sim/swarm.ts'
+import { nonEmpty } from '../../support/non-empty.ts'
 import { folder, type Run, run } from './run-sim.ts'
 
 const found = new URL('found/', import.meta.url)
@@ -38,7 +39,7 @@ const step = (fault: object): object => ({
 })
 
 test('accepts all stored, named and random scenarios', () => {
-  for (const name of readdirSync(found)) {
+  for (const name of nonEmpty(readdirSync(found))) {
     const text = readFileSync(new URL(name, found), 'utf8')
     const written = JSON.parse(text) as Partial<Scenario>
     assert.deepEqual(readScenario(text, name, null), { liveness: false, ...written })

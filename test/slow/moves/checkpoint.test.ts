@@ -12,6 +12,7 @@ import { type LabHost, type Outcome, outcomeOf } from '#test-mesh/host.ts'
 import { argumentsOf } from '#test-mesh/processes.ts'
 import { readProc } from '#process/process-id.ts'
 import { heldNotice } from '#core/status/reasons.ts'
+import { failed } from '../../support/failures.ts'
 import {
   apply,
   exec,
@@ -245,7 +246,7 @@ net.rollback()`
     VIOLIN: home.violinArgv().join(' ')
   }
   succeeded(await home.run(['python3', '-c', python], { env }))
-  assert.notEqual((await exec(home, 'net/n', 'true')).status, 0)
+  failed(await exec(home, 'net/n', 'true'), /n is stopped/)
   await home.violin('start', 'net/n')
   assert.deepEqual(await inBoth('cat /data/text'), ['later', 'later'])
 })

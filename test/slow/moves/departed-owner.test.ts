@@ -237,7 +237,7 @@ test('a host that has left is not dialled, and its addresses are forgotten', asy
     socket.destroy()
   })
   await once(successor.listen(port, '127.0.0.1'), 'listening')
-  await assert.rejects(stays.peers.connect(self))
+  await assert.rejects(stays.peers.connect(self), { code: 'nobody-reachable' })
   assert.equal(dials, 0)
   await stays.close()
   const store = stack.adopt(await openStore(`${stays.dir}/store`), (one) => one.close())

@@ -11,6 +11,7 @@ import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { RunningPing } from '#test-mesh/gap.ts'
 import { lacking } from '../../support/abilities.ts'
+import { nonEmpty } from '../../support/non-empty.ts'
 import { recordTime } from '../../support/time-limits.ts'
 import { apply, inside, meshOf, show, succeeded, until } from '../../support/world.ts'
 
@@ -53,7 +54,7 @@ test('a migrated entity keeps its files and runs only on its new host', async (t
     if ((await whereX()) === to) continue
     await answers()
     // The start of another slice links busybox, which changes its ctime like this.
-    for (const path of globSync(join(lab.plan.folder, '*/slices/*/tiny/current/busybox')))
+    for (const path of nonEmpty(globSync(join(lab.plan.folder, '*/slices/*/tiny/current/busybox'))))
       chmodSync(path, statSync(path).mode)
     const pinging = new RunningPing(home, 'net/w', '10.0.0.2')
     await pinging.waitForReplies(30)

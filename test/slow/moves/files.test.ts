@@ -9,6 +9,7 @@ import { setTimeout } from 'node:timers/promises'
 import { zstdDecompressSync } from 'node:zlib'
 import type { ShowEntity } from '#api/results.ts'
 import { type LabHost, outcomeOf } from '#test-mesh/host.ts'
+import { failed } from '../../support/failures.ts'
 import { flatten, nestTooDeep, tooDeep } from './deep-tree.ts'
 import { vmDriver } from '../../support/drivers.ts'
 import {
@@ -103,7 +104,7 @@ test('a copy is set aside if the machine has started without it', async () => {
   for (const path of copiesOn(home)) rmSync(path)
   await home.startDaemon()
   assert.match(await restarted('m'), /without the files/)
-  assert.notEqual((await exec(home, 'net/m', 'ls', '/root/file')).status, 0)
+  failed(await exec(home, 'net/m', 'ls', '/root/file'), /No such file/)
   await other.startDaemon()
   await untilCopied(other, 'precious', 'm.tiny.aside-1')
   assert.match(await other.violin('events'), /m did not start from its copy of .*, which stays in .*aside-1/)

@@ -8,6 +8,7 @@ import type { Plan } from '#api/results.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'
 import { testedDrivers } from '../../support/drivers.ts'
+import { failed } from '../../support/failures.ts'
 import { buildTreeTool, checkDatabase, startWriter, treeToolPath } from '../../support/tree-tool.ts'
 import { apply, exec, inside, meshOf, refused, remove, show, until } from '../../support/world.ts'
 
@@ -90,7 +91,7 @@ test('`plan` says whether a restart keeps the files, and `restart` discards them
   assert.equal(await fate(), 'keeps its files')
   assert.equal(await fate('driver: netns'), 'loses its files')
   await home.violin('restart', 'net/m')
-  assert.notEqual((await exec(home, 'net/m', 'ls', '/root/late')).status, 0)
+  failed(await exec(home, 'net/m', 'ls', '/root/late'), /No such file/)
 })
 
 test('a machine whose copy cannot be stored keeps running, also under a new daemon', async (t) => {

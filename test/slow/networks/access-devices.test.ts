@@ -6,6 +6,7 @@ import { after, test } from 'node:test'
 import { connectApi } from '#api/client.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
+import { isAnswered } from '../../support/failures.ts'
 import { Device } from '../../support/nat/device.ts'
 import { apply, nearMs, until } from '../../support/world.ts'
 
@@ -20,7 +21,7 @@ mkdirSync(h1.folder, { recursive: true, mode: 0o700 })
 writeFileSync(join(h1.folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
 
 const answers = async (from: LabHost, address: string): Promise<boolean> =>
-  (await from.run(['ping', '-c', '1', '-W', '2', '-s', '2000', address])).status === 0
+  isAnswered(await from.run(['ping', '-c', '1', '-W', '2', '-s', '2000', address]))
 const reaches = (from: LabHost, address: string): Promise<boolean> =>
   until(`an answer of ${address}`, () => answers(from, address), Boolean)
 

@@ -8,6 +8,7 @@ import type { NetworkRules } from '#api/access.ts'
 import { connectApi } from '#api/client.ts'
 import type { LabHost, Outcome } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
+import { unanswered } from '../../support/failures.ts'
 import { apply, killSlices, nearMs, refused, succeeded, until } from '../../support/world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
@@ -52,6 +53,8 @@ const received = start(h2, process.execPath, '-e', server)
 async function shell(host: LabHost, script: string): Promise<string> {
   return succeeded(await host.run(['bash', '-ec', script])).stdout
 }
+/** The status of `timeout`. A port on which no program listens gives another one. */
+const timedOut = 124
 const connect = (host: LabHost, address: string, port: number): Promise<Outcome> =>
   host.run(['timeout', '1.5', 'bash', '-ec', `exec 3<>/dev/tcp/${address}/${port}; echo hello >&3; read <&3`])
 const reaches = (host: LabHost, address: string, port: number): Promise<unknown> =>
@@ -77,7 +80,7 @@ async function dropped(kind: 'unmatched' | 'forged', attempt: () => Promise<unkn
   )
 }
 const denied = (host: LabHost, address: string, port: number): Promise<void> =>
-  dropped('unmatched', async () => assert.notEqual((await connect(host, address, port)).status, 0))
+  dropped('unmatched', async () => assert.equal((await connect(host, address, port)).status, timedOut))
 
 const fileWith = (...rules: string[]): string =>
   `${exported}access:\n  groups: { admins: [h1] }\n  rules:\n${rules.map((rule) => `    - ${rule}\n`).join('')}`
@@ -132,7 +135,7 @@ test('rules pass what they allow with its answers, and keep members, routes and 
       () => ping(h3, address),
       ({ status }) => status === 0
     )
-  assert.notEqual((await ping(h2, a3)).status, 0)
+  unanswered(await ping(h2, a3))
   assert.equal(await link(), before)
   const explained = await h3.runViolin(['network', 'explain', 'h3', 'h2', '22'])
   assert.deepEqual([explained.status, explained.stdout], [1, 'denied because no rule matches\n'])
@@ -215,7 +218,7 @@ test('rules stay in force without a daemon, and from the first frame of a new sl
   start(h3, 'bash', '-c', `while :; do echo early >/dev/udp/${a2}/22; sleep 0.02; done`)
   await h2.killDaemon()
   await reaches(h3, a2, 80)
-  assert.notEqual((await connect(h3, a2, 22)).status, 0)
+  assert.equal((await connect(h3, a2, 22)).status, timedOut)
   await h2.startDaemon()
   const link = async (): Promise<string> => (await h2.run(['ip', 'link', 'show', 'violin0'])).stdout
   const former = await link()

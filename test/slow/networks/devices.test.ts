@@ -12,6 +12,7 @@ import type { DeviceRow, DeviceSettings } from '#api/devices.ts'
 import { type LabHost, type Outcome, outcomeOf } from '#test-mesh/host.ts'
 import { argumentsOf } from '#test-mesh/processes.ts'
 import { kill, type ProcessId } from '#process/process-id.ts'
+import { unanswered } from '../../support/failures.ts'
 import { recordTime } from '../../support/time-limits.ts'
 import { apply, inside, killSlices, refused, succeeded, until } from '../../support/world.ts'
 import { Device } from '../../support/nat/device.ts'
@@ -363,7 +364,7 @@ test('a device enters a vLAN of a lab, and keeps it when the file is applied aga
 
 test('a portal that is closed admits nobody, and `leave` removes its traces', async () => {
   await cloud.violin('network', 'portal', 'close', 'home')
-  assert.notEqual((await ping(laptop, '10.84.3.3')).status, 0)
+  unanswered(await ping(laptop, '10.84.3.3'))
   assert.match(
     succeeded(await device('list', 'home')).stdout,
     /the portal cloud does not work: its operator has closed it/

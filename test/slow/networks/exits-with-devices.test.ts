@@ -1,6 +1,7 @@
 /** Exits together with devices, access rules and systemd-resolved. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { failed } from '../../support/failures.ts'
 import { appearsAs, createNetwork, exit, home, laptop, office, phone, wan, withoutLeak } from './exit-lab.ts'
 import { notPublic, seenAs, server, sh } from '../../support/exit-world.ts'
 import { ResolvedHost } from './resolved.ts'
@@ -93,7 +94,7 @@ test('access rules decide who uses an exit', async () => {
     // The exit enforces the rules, whatever a member routes to it.
     await sh(office, `ip route add ${server.ipv4} via 10.84.3.1; ip route add 198.19.0.53 via 10.84.3.1`)
     assert.equal(await seenAs(office, server.ipv4), '')
-    assert.notEqual((await office.run([...dig, '@198.19.0.53'])).status, 0)
+    failed(await office.run([...dig, '@198.19.0.53']), /timed out|no servers could be reached/)
 
     await enforce('{ from: [laptop, office], to: internet }')
     await appearsAs(wan.home.ipv4)

@@ -6,11 +6,12 @@ import { createInterface, type Interface } from 'node:readline'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { ShowJetway } from '#api/results.ts'
-import type { LabHost } from '#test-mesh/host.ts'
+import { type LabHost, type Outcome } from '#test-mesh/host.ts'
 import { argumentsOf } from '#test-mesh/processes.ts'
 import { findProcess, kill } from '#process/process-id.ts'
 import { giveRouterImage, routerImage } from '../../images/router-image.ts'
 import { vmDriver } from '../../support/drivers.ts'
+import { failed, isUnanswered, unanswered } from '../../support/failures.ts'
 import { Outside, serverAddress, serverPort } from '../../support/outside.ts'
 import { apply, exec, inside, meshOf, refused, remove, show, succeeded, until } from '../../support/world.ts'
 
@@ -65,8 +66,10 @@ const jetwayOf = async (name: string, jetway: string): Promise<ShowJetway> => {
   const found = (await show(h1, name)).jetways.find((one) => one.name === jetway)
   return found ?? assert.fail(`no jetway ${jetway}`)
 }
+const ping = (target: string, address: string): Promise<Outcome> =>
+  exec(h1, target, 'ping', '-c', '1', '-W', '1', address)
 const reaches = async (target: string, address: string): Promise<boolean> =>
-  (await exec(h1, target, 'ping', '-c', '1', '-W', '1', address)).status === 0
+  (await ping(target, address)).status === 0
 const allow = (...args: readonly string[]): Promise<string> => h2.violin('jetway', 'allow', 'h1', ...args)
 
 /** An open TCP connection from inside to the server outside, which echoes each line. */
@@ -112,7 +115,7 @@ test('a jetway is closed by default, and opens only for allowed owners', async (
   await apply(h1, topology('net', '', machine))
   const { enabled, state, mode, ip, host } = await jetwayOf('net', 'out')
   assert.deepEqual([enabled, state, mode, ip, host], [false, 'shut', 'nat', '10.8.0.3/24', 'h2'])
-  assert.equal(await reaches('net/a', serverAddress), false)
+  unanswered(await ping('net/a', serverAddress))
   refused(
     await h1.runViolin(['jetway', 'on', 'net/out']),
     /allows its owner no jetway; .*on h2: violin jetway allow [0-9a-f]{64}/
@@ -147,12 +150,11 @@ test('with NAT entities reach the outside, but not the host and its networks', a
   // The host's own flow would count as a trace of the jetway.
   succeeded(await h2.run(['conntrack', '-D', '--src', wan.host, '--dst', linkLocal]))
   for (const address of [wan.host, wan.gateway, h1.address, h2.address, '10.8.1.200', linkLocal])
-    assert.equal(await reaches('net/a', address), false, address)
-  const port = await exec(h1, 'net/a', 'nc', '-w', '1', h2.address, '4780')
-  assert.notEqual(port.status, 0)
+    unanswered(await ping('net/a', address))
+  failed(await exec(h1, 'net/a', 'nc', '-w', '1', h2.address, '4780'), /^nc: (timed out|can't connect)/)
   // Hosts outside cannot connect to the inside, even with a route.
   outside.ip('route', 'add', '10.8.0.0/24', 'via', wan.host)
-  assert.notEqual((await outside.run(['ping', '-c', '1', '-W', '1', '10.8.0.1'])).status, 0)
+  assert.match((await outside.run(['ping', '-c', '1', '-W', '1', '10.8.0.1'])).stdout, / 100% packet loss/)
   outside.ip('route', 'del', '10.8.0.0/24')
 })
 
@@ -164,11 +166,7 @@ test('later networks of the host are blocked too', async () => {
       `ip link add own0 type bridge; ip link set own0 up; ip address add ${serverAddress}/32 dev own0; ip route add 203.0.113.0/24 dev own0`
     ])
   )
-  await until(
-    'its own',
-    () => reaches('net/a', serverAddress),
-    (answers) => !answers
-  )
+  await until('its own', () => ping('net/a', serverAddress), isUnanswered)
   succeeded(await h2.run(['ip', 'link', 'del', 'own0']))
   await until(
     'outside',
@@ -191,17 +189,13 @@ test('networks allowed by the operator can be reached', async () => {
   )
   await h2.violin('jetway', 'forbid', 'h1')
   await allow()
-  await until(
-    'no longer',
-    () => reaches('net/a', wan.host),
-    (answers) => !answers
-  )
+  await until('no longer', () => ping('net/a', wan.host), isUnanswered)
   await until(
     'open',
     () => reaches('net/a', serverAddress),
     (answers) => answers
   )
-  assert.equal(await reaches('net/a', h1.address), false)
+  unanswered(await ping('net/a', h1.address))
 })
 
 test('closing a jetway ends its flows and leaves nothing behind', async () => {
@@ -211,7 +205,7 @@ test('closing a jetway ends its flows and leaves nothing behind', async () => {
   await h1.violin('jetway', 'off', 'net/out')
   assert.equal(await traces(), clean)
   assert.equal(await flow.echoes('after'), false)
-  assert.equal(await reaches('net/a', serverAddress), false)
+  unanswered(await ping('net/a', serverAddress))
   assert.equal((await jetwayOf('net', 'out')).state, 'shut')
   // Connections from before do not work again when the jetway is reopened.
   await h1.violin('jetway', 'on', 'net/out')
@@ -299,21 +293,21 @@ test('a jetway leaves nothing behind after a crash, and reopens', async () => {
 })
 
 test('a bridge jetway joins the vLAN and the real network; a second one is rejected', async () => {
-  assert.equal(await reaches('net/b', '10.8.1.200'), false)
+  unanswered(await ping('net/b', '10.8.1.200'))
   await h1.violin('jetway', 'on', 'net/door')
   await inside(h1, 'net/b', 'ping', '-c', '2', '-W', '5', '10.8.1.200')
   const b = (await show(h1, 'net')).entities.find(({ name }) => name === 'b')?.nics[0]?.ips[0]?.split('/')[0]
   const back = await outside.run(['ping', '-c', '2', '-W', '5', b as string])
   assert.equal(back.status, 0)
   // The host has an address on that bridge.
-  assert.equal(await reaches('net/b', '10.8.1.250'), false)
+  unanswered(await ping('net/b', '10.8.1.250'))
   refused(
     await h1.runViolin(['jetway', 'on', 'net/spare']),
     /already has an open bridge, door; a second one would create a loop; .*jetway off net\/door/
   )
   await h1.violin('jetway', 'off', 'net/door')
   assert.equal(await traces(), clean)
-  assert.equal(await reaches('net/b', '10.8.1.200'), false)
+  unanswered(await ping('net/b', '10.8.1.200'))
   await remove(h1, 'net')
   assert.equal(await traces(), clean)
 })
@@ -351,7 +345,7 @@ test('reports a firewall that drops the traffic of a jetway, with the remedy', a
   await until(
     'told of',
     async () => {
-      assert.equal(await reaches('beside/a', serverAddress), false)
+      unanswered(await ping('beside/a', serverAddress))
       return state()
     },
     ({ state: now, reason }) => now === 'failed' && reason.includes('ip filter FORWARD: policy drop')

@@ -69,7 +69,7 @@ test('if only an ephemeral host has room, `up` asks a person and warns a script'
   const file = join(laptop.folder, '../big.yaml')
   writeFileSync(file, topology('big'))
   assert.match((await atTerminal(laptop, ['up', file], 'n')).stdout, /is\s+ephemeral.*not confirmed/s)
-  await assert.rejects(show(laptop, 'big'))
+  await assert.rejects(show(laptop, 'big'), { code: 'unknown-violin' })
   assert.match(succeeded(await up(laptop, topology('big'))).stderr, /a, b, so ci does, which is ephemeral/)
   await laptop.violin('refuse', 'ci', '--yes')
   refused(await up(laptop, topology('more')), /ci is refused on this host/)

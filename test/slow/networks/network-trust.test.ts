@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { sh } from '../../support/exit-world.ts'
+import { isAnswered } from '../../support/failures.ts'
 import { apply, meshOf, until } from '../../support/world.ts'
 
 const lab = await meshOf('laptop', 'ci')
@@ -10,7 +11,7 @@ const laptop = lab.host('laptop')
 const ci = lab.host('ci')
 
 const answers = async (address: string): Promise<boolean> =>
-  (await ci.run(['ping', '-c', '1', '-W', '2', address])).status === 0
+  isAnswered(await ci.run(['ping', '-c', '1', '-W', '2', address]))
 const reaches = (address: string): Promise<unknown> =>
   until(`an answer of ${address}`, () => answers(address), Boolean)
 

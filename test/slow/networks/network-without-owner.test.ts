@@ -6,6 +6,7 @@ import { after, test } from 'node:test'
 import type { HostRow, NetworkShow } from '#api/results.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
+import { failed } from '../../support/failures.ts'
 import { nearMs, refused, show, succeeded, until } from '../../support/world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
@@ -95,7 +96,7 @@ test('a host is renamed everywhere, unless the name is in use', async () => {
 test('a member leaves, and joins again', async () => {
   await h3.violin('network', 'leave', 'home')
   await lists(h2, 'h1 1', 'h2 2', 'h4 4')
-  assert.notEqual((await h3.run(['ip', 'link', 'show', 'violin0'])).status, 0)
+  failed(await h3.run(['ip', 'link', 'show', 'violin0']), /does not exist/)
   await h3.violin('network', 'join', 'home')
   await lists(h2, 'h1 1', 'h2 2', 'cafe 3', 'h4 4')
   await reaches(h3, 4)

@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { giveRouterImage } from '../../images/router-image.ts'
+import { failed } from '../../support/failures.ts'
 import { apply, inside, meshOf, refused, remove, show, succeeded, until } from '../../support/world.ts'
 
 const lab = await meshOf('h1', 'h2', 'h3')
@@ -94,7 +95,7 @@ test('another owner sees and manages only its own entities', async () => {
     await h2.runViolin(['attach', 'net/lan1', '--vhost', 'a', '--driver', 'netns']),
     /already uses the name a/
   )
-  assert.notEqual((await h2.runViolin(['exec', 'net/a', '--', 'true'])).status, 0)
+  failed(await h2.runViolin(['exec', 'net/a', '--', 'true']), /h2 needs the role operator/)
   refused(
     await h2.runViolin(['attach', 'net/lan1', '--vhost', 'Bad_Name']),
     /"Bad_Name" is not a valid name for a vHost/

@@ -7,6 +7,7 @@ import { connectApi } from '#api/client.ts'
 import type { NetworkShow } from '#api/results.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
+import { unanswered } from '../../support/failures.ts'
 import { nearMs, refused, succeeded, until } from '../../support/world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
@@ -101,7 +102,7 @@ test('the LAN of a site is reached only by members that accept its route', async
     succeeded(await h1.runViolin(['network', 'join', 'home', '--route', '192.168.7.0/24']))
     const astray = await h2.runViolin(['network', 'join', 'home', '--route', '8.8.8.0/24'])
     assert.match(astray.stderr, /"8\.8\.8\.0\/24" is not the subnet of a site; /)
-    assert.notEqual((await h2.run(['ping', '-c', '1', '-W', '1', '192.168.7.9'])).status, 0)
+    unanswered(await h2.run(['ping', '-c', '1', '-W', '1', '192.168.7.9']))
     succeeded(await h2.runViolin(['network', 'join', 'home', '--accept-routes']))
     await ping(h2, '192.168.7.9')
     // Without UDP, the address of h1 at its site answers only through the private network itself.
@@ -136,7 +137,8 @@ test('a route that contains the only address of its router carries all traffic b
     // As systemd-networkd does when it restarts.
     await sh(h2, 'ip rule flush protocol 218')
     await until('the restored rules', routeOfH1, isAccepted)
-    assert.equal((await h2.run(['timeout', '1', 'ip', '-4', 'monitor', 'route'])).stdout, '')
+    const changes = await h2.run(['timeout', '1', 'ip', '-4', 'monitor', 'route'])
+    assert.deepEqual(changes, { status: 124, stdout: '', stderr: '' })
   } finally {
     await sh(h2, `ip route add 10.77.0.0/24 dev eth0 proto kernel src ${h2.address}; ip route del default`)
   }

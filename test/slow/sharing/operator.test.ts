@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import type { LabHost } from '#test-mesh/host.ts'
+import { failed } from '../../support/failures.ts'
 import { inside, meshOf, refused, show, succeeded, until } from '../../support/world.ts'
 
 const lab = await meshOf('office', 'cloud', 'laptop')
@@ -30,7 +31,7 @@ test('a stranger that joined as a member cannot invite, or run anything on a hos
   const tried = await laptop.runViolin(['apply', '-', '--timeout', '5s'], {
     input: topology('foreign', 'cloud')
   })
-  assert.notEqual(tried.status, 0, tried.stdout)
+  failed(tried, /cloud, which does not lend to this host/)
   succeeded(await office.runViolin(['apply', '-'], { input: topology('own', 'cloud') }))
 })
 

@@ -83,8 +83,9 @@ const followDoctor: Step = {
     const namespaces = 'unshare --user --map-root-user --net --mount --pid --fork ip link set lo up'
     const enter = `. scripts/apparmor.sh; exec_with_userns ${namespaces}`
     await succeed(machine, enter)
-    assert.notEqual((await asUser(machine, namespaces)).status, 0)
-    assert.notEqual((await asUser(machine, enter, 'bob')).status, 0)
+    const denial = /Operation not permitted|Permission denied/
+    assert.match((await asUser(machine, namespaces)).output, denial)
+    assert.match((await asUser(machine, enter, 'bob')).output, denial)
     assert.match((await asUser(machine, '/etc/violin/userns/1000 true', 'bob')).output, /Permission denied/)
     assert.match((await asUser(machine, 'bin/violin status')).output, /AppArmor[^→]*→ .*daemon --stop/)
     await machine.run(

@@ -109,7 +109,10 @@ export const fillNeighbourTable: Step = {
     await machine.run(
       `echo 0 >${limit}; violin exec n/a -- ip link set eth0 arp off; violin exec n/a -- ip link set eth0 arp on`
     )
-    assert.notEqual((await machine.attempt('violin exec n/a -- ping -c 1 -W 2 b')).status, 0)
+    assert.match(
+      (await machine.attempt('violin exec n/a -- ping -c 1 -W 2 b')).output,
+      / 100% packet loss|ping: sendto: /
+    )
     await machine.run(
       "timeout 120 sh -c 'until journalctl -u violin | grep neighbour-table-full; do sleep 5; done'"
     )

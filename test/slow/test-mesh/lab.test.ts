@@ -16,11 +16,12 @@ import { hostIdOf } from '#core/admission/host-id.ts'
 import type { HostId, WallTime } from '#core/base/ids.ts'
 import { hostGroupName } from '#core/run/control-groups.ts'
 import { crypto, freshSeed, signerOf } from '#daemon/local/crypto.ts'
-import { outcomeOf, violinProgram } from '#test-mesh/host.ts'
+import { type Outcome, outcomeOf, violinProgram } from '#test-mesh/host.ts'
 import { Lab, leftoversOf, removeLabs } from '#test-mesh/lab.ts'
 import { type LabPlan, readStates } from '#test-mesh/plan.ts'
 import { findProcess, isAlive, kill, waitForExit } from '#process/process-id.ts'
 import { longestGap } from '#test-mesh/gap.ts'
+import { unanswered } from '../../support/failures.ts'
 import { recordTime } from '../../support/time-limits.ts'
 import { asOrdinaryUser, startViolin } from '../../support/limited-rights.ts'
 
@@ -52,10 +53,9 @@ test('hosts of a lab reach each other with the delays of both links, which `lab 
 test('a host with a cut link is unreachable until the link is restored', async () => {
   await using lab = await Lab.create(places)
   const [h1, h2] = lab.hosts as [Lab['hosts'][number], Lab['hosts'][number]]
-  const ping = (): Promise<{ status: number }> =>
-    h1.run(['ping', '-c', '2', '-i', '0.2', '-W', '1', h2.address])
+  const ping = (): Promise<Outcome> => h1.run(['ping', '-c', '2', '-i', '0.2', '-W', '1', h2.address])
   h2.disconnect()
-  assert.notEqual((await ping()).status, 0)
+  unanswered(await ping())
   h2.reconnect()
   assert.equal((await ping()).status, 0)
 })

@@ -160,7 +160,9 @@ test('a command ends when the caller of its check disconnects', async () => {
     command: 'exec sleep 900',
     deadlineMs: 600_000
   } as const
-  const running = assert.rejects(service.check({ violin: 'net', checks: [check] }, caller.signal))
+  const running = assert.rejects(service.check({ violin: 'net', checks: [check] }, caller.signal), {
+    name: 'AbortError'
+  })
   await until('the command', processes, (list) => list.includes('sleep 900'))
   caller.abort()
   await running

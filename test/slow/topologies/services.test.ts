@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Outcome } from '#test-mesh/host.ts'
+import { unanswered } from '../../support/failures.ts'
 import { recordTime } from '../../support/time-limits.ts'
 import { testedDrivers, vmDriver } from '../../support/drivers.ts'
 import { apply, exec, inside, sharedMesh, refused, remove, succeeded, until } from '../../support/world.ts'
@@ -43,7 +44,7 @@ routers: { r: { nics: [{ lan: inside }, { lan: outside }], firewall: rules.nft }
   )
   succeeded(await home.runViolin(['apply'], { cwd: work }))
   succeeded(await ping('wall/x', 'y'))
-  assert.notEqual((await ping('wall/y', 'x')).status, 0)
+  unanswered(await ping('wall/y', 'x'))
   assert.match(
     await home.violin('show', 'wall/r', '--config'),
     /# r: \/etc\/nftables\.conf\n(.*\n)*.*policy drop/

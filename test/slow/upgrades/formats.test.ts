@@ -12,6 +12,7 @@ import type { connectApi } from '#api/client.ts'
 import type { readTopology } from '#client/input/topology-file.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
+import { isAnswered, unanswered } from '../../support/failures.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../../support/world.ts'
 import { rebootUpgraded, unpackRelease } from './release.ts'
 
@@ -136,7 +137,7 @@ test('records of release 0.3.0 run after an upgrade and a reboot', async () => {
     () => h2.run(['ping', '-c', '1', '-W', '2', '10.84.3.1']),
     ({ status }) => status === 0
   )
-  assert.notEqual((await h1.run(['ping', '-c', '1', '-W', '2', '10.84.3.2'])).status, 0)
+  unanswered(await h1.run(['ping', '-c', '1', '-W', '2', '10.84.3.2']))
   await inside(h1, 'old/a', 'ping', '-c', '1', '-w', '30', 'B_1')
 })
 
@@ -178,7 +179,7 @@ test('records of release 0.4.0 run after an upgrade and a reboot, and hosts of 0
     await applyMachine(h1, on, 'a', 'b')
   }
   const reaches = async (from: LabHost, address: string): Promise<boolean> =>
-    (await from.run(['ping', '-c', '1', '-W', '2', address])).status === 0
+    isAnswered(await from.run(['ping', '-c', '1', '-W', '2', address]))
   await permit('{ from: h2, to: h1 }')
   await renameMachine('h1')
   const before = await contentOf(h1, 'on-h1')
@@ -243,7 +244,7 @@ test('records of release 0.5.0 run after an upgrade and a reboot, and its hosts 
     () => h2.run(['ping', '-c', '1', '-W', '2', '10.84.3.1']),
     ({ status }) => status === 0
   )
-  assert.notEqual((await h1.run(['ping', '-c', '1', '-W', '2', '10.84.3.2'])).status, 0)
+  unanswered(await h1.run(['ping', '-c', '1', '-W', '2', '10.84.3.2']))
 
   await apply(h1, queuedTopology('new'))
   for (const name of ['old', 'new']) await inside(h1, `${name}/a`, 'ping', '-c', '1', '-w', '30', 'b')

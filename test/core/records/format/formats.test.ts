@@ -47,7 +47,10 @@ test('a record with fields of a newer release is accepted, and keeps them when i
 test('fields of a newer release have plain names and a bound', () => {
   const many = Object.fromEntries(Array.from({ length: 17 }, (_, at) => [`field${at}`, at]))
   for (const fields of [{ 'a b': 1 }, { constructor$: 1 }, many])
-    assert.throws(() => hostRecord(owner, { unknown: fields }))
+    assert.throws(
+      () => hostRecord(owner, { unknown: fields }),
+      /a field with an invalid name|more than \d+ entries/
+    )
 })
 
 test('slices get no fields of a newer release, for they would restart machines', () => {

@@ -48,7 +48,7 @@ test(
     const route = await run(one.machine, ['traceroute', '-n', '10.0.2.8'])
     assert.match(route.stdout.toString(), /^ 1 {2}10\.0\.1\.1 [^]*^ 2 {2}10\.0\.2\.8 /m)
     const larger = await run(one.machine, ['ip', 'link', 'set', 'eth7', 'mtu', String(lanMtu + 1)])
-    assert.notEqual(larger.status, 0)
+    assert.match(larger.stderr.toString(), /Invalid argument/)
     const script =
       'head -c 1048576 /dev/urandom >a; (cat a; sleep 1) | nc 10.0.2.8 7 | head -c 1048576 | cmp - a && echo same'
     const echo = await run(one.machine, ['sh', '-c', script])
