@@ -21,7 +21,7 @@ async function permit(dir: string, cause: string): Promise<void> {
 try {
   const problem = findJailProblem()
   if (problem !== null)
-    await permit(parseGlobalOptions(process.argv.slice(2), process.env).dir, problem.cause)
+    await permit(parseGlobalOptions(process.argv.slice(2), process.env).dir, problem.detail)
 } catch (error: unknown) {
   process.exitCode = reportError(error, false)
 }

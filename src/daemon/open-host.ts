@@ -73,7 +73,7 @@ export async function openHost(
   if (settings.notice !== null) eventLog.add('settings', null, settings.notice)
   if (repair !== null) eventLog.add('store-mended', null, `${repair}; other members send the missing records`)
   const exposed = await findReadableSecrets(dir)
-  if (exposed !== null) eventLog.add('secrets-open', null, `${exposed.what}: ${exposed.remedy}`)
+  if (exposed !== null) eventLog.add('secrets-open', null, `${exposed.detail}: ${exposed.remedy}`)
   const records = cleanup.adopt(
     new Records({
       root: identity.mesh,

@@ -108,7 +108,7 @@ async function runSteps(
   const jail = findJailProblem()
   if (jail !== null)
     steps.warn(
-      `machines run without a jail, because ${jail.cause}. The demo sets \`withoutJail\` and \`allow\` on its own hosts. ` +
+      `machines run without a jail, because ${jail.detail}. The demo sets \`withoutJail\` and \`allow\` on its own hosts. ` +
         `Machines can reach the files and network of ${lab.plan.user === 0 ? 'an unprivileged user' : 'your user'}. For jails: ${jail.remedy}`
     )
   await steps.step(`create a mesh on ${first.name}`, async () => {

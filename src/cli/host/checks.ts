@@ -147,9 +147,9 @@ async function networkKeyChecks({ service }: Context, rows: readonly HostRow[]):
 }
 
 function membershipCheck({ state, membershipEndsAt }: HostRow): Check {
-  const { what, remedy } = revokedHostProblem
+  const { detail, remedy } = revokedHostProblem
   const failed = { name: 'membership', ok: false, remedy }
-  if (state === 'revoked') return { ...failed, detail: what }
+  if (state === 'revoked') return { ...failed, detail }
   if (state === 'displaced') return { ...failed, detail: 'another host holds the invite slot of this host' }
   return {
     name: 'membership',
@@ -166,7 +166,7 @@ function adminChecks(rows: readonly HostRow[]): readonly Check[] {
   const admins = members.filter(({ role }) => role === 'admin')
   const warning = soleAdminWarning(admins, members.length)
   if (warning !== null)
-    return [{ name: 'admins', ok: true, limited: true, detail: warning.what, remedy: warning.remedy }]
+    return [{ name: 'admins', ok: true, limited: true, detail: warning.detail, remedy: warning.remedy }]
   const names = admins.map(({ name, hasBackup }) => (hasBackup ? `${name} (with a recovery file)` : name))
   return [{ name: 'admins', ok: true, detail: names.join(', '), remedy: '' }]
 }

@@ -1,3 +1,4 @@
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import type { ListRow } from '#api/results.ts'
 import { revokedHostProblem } from '#core/status/revoked-host.ts'
@@ -13,9 +14,8 @@ export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
     const rows = await this.service.list({})
     if (json === true) return printJson(rows)
     print(violinTable(rows))
-    const { what, remedy } = revokedHostProblem
     if ((await this.service.about({})).isRevoked === true)
-      print(styled(line(), ...problemLines(`${what}; ${remedy}`)))
+      print(styled(line(), ...problemLines(sentenceOf(revokedHostProblem))))
   }
 })
 

@@ -1,5 +1,6 @@
 /** What `violin status` reports about the folder of a lab. */
 import { join } from 'node:path'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import type { Service } from '#api/contract.ts'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
@@ -7,16 +8,11 @@ import { readTroubles } from './pass-requests.ts'
 import { listRejectedEdits, rejectedFolder } from './rejected-edits.ts'
 import { RunningLab, waitsForHost } from './running-lab.ts'
 
-interface Problem {
-  readonly detail: string
-  readonly remedy: string
-}
-
 const maxNamedEdits = 10
 const maxNamedFolders = 3
 
 /** `dir`: the folder of the host. */
-export async function labFolderProblems(service: Service, dir: string, show: Show): Promise<Problem[]> {
+export async function labFolderProblems(service: Service, dir: string, show: Show): Promise<Diagnosis[]> {
   const lab = await RunningLab.open(service, show.id)
   if (lab.folder === undefined) return []
   const stranded = show.entities.filter(waitsForHost)
@@ -40,7 +36,7 @@ export async function labFolderProblems(service: Service, dir: string, show: Sho
   return [...problems, ...stopped]
 }
 
-function waitProblem({ name: violin, hosts, stale }: Show, machine: ShowEntity): Problem {
+function waitProblem({ name: violin, hosts, stale }: Show, machine: ShowEntity): Diagnosis {
   const candidates = [...machine.hosts, ...hosts]
   const target = candidates.find((host) => !stale.includes(host)) ?? 'HOST'
   const command = `violin migrate ${violin}/${machine.name} --to ${target}`
@@ -50,7 +46,7 @@ function waitProblem({ name: violin, hosts, stale }: Show, machine: ShowEntity):
   }
 }
 
-function rejectionProblems(lab: string): Problem[] {
+function rejectionProblems(lab: string): Diagnosis[] {
   const paths = listRejectedEdits(lab).map((path) => printable(path))
   if (paths.length === 0) return []
   const more = paths.length > maxNamedEdits ? ` and ${paths.length - maxNamedEdits} more` : ''

@@ -1,9 +1,5 @@
 /** Warns while the loss of one host would leave a mesh without an admin, or a VIOLIN without an owner. */
-
-export interface Warning {
-  readonly what: string
-  readonly remedy: string
-}
+import type { Diagnosis } from '../base/diagnosis.ts'
 
 /** A host that has a right, such as that of an admin. */
 export interface Holder {
@@ -15,27 +11,27 @@ export interface Holder {
 }
 
 /** Returns the warning about the only admin; null: the mesh survives the loss of any host, or has no other. */
-export function soleAdminWarning(admins: readonly Holder[], members: number): Warning | null {
+export function soleAdminWarning(admins: readonly Holder[], members: number): Diagnosis | null {
   if (members < 2) return null
   if (admins.length === 0)
     return {
-      what: 'no admin is known, so no host can join or be revoked',
+      detail: 'no admin is known, so no host can join or be revoked',
       remedy: 'run `violin restore FILE` on a member, with the recovery file of an admin'
     }
   const name = soleName(admins)
   if (name === null) return null
   return {
-    what: `only ${name} can invite and revoke hosts, and it has no recovery file`,
+    detail: `only ${name} can invite and revoke hosts, and it has no recovery file`,
     remedy: `on ${name}: violin backup FILE, or violin admin HOST`
   }
 }
 
 /** Returns the warning about the only owner of a VIOLIN; null: it survives the loss of any host. */
-export function soleOwnerWarning(violin: string, owners: readonly Holder[]): Warning | null {
+export function soleOwnerWarning(violin: string, owners: readonly Holder[]): Diagnosis | null {
   const name = soleName(owners)
   if (name === null) return null
   return {
-    what: `only ${name} can change ${violin}, and it has no recovery file`,
+    detail: `only ${name} can change ${violin}, and it has no recovery file`,
     remedy: `on ${name}: violin backup FILE, or violin share ${violin} --with HOST --role owner`
   }
 }

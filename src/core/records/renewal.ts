@@ -31,7 +31,7 @@ import {
 } from '../admission/chain.ts'
 import { isEphemeral } from '../admission/ephemeral.ts'
 import type { JoinAnswer } from '../admission/join.ts'
-import type { Warning } from '../admission/sole-host.ts'
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { keepsSlot } from '../admission/slot.ts'
 import { inviteGraceMs } from '../admission/token.ts'
 
@@ -68,11 +68,11 @@ export function needsRenewal(chain: Chain): boolean {
 }
 
 /** Returns the warning about a membership that no admin has made permanent, with its remedy; null: it needs none. */
-export function missingRenewal(chain: Chain, now: WallTime): Warning | null {
+export function missingRenewal(chain: Chain, now: WallTime): Diagnosis | null {
   if (!needsRenewal(chain)) return null
   const days = Math.ceil((chain.endsAt - now) / dayMs)
   return {
-    what:
+    detail:
       days > 0
         ? `the membership of this host ends in ${days} days, unless an admin renews it`
         : 'the membership of this host has expired',

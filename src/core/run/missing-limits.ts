@@ -1,12 +1,6 @@
 /** Explains which limits the kernel of a host does not enforce, and why. Pure. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { type Controller, controllers, type GroupSupport, usableControllers } from './control-groups.ts'
-
-export interface MissingLimit {
-  /** What is not limited, and the cause. */
-  readonly detail: string
-  /** Empty if there is none. */
-  readonly remedy: string
-}
 
 export interface KernelFacts {
   readonly commandLine: string
@@ -26,7 +20,7 @@ const buildOptions: Readonly<Record<Controller, string>> = {
 }
 
 /** Returns the limits that are missing; empty if the kernel enforces all. */
-export function missingLimits(support: GroupSupport, kernel: KernelFacts): readonly MissingLimit[] {
+export function missingLimits(support: GroupSupport, kernel: KernelFacts): readonly Diagnosis[] {
   const nothing = 'processor time, memory and processes of VIOLINs are not limited'
   if (!support.isRoot) return [{ detail: `${nothing}: only root can create control groups`, remedy: '' }]
   const isVersion1 = support.version1.length > 0
@@ -60,8 +54,8 @@ function missingController(
   controller: Controller,
   support: GroupSupport,
   { commandLine }: KernelFacts
-): MissingLimit {
-  const because = (cause: string, remedy: string): MissingLimit => ({
+): Diagnosis {
+  const because = (cause: string, remedy: string): Diagnosis => ({
     detail: `${consequences[controller]}: ${cause}`,
     remedy
   })

@@ -1,4 +1,5 @@
 /** Determines how other hosts can reach this host, from the addresses and ports that members see. Pure. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 
 export interface Endpoint {
   readonly ip: string
@@ -18,12 +19,9 @@ export interface OutsideView {
   readonly acceptsTcp: boolean
 }
 
-export interface Finding {
+export interface Finding extends Diagnosis {
   readonly name: string
   readonly ok: boolean
-  readonly detail: string
-  /** Empty: no action is needed. */
-  readonly remedy: string
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Chooses the ports between which `violin ping` sends its frames, and names the step at which a frame stopped. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { describeDecision } from '../access/explain.ts'
 import { describeRule } from '../access/rule-set.ts'
 import type { HostId } from '../base/ids.ts'
@@ -6,7 +7,7 @@ import { expectedEntities, isAttached } from '../layout/doors.ts'
 import type { RunsRecord } from '../records/record.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { expectedRunner } from '../run/claims.ts'
-import { missingVswitchProblem, type Problem } from './vswitch-problems.ts'
+import { missingVswitchProblem } from './vswitch-problems.ts'
 
 export interface PingPort {
   readonly entity: string
@@ -34,7 +35,7 @@ export type PingOutcome =
 
 export type PingStep = 'own-port' | 'vswitch' | 'path' | 'other-port' | 'access-rule'
 
-export interface PingFailure extends Problem {
+export interface PingFailure extends Diagnosis {
   readonly step: PingStep
 }
 
@@ -114,7 +115,7 @@ function failureInReply(
 ): PingFailure | null {
   const down = (step: PingStep, port: PingPort): PingFailure => ({
     step,
-    what: `the interface or the link of ${port.entity} is down`,
+    detail: `the interface or the link of ${port.entity} is down`,
     remedy: `set it up; see violin show ${spec.name}`
   })
   // The interface of a machine says nothing about its host.
@@ -128,7 +129,7 @@ function failureInReply(
       : { rule: deniedBy + 1, reason: rule === undefined ? 'of another version' : describeRule(rule) }
   return {
     step: 'access-rule',
-    what: `ICMP from ${source.entity} to ${destination.entity} is ${describeDecision({ allowed: false, ...decision })}`,
+    detail: `ICMP from ${source.entity} to ${destination.entity} is ${describeDecision({ allowed: false, ...decision })}`,
     remedy: `see violin network rules ${spec.name}`
   }
 }
@@ -147,10 +148,10 @@ function failureAtPeer(evidence: PingEvidence, vswitch: HostId): PingFailure | n
 
 function closedPort(step: PingStep, { name }: Spec, port: PingPort, host: string): PingFailure {
   return port.isAttached
-    ? { step, what: `${host} is not attached`, remedy: `see violin show ${name}` }
-    : { step, what: `${port.entity} does not run on ${host}`, remedy: `see violin show ${name}` }
+    ? { step, detail: `${host} is not attached`, remedy: `see violin show ${name}` }
+    : { step, detail: `${port.entity} does not run on ${host}`, remedy: `see violin show ${name}` }
 }
 
-function noPath(what: string): PingFailure {
-  return { step: 'path', what, remedy: 'check that both hosts are on, and run violin doctor on each' }
+function noPath(detail: string): PingFailure {
+  return { step: 'path', detail, remedy: 'check that both hosts are on, and run violin doctor on each' }
 }

@@ -1,4 +1,5 @@
 /** Finds the hosts that explain lossy or slow paths. Distance is no fault: only the delay of queues counts. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 
 /** The latest probes of a path. */
 export interface ProbeSummary {
@@ -26,11 +27,6 @@ interface Suspect {
   readonly paths: number
 }
 
-interface Finding {
-  readonly detail: string
-  readonly remedy: string
-}
-
 const minLost = 4
 const minQueueMs = 150
 /** A queue of this length counts only beside dropped traffic, which shows that it is full. */
@@ -55,12 +51,12 @@ export function combineProbes(one: ProbeSummary, other: ProbeSummary): ProbeSumm
 }
 
 /** Names each unwell host with the evidence. If no host explains a bad path of `self`, names that path. */
-export function unwellHosts(paths: readonly Path[], self: string): Finding[] {
+export function unwellHosts(paths: readonly Path[], self: string): Diagnosis[] {
   const probed = paths.filter((path): path is ProbedPath => path.probes !== undefined)
   // Several VIOLINs can share a pair of hosts, which is still one witness.
   const pairs = Map.groupBy(probed, ({ hosts }) => hosts.toSorted().join(' '))
   let unexplained = [...pairs.values()].flatMap((same) => same.find(isBad) ?? same.slice(0, 1))
-  const findings: Finding[] = []
+  const findings: Diagnosis[] = []
   for (;;) {
     const suspect = mainSuspect(unexplained)
     if (suspect === null) break
@@ -90,7 +86,7 @@ function badPathsAmong(own: readonly ProbedPath[]): ProbedPath[] {
   return own.filter((path) => isBad(path) || (isFull && path.probes.queueMs >= minFullQueueMs))
 }
 
-function describeHost({ host, bad, paths }: Suspect, self: string): Finding {
+function describeHost({ host, bad, paths }: Suspect, self: string): Diagnosis {
   const subject = host === self ? 'the uplink of this host' : host
   return {
     detail: `${subject} is ${evidenceOf(bad)} on ${bad.length} of its ${paths} paths`,
@@ -98,7 +94,7 @@ function describeHost({ host, bad, paths }: Suspect, self: string): Finding {
   }
 }
 
-function describePath(path: ProbedPath, self: string): Finding {
+function describePath(path: ProbedPath, self: string): Diagnosis {
   const peer = path.hosts.find((host) => host !== self)
   const relay = path.via === null ? '' : ` through ${path.via}`
   return {

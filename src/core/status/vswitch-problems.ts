@@ -1,4 +1,5 @@
 /** Describes why a vLAN has no vSwitch. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { trustedCandidates } from '../access/policy.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
@@ -9,11 +10,6 @@ import { lanMembers } from '../run/reconcile.ts'
 /** Hosts that one message names. */
 const maxNamed = 5
 
-export interface Problem {
-  readonly what: string
-  readonly remedy: string
-}
-
 type NameOf = (host: HostId) => string
 
 /** Returns the hosts that may become the vSwitch of a vLAN. */
@@ -22,11 +18,11 @@ export function eligibleHosts(spec: Spec, name: string): readonly HostId[] {
   return lan === undefined ? [] : trustedCandidates(spec, lan, lanMembers(spec, name))
 }
 
-export function missingVswitchProblem(spec: Spec, lan: string, nameOf: NameOf): Problem {
+export function missingVswitchProblem(spec: Spec, lan: string, nameOf: NameOf): Diagnosis {
   const names = eligibleHosts(spec, lan).map(nameOf)
   const hosts = names.length === 1 ? 'the only eligible host' : 'an eligible host'
   return {
-    what: `${titleOf(spec, lan)} has no vSwitch`,
+    detail: `${titleOf(spec, lan)} has no vSwitch`,
     remedy:
       names.length === 0
         ? 'name one of its hosts in `vswitch:`'

@@ -89,7 +89,7 @@ export async function checkKernelSettings(): Promise<Check> {
     const refusals = describeRefusals(await probeSettings())
     if (refusals.length === 0) return passed(name, 'netns machines start with those of virtual machines')
     const remedies = new Set(refusals.map(({ remedy }) => remedy))
-    return limited(name, refusals.map(({ problem }) => problem).join('; '), [...remedies].join('; '))
+    return limited(name, refusals.map(({ detail }) => detail).join('; '), [...remedies].join('; '))
   } catch (error: unknown) {
     return limited(name, `not tested: ${errorData(error).message}`)
   }
@@ -102,7 +102,7 @@ export function checkUsers(): Check {
   if (problem === null) return passed(name, 'machines with `users: true` get ids of their own')
   return limited(
     name,
-    `${problem.cause}, so machines with \`users: true\` run on other hosts`,
+    `${problem.detail}, so machines with \`users: true\` run on other hosts`,
     `${problem.remedy}, or use \`driver: uml\``
   )
 }

@@ -80,7 +80,7 @@ async function readIdentity(dir: string): Promise<readonly [Identity | null, Che
   try {
     const identity = await loadIdentity(dir)
     const overdue = missingRenewal(identity.chain, Date.now() as WallTime)
-    if (overdue !== null) return [identity, limited('identity', overdue.what, overdue.remedy)]
+    if (overdue !== null) return [identity, limited('identity', overdue.detail, overdue.remedy)]
     return [identity, passed('identity', `${identity.name}, in ${dir}`)]
   } catch (error: unknown) {
     const { code, message, remedy } = errorData(error)
@@ -118,7 +118,7 @@ async function secrets(dir: string): Promise<Check> {
   const exposed = await findReadableSecrets(dir)
   return exposed === null
     ? passed('secrets', 'readable only by their owner')
-    : failed('secrets', exposed.what, exposed.remedy)
+    : failed('secrets', exposed.detail, exposed.remedy)
 }
 
 async function meshPort(dir: string, listen: readonly string[]): Promise<Check> {

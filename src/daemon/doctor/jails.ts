@@ -10,12 +10,12 @@ import { limited } from './check.ts'
 /** `slices`: those that run now. They keep their lack of a jail until they end. */
 export function checkJails(withoutJail: boolean, slices: readonly JailRecord[]): Check[] {
   if (runsWithoutJail({ withoutJail }) || slices.some(({ isUnjailed }) => isUnjailed === true)) {
-    const { what, remedy } = unjailedWarning()
-    return [limited('jails', what, remedy)]
+    const { detail, remedy } = unjailedWarning()
+    return [limited('jails', detail, remedy)]
   }
   const problem = findJailProblem()
   // A host that only serves private networks lacks nothing.
   if (problem === null || problem.canJailSlices) return []
   const remedy = `${problem.remedy}; or run \`uml\` machines without a jail: ${withoutJailCommand}`
-  return [limited('jails', `no machine can run here, because ${problem.cause}`, remedy)]
+  return [limited('jails', `no machine can run here, because ${problem.detail}`, remedy)]
 }

@@ -90,7 +90,7 @@ export function removeStaging(entry: KeptEntry): Promise<void> {
 export async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
   const problem = idsProblem()
   if (problem !== null)
-    throw new ViolinError('refused', `its files would lose their owners: ${problem.cause}`, problem.remedy)
+    throw new ViolinError('refused', `its files would lose their owners: ${problem.detail}`, problem.remedy)
   if (process.getuid?.() !== 0 && (await idsForFiles(folder)) === null)
     throw new ViolinError(
       'refused',

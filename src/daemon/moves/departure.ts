@@ -181,7 +181,7 @@ export class Departure {
       if (problem)
         throw new ViolinError(
           'refused',
-          `${problem.what}, and could take over ${name} without its files`,
+          `${problem.detail}, and could take over ${name} without its files`,
           problem.remedy
         )
     }

@@ -1,4 +1,5 @@
 /** Keeps the routes, rules and tests of exits on this host as its records, its settings and its user's choice say. */
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { mayUseExit, resolverClients } from '#core/access/exit-users.ts'
 import { devicesOf } from '#core/networks/devices.ts'
 import { localSubnets } from '#core/networks/mapped-routes.ts'
@@ -127,17 +128,17 @@ export class ExitUpkeep {
   }
 
   /** Returns why this host cannot be an exit, whatever an owner allows; null: it can. */
-  refusal(): { readonly what: string; readonly remedy: string } | null {
+  refusal(): Diagnosis | null {
     if (this.#parts.settings.file.exit !== true)
       return {
-        what: 'the settings of this host permit no exit',
+        detail: 'the settings of this host permit no exit',
         remedy: 'permit it: violin settings set exit true'
       }
     if (isGuarded(this.#parts.dir))
-      return { what: 'this host uses an exit itself', remedy: 'end that first: violin network exit off' }
+      return { detail: 'this host uses an exit itself', remedy: 'end that first: violin network exit off' }
     if (isForwarding('ipv4')) return null
     return {
-      what: 'IP forwarding is disabled on this host',
+      detail: 'IP forwarding is disabled on this host',
       remedy: 'enable it: echo net.ipv4.ip_forward=1 >/etc/sysctl.d/60-violin.conf; sysctl --system'
     }
   }

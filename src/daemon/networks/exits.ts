@@ -1,5 +1,6 @@
 /** The commands of `violin network exit`. Each reports success only after it has checked the effect. */
 import { setTimeout as pause } from 'node:timers/promises'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import type { ExitRow, NetworkShow, Progress } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -105,7 +106,7 @@ export class Exits {
     const { memberships, violins } = this.#parts
     const { id, member } = this.#joined(name)
     const refusal = isOffered ? this.upkeep.refusal() : null
-    if (refusal !== null) throw new ViolinError('refused', refusal.what, refusal.remedy)
+    if (refusal !== null) throw new ViolinError('refused', refusal.detail, refusal.remedy)
     if (violins.isMine(violins.find(id))) yield* this.#list(id, member, isOffered)
     await memberships.set(id, { ...this.#joined(id).row, offersExit: isOffered })
     await this.upkeep.update()
@@ -170,7 +171,7 @@ export class Exits {
     if (row.offersExit !== true)
       return isAllowed ? own(`not offered; offer it: violin network exit offer ${name}`) : []
     const refusal = this.upkeep.refusal()
-    if (refusal !== null) return own(`${refusal.what}; ${refusal.remedy}`)
+    if (refusal !== null) return own(sentenceOf(refusal))
     if (!isAllowed) return own(`offered; ${approvalHint(network)}`)
     const { doors, host } = this.#parts
     if (

@@ -1,4 +1,5 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
 import { canUseRoute, forbiddenRouteWarnings } from '#core/access/routes.ts'
 import { overlapWarnings } from '#core/access/sites.ts'
@@ -176,8 +177,7 @@ function vswitchTrouble({ id, spec }: ViolinView, { reconciler, peers }: Parts):
   const running = reconciler.violins.get(id)
   const lan = running?.part?.lans[0]?.name
   if (spec === null || lan === undefined || running?.switches.get(lan)?.active != null) return null
-  const { what, remedy } = missingVswitchProblem(spec, lan, (host) => peers.nameOf(host))
-  return `${what}; ${remedy}`
+  return sentenceOf(missingVswitchProblem(spec, lan, (host) => peers.nameOf(host)))
 }
 
 /** What this host knows of the ways to all members. */

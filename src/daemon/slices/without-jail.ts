@@ -8,7 +8,7 @@
 import { chmod, link } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { dirname, join } from 'node:path'
-import type { Warning } from '#core/admission/sole-host.ts'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { describeOwnExposure } from '#core/status/exposure.ts'
 import { tinyNames } from '#images/layout.ts'
 import { findJailProblem } from '#process/confinement/jail-gap.ts'
@@ -64,10 +64,10 @@ export async function prepareUnjailed({
 }
 
 /** Returns what `up` and `status` say while machines of this host run without a jail. */
-export function unjailedWarning(): Warning {
+export function unjailedWarning(): Diagnosis {
   const remedy =
     findJailProblem()?.remedy ?? 'run `violin down`, then `violin up`, because this host can now create them'
-  return { what: describeOwnExposure(userOfSlices()), remedy: `for jails: ${remedy}` }
+  return { detail: describeOwnExposure(userOfSlices()), remedy: `for jails: ${remedy}` }
 }
 
 function userOfSlices(): string {

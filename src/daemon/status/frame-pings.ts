@@ -156,7 +156,7 @@ async function pingRoute(parts: FramePingParts, target: Target, route: PingRoute
   const { lan, source, destination } = route
   const ends = { lan, from: source.entity, to: destination.entity }
   if (failure !== null)
-    return { result: 'failed', ...ends, step: failure.step, reason: failure.what, remedy: failure.remedy }
+    return { result: 'failed', ...ends, step: failure.step, reason: failure.detail, remedy: failure.remedy }
   return outcome?.kind === 'reply'
     ? { result: 'passed', ...ends, rttMs: outcome.rttMs }
     : { result: 'untested', reason: obstacle ?? '' }

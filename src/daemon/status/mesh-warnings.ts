@@ -1,5 +1,6 @@
 /** Collects what would end this host's membership, or leave its mesh or a VIOLIN without anybody in charge. */
-import { type Holder, soleAdminWarning, soleOwnerWarning, type Warning } from '#core/admission/sole-host.ts'
+import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
+import { type Holder, soleAdminWarning, soleOwnerWarning } from '#core/admission/sole-host.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
 import { grantedRole } from '#core/records/sharing/access.ts'
@@ -21,10 +22,10 @@ export function meshWarnings(parts: Parts, violin?: ViolinView): readonly string
     adminWarning(parts),
     violin === undefined ? null : ownerWarning(parts, violin)
   ]
-  return warnings.flatMap((warning) => (warning === null ? [] : [`${warning.what}; ${warning.remedy}`]))
+  return warnings.flatMap((warning) => (warning === null ? [] : [sentenceOf(warning)]))
 }
 
-export function adminWarning(parts: Parts): Warning | null {
+export function adminWarning(parts: Parts): Diagnosis | null {
   const members = parts.records.membership.hostRecords().filter(({ body }) => !body.left)
   const admins = members
     .filter(({ chain }) => chain?.role === 'admin')
@@ -32,7 +33,7 @@ export function adminWarning(parts: Parts): Warning | null {
   return soleAdminWarning(admins, members.length)
 }
 
-function ownerWarning(parts: Parts, violin: ViolinView): Warning | null {
+function ownerWarning(parts: Parts, violin: ViolinView): Diagnosis | null {
   const ids = new Set(
     violin.ownerHosts.filter((host) => grantedRole(violin, host) === null || keepsAlive(violin, host))
   )

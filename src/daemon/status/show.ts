@@ -102,7 +102,7 @@ function vswitchTrouble(
     others.length === 0
       ? ''
       : `, nor ${others.length === 1 ? 'has 1 other vLAN' : `have ${others.length} other vLANs`}`
-  return problem && `${problem.what}${more}; ${problem.remedy}`
+  return problem && `${problem.detail}${more}; ${problem.remedy}`
 }
 
 /** Replaces the missing statuses of some hosts by the states of entities that these hosts last published. */

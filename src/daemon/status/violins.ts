@@ -1,5 +1,6 @@
 /** Finds, lists and shows the VIOLINs that this host knows. */
 import { setTimeout } from 'node:timers/promises'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ownerRefusal } from '#core/layout/limits.ts'
@@ -357,7 +358,7 @@ export class Violins {
   restrictionsOf({ spec }: ViolinView): string[] {
     const hosts = spec === null ? [] : [...new Set(namedHosts(spec))]
     const problems = hosts.flatMap((host) => olderHostProblem(this.#parts.records, host) ?? [])
-    return problems.map(({ what, remedy }) => `${what}; ${remedy}`)
+    return problems.map(sentenceOf)
   }
 
   /** Adds the paths of frames between hosts. A running VIOLIN whose hosts find no path to each other is degraded. */
@@ -445,9 +446,10 @@ export class Violins {
 
   /** Returns the state of every VIOLIN on a revoked host; null: this host is not revoked. */
   #revocation(): Pick<Show, 'state' | 'trouble'> | null {
-    const { what, remedy } = revokedHostProblem
     const { host, records } = this.#parts
-    return records.set.isRevoked(host.chain) ? { state: 'degraded', trouble: `${what}; ${remedy}` } : null
+    return records.set.isRevoked(host.chain)
+      ? { state: 'degraded', trouble: sentenceOf(revokedHostProblem) }
+      : null
   }
 
   /** Returns the hosts that have not answered, but whose frames pass. */

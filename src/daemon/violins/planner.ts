@@ -1,4 +1,5 @@
 /** Turns a topology into the specification of a VIOLIN's next version, and into the steps that lead there. */
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { accessWarnings } from '#core/access/bind.ts'
 import { dnsWarnings } from '#core/names/bind.ts'
 import { rootOnlyWarnings } from '#core/layout/container-users.ts'
@@ -333,10 +334,8 @@ export class Planner {
     const { host, records, peers, slices } = this.#parts
     const hosts = new Set(entities.flatMap((entity) => entity.hosts))
     const warnings: string[] = []
-    if (hosts.has(host.identity.id) && slices.isUnjailed(existing?.id ?? null)) {
-      const { what, remedy } = unjailedWarning()
-      warnings.push(`${what}; ${remedy}`)
-    }
+    if (hosts.has(host.identity.id) && slices.isUnjailed(existing?.id ?? null))
+      warnings.push(sentenceOf(unjailedWarning()))
     const others = [...hosts].filter(
       (one) => one !== host.identity.id && records.hasCapability(one, 'withoutJail')
     )

@@ -1,4 +1,5 @@
 /** Asks hosts which kernel settings they refuse to `netns` machines, for the warnings of `plan` and `apply`. */
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import * as z from 'zod'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -55,7 +56,7 @@ export class SettingsChecks {
     const machines = entities.filter((entity) => isNamespace(entity) && starting.has(entity.name))
     const answers = Array.from(new Set(machines.map(hostOf)), async (id) => {
       const refusals = describeRefusals(await this.#refusedOn(id).catch(() => ({})))
-      return refusals.map(({ problem, remedy }) => ({ id, text: `${problem}; ${remedy}` }))
+      return refusals.map((refusal) => ({ id, text: sentenceOf(refusal) }))
     })
     const byText = Map.groupBy((await Promise.all(answers)).flat(), ({ text }) => text)
     return Array.from(byText, ([text, hosts]) => {

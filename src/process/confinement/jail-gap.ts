@@ -1,4 +1,5 @@
 /** Finds out whether this host can create jails, by trying it: root of a container has the user id, but not the rights. */
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { containerRemedy, jailRemedy } from '#core/run/start-failure.ts'
 import { describeGap, type JailGap } from '#core/spec/driver-gaps.ts'
@@ -13,10 +14,8 @@ const trialTimeoutMs = 10_000
 const retryAfterMs = 5_000
 const nobody = '65534'
 
-export interface JailProblem {
+export interface JailProblem extends Diagnosis {
   readonly gap: JailGap
-  readonly cause: string
-  readonly remedy: string
   /** Root creates the jail of a slice without a user namespace. So private networks can work where machines cannot. */
   readonly canJailSlices: boolean
 }
@@ -42,7 +41,7 @@ export function assertCanJail(subject: string): void {
   const problem = findJailProblem()
   if (problem === null || problem.canJailSlices) return
   const code = problem.gap === 'bwrap' ? 'tool-missing' : 'refused'
-  throw new ViolinError(code, `${subject} needs a jail, but ${problem.cause}`, problem.remedy)
+  throw new ViolinError(code, `${subject} needs a jail, but ${problem.detail}`, problem.remedy)
 }
 
 /** Returns this host's remedy for an error of bubblewrap; null: the message has another cause. */
@@ -63,7 +62,7 @@ function tryJails(): JailProblem | null {
   const remedy = localJailRemedy(cause)
   if (remedy === null) return null
   const canJailSlices = errorOf(bwrap, [...sliceJail(bwrap), '/bwrap', '--version']) === ''
-  return { gap: 'namespaces', cause: `bubblewrap fails (${cause})`, remedy, canJailSlices }
+  return { gap: 'namespaces', detail: `bubblewrap fails (${cause})`, remedy, canJailSlices }
 }
 
 /** Advises to install bubblewrap only where it would work. */
@@ -74,7 +73,7 @@ function problemWithoutBubblewrap(): JailProblem {
     unshare !== null && errorOf(unshare, [...namespaces, unshare, '--version']).includes('unshare failed')
   const gap = isRefused ? 'namespaces' : 'bwrap'
   const remedy = isRefused ? containerRemedy : installRemedy('bwrap')
-  return { gap, cause: describeGap(gap).cause, remedy, canJailSlices: false }
+  return { gap, detail: describeGap(gap).cause, remedy, canJailSlices: false }
 }
 
 /** Returns the arguments of a jail with the namespaces and the rights of a slice (daemon/slices/jail.ts). */

@@ -5,6 +5,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { userInfo } from 'node:os'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { readOrEmpty } from '../files/read.ts'
 import { busyboxPath } from '../guest-system.ts'
 import { findProgram, installRemedy } from '../programs.ts'
@@ -31,12 +32,6 @@ const trialTimeoutMs = 10_000
 /** Maps that this process has used once. A daemon asks often, and a trial starts five programs. */
 const workingMaps = new Set<string>()
 
-/** Why this process has no ids for machines. */
-export interface IdsProblem {
-  readonly cause: string
-  readonly remedy: string
-}
-
 /** Maps with the id of an ordinary user and the subordinate ones. */
 export interface GrantedIds {
   /** All ids keep their numbers. */
@@ -51,23 +46,23 @@ export function hasSubordinateIds(): boolean {
 }
 
 /** Returns why it cannot; null: it can. */
-export function idsProblem(): IdsProblem | null {
+export function idsProblem(): Diagnosis | null {
   if (process.getuid?.() !== 0) {
     const found = findGrantedIds()
-    return 'cause' in found ? found : null
+    return 'detail' in found ? found : null
   }
   const all = { first: blockOwners.first, last: blocks.last }
   if (isMapped(all, 'uid_map') && isMapped(all, 'gid_map')) return null
-  return { cause: 'this container has too few ids', remedy: 'run the daemon where it has all user ids' }
+  return { detail: 'this container has too few ids', remedy: 'run the daemon where it has all user ids' }
 }
 
 /** Returns the ids of this ordinary user; null: there are none that work. */
 export function grantedIds(): GrantedIds | null {
   const found = findGrantedIds()
-  return 'cause' in found ? null : found
+  return 'detail' in found ? null : found
 }
 
-function findGrantedIds(): GrantedIds | IdsProblem {
+function findGrantedIds(): GrantedIds | Diagnosis {
   const uid = process.getuid?.() as number
   const gid = process.getgid?.() as number
   const name = userName() ?? String(uid)
@@ -77,13 +72,13 @@ function findGrantedIds(): GrantedIds | IdsProblem {
   )
   if (user == null || group == null)
     return {
-      cause: `${name} has no range of ${machineIds} ids in /etc/subuid and /etc/subgid`,
+      detail: `${name} has no range of ${machineIds} ids in /etc/subuid and /etc/subgid`,
       remedy: 'ask root to add them with `usermod --add-subuids` and `--add-subgids`'
     }
   const newuidmap = findProgram('newuidmap')
   const newgidmap = findProgram('newgidmap')
   if (newuidmap === null || newgidmap === null)
-    return { cause: 'newuidmap is not installed', remedy: installRemedy('newuidmap') }
+    return { detail: 'newuidmap is not installed', remedy: installRemedy('newuidmap') }
   const writers = [newuidmap, newgidmap] as const
   const asRoot = {
     users: `0 ${uid} 1\n1 ${user} ${count}`,
@@ -99,7 +94,7 @@ function findGrantedIds(): GrantedIds | IdsProblem {
 }
 
 /** The writers are set-user-ID programs, so they fail in a process that may gain no privileges. */
-function tryMap(map: IdMap): IdsProblem | null {
+function tryMap(map: IdMap): Diagnosis | null {
   const script = openUsersScript(busyboxPath, map, null)
   if (workingMaps.has(script)) return null
   try {
@@ -109,7 +104,7 @@ function tryMap(map: IdMap): IdsProblem | null {
   } catch (error: unknown) {
     const [said = ''] = ((error as { readonly stderr?: string }).stderr ?? '').split('\n')
     return {
-      cause: `the subordinate ids cannot be used (${said || 'newuidmap failed'})`,
+      detail: `the subordinate ids cannot be used (${said || 'newuidmap failed'})`,
       remedy: 'start the daemon with the primary group of its user, and without NoNewPrivileges'
     }
   }

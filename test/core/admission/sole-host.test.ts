@@ -11,7 +11,7 @@ const holder = (name: string, change: Partial<Holder> = {}): Holder => ({
 const ada = holder('ada')
 const bob = holder('bob')
 const warned = (admins: readonly Holder[], members = 3): string | null =>
-  soleAdminWarning(admins, members)?.what.replace(/ can .*/, '') ?? null
+  soleAdminWarning(admins, members)?.detail.replace(/ can .*/, '') ?? null
 
 test('warns of the only admin until there is a second one or a recovery file', () => {
   assert.equal(warned([ada]), 'only ada')

@@ -24,7 +24,7 @@ function failureOf(changes: Partial<PingEvidence>): string | null {
     nameOf: String,
     ...changes
   })
-  return failure && `${failure.step}: ${failure.what}`
+  return failure && `${failure.step}: ${failure.detail}`
 }
 
 test('a ping without a reply names the first step that fails', () => {

@@ -408,7 +408,7 @@ test('doctor reports a folder of root that other users can write', needs('root')
   ] as const) {
     await change()
     const found = await findReadableSecrets(host.dir)
-    assert.equal(found?.what, `other users can write ${folder}, and this daemon runs as root`)
+    assert.equal(found?.detail, `other users can write ${folder}, and this daemon runs as root`)
     await promisify(execFile)('sh', ['-c', found.remedy])
     assert.equal(await findReadableSecrets(host.dir), null)
   }

@@ -262,7 +262,7 @@ test('an admin of an earlier release warns without the founder, until the root k
   const [successor, other] = again as [TestHost, TestHost]
   await successor.renewal.check()
   await successor.renewal.check()
-  assert.match(missingRenewal(successor.host.chain, inDays(0))?.what ?? '', /ends in 20 days/)
+  assert.match(missingRenewal(successor.host.chain, inDays(0))?.detail ?? '', /ends in 20 days/)
   const kinds: string[] = []
   for await (const { kind } of successor.eventLog.read(false)) kinds.push(kind)
   assert.equal(kinds.filter((kind) => kind === 'membership-ends').length, 1)
