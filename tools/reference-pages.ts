@@ -1,6 +1,7 @@
 /** Builds the reference pages from the command line's help and from the schemas by which files are checked. */
 import { type Application, type CommandContext, generateHelpTextForAllCommands } from '@stricli/core'
 import { buildApp } from '#cli/app.ts'
+import { daemonCodes, type ProblemCode, problemCodes } from '#core/status/problems/codes.ts'
 import { eventKinds } from '#daemon/events/event-kinds.ts'
 import { settingsSchema } from '#daemon/local/settings-file.ts'
 import { editorSchema, jsonSchema } from '#topology/schema.ts'
@@ -29,6 +30,7 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
     ['docs/reference/topology.md', topologyPage(withoutReferences(jsonSchema()))],
     ['docs/reference/settings.md', settingsPage(settingsSchema() as Schema)],
     ['docs/reference/events.md', eventsPage()],
+    ['docs/reference/problems.md', problemsPage()],
     ['docs/reference/openapi.yaml', openApi()],
     ['config/topology.schema.json', `${JSON.stringify(editorSchema(), null, 2)}\n`]
   ])
@@ -71,6 +73,43 @@ function eventsPage(): string {
     `| kind | meaning |\n| --- | --- |\n${rows.join('\n')}\n`
   ].join('\n')
 }
+
+function problemsPage(): string {
+  const table = (codes: readonly ProblemCode[]): string => {
+    const rows = codes.map(
+      (code) => `| \`${code}\` | ${problemCodes[code].severity} | ${cell(problemCodes[code].meaning)} |`
+    )
+    return `| code | severity | meaning |\n| --- | --- | --- |\n${rows.join('\n')}\n`
+  }
+  const listed = daemonCodes()
+  const others = (Object.keys(problemCodes) as ProblemCode[]).filter((code) => !listed.includes(code))
+  return [
+    `# Problems\n\n${generated}\n`,
+    problemsSection,
+    table(listed),
+    clientProblemsSection,
+    table(others)
+  ].join('\n')
+}
+
+const problemsSection = `\`violin status\` lists what needs attention, and \`violin status --json\` has that list in \`attention\`.
+The dashboard, the [libraries](library.md) and the [metric](metrics.md) \`violin_problems\` get the same list from the daemon.
+
+| field | value |
+| --- | --- |
+| \`code\` | the kind of problem. Match this field in scripts, because the texts can change |
+| \`severity\` | \`error\`: something does not work. \`warning\`: it works with a limitation, or is at risk |
+| \`name\` | the part that has the problem, such as \`settings\` or the name of a VIOLIN |
+| \`detail\` | what is wrong |
+| \`remedy\` | what to do |
+
+In \`violin doctor --json\`, a check that finds one of these problems has its \`code\`.
+
+## Problems that the daemon lists`
+
+const clientProblemsSection = `## Problems that only the command line finds
+The daemon cannot know these problems. So \`violin status\` lists them, but the dashboard, the libraries and the metric do not.
+`
 
 function topologyPage(schema: Schema): string {
   return [

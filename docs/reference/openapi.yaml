@@ -92,6 +92,36 @@ paths:
                         type: string
         4XX:
           $ref: "#/components/responses/Failed"
+  /problems:
+    post:
+      operationId: problems
+      summary: Lists what needs attention on this host, in its mesh and in its VIOLINs
+      description: Lists what needs attention on this host, in its mesh and in its VIOLINs.
+        docs/reference/problems.md has the codes. `withoutFolder` leaves out the problems that `folder` finds.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                withoutFolder:
+                  type: boolean
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    $ref: "#/components/schemas/ProblemReport"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /hosts:
     post:
       operationId: hosts
@@ -7087,11 +7117,14 @@ components:
     Check:
       type: object
       required:
+        - remedy
         - name
         - ok
         - detail
-        - remedy
       properties:
+        remedy:
+          description: "One line: what to do. Empty if there is nothing to do."
+          type: string
         name:
           type: string
         ok:
@@ -7103,10 +7136,57 @@ components:
         forMeshes:
           description: Its remedy matters only once the mesh has a second host.
           const: true
+        code:
+          description: "The problem that it has found; absent: `violin status` does not list it."
+          enum:
+            - apparmor-profile-missing
+            - class-pages-down
+            - clock-wrong
+            - daemon-absent
+            - daemon-other-release
+            - exit-blocked
+            - exit-without-dns
+            - firewall-drops
+            - firewall-unchecked
+            - forwarding-disabled
+            - guest-system-missing
+            - host-disk-full
+            - host-disk-unwritable
+            - host-displaced
+            - host-draining
+            - host-revoked
+            - host-unjailed
+            - identity-damaged
+            - jails-unavailable
+            - lab-edits-rejected
+            - lab-machine-waiting
+            - lab-mirror-behind
+            - lab-not-synced
+            - lending-unchosen
+            - members-frames-only
+            - members-lost
+            - members-not-started
+            - members-too-old
+            - members-unjailed
+            - membership-ending
+            - mesh-port-unusable
+            - neighbour-table-full
+            - network-degraded
+            - network-detached
+            - network-key-mismatch
+            - network-without-vswitch
+            - no-identity
+            - paths-degraded
+            - root-key-damaged
+            - route-hides-gateway
+            - router-silent
+            - secrets-exposed
+            - settings-invalid
+            - too-few-admins
+            - violin-degraded
+            - violin-warning
         detail:
-          type: string
-        remedy:
-          description: Empty if there is nothing to do.
+          description: "One line: what is wrong."
           type: string
     CheckReport:
       description: "`violin check` prints this with `--json`, so its fields must stay."
@@ -7318,6 +7398,32 @@ components:
                 type: string
               endpoint:
                 type: string
+    Diagnoses:
+      description: The sentences of a result, each as its detail and its remedy, under the names of their fields.
+      type: object
+      properties:
+        trouble:
+          $ref: "#/components/schemas/Diagnosis"
+        failures:
+          type: array
+          items:
+            $ref: "#/components/schemas/Problem"
+        routeWarnings:
+          type: array
+          items:
+            $ref: "#/components/schemas/Diagnosis"
+    Diagnosis:
+      type: object
+      required:
+        - detail
+        - remedy
+      properties:
+        detail:
+          description: "One line: what is wrong."
+          type: string
+        remedy:
+          description: "One line: what to do. Empty if there is nothing to do."
+          type: string
     Direction:
       enum:
         - reply
@@ -7452,9 +7558,10 @@ components:
         ok:
           type: boolean
         detail:
+          description: "One line: what is wrong."
           type: string
         remedy:
-          description: "Empty: no action is needed."
+          description: "One line: what to do. Empty if there is nothing to do."
           type: string
     FramePing:
       description: The test of a path with a frame from `from` on this host to `to`. Each is a machine or a door.
@@ -8002,6 +8109,8 @@ components:
           type: array
           items:
             type: string
+        diagnoses:
+          $ref: "#/components/schemas/Diagnoses"
         members:
           description: "Number of members; null: unknown, because this host is not a member."
           anyOf:
@@ -8160,6 +8269,8 @@ components:
           type: array
           items:
             type: string
+        diagnoses:
+          $ref: "#/components/schemas/Diagnoses"
         open:
           description: Whether this host can join by itself.
           type: boolean
@@ -8342,6 +8453,89 @@ components:
               type: number
             bitsPerSecond:
               type: number
+    Problem:
+      type: object
+      required:
+        - remedy
+        - code
+        - severity
+        - name
+        - detail
+      properties:
+        remedy:
+          description: "One line: what to do. Empty if there is nothing to do."
+          type: string
+        code:
+          enum:
+            - apparmor-profile-missing
+            - class-pages-down
+            - clock-wrong
+            - daemon-absent
+            - daemon-other-release
+            - exit-blocked
+            - exit-without-dns
+            - firewall-drops
+            - firewall-unchecked
+            - forwarding-disabled
+            - guest-system-missing
+            - host-disk-full
+            - host-disk-unwritable
+            - host-displaced
+            - host-draining
+            - host-revoked
+            - host-unjailed
+            - identity-damaged
+            - jails-unavailable
+            - lab-edits-rejected
+            - lab-machine-waiting
+            - lab-mirror-behind
+            - lab-not-synced
+            - lending-unchosen
+            - members-frames-only
+            - members-lost
+            - members-not-started
+            - members-too-old
+            - members-unjailed
+            - membership-ending
+            - mesh-port-unusable
+            - neighbour-table-full
+            - network-degraded
+            - network-detached
+            - network-key-mismatch
+            - network-without-vswitch
+            - no-identity
+            - paths-degraded
+            - root-key-damaged
+            - route-hides-gateway
+            - router-silent
+            - secrets-exposed
+            - settings-invalid
+            - too-few-admins
+            - violin-degraded
+            - violin-warning
+        severity:
+          $ref: "#/components/schemas/Severity"
+        name:
+          description: "The subject: the part that has the problem, such as `settings` or the name of a VIOLIN."
+          type: string
+        detail:
+          description: "One line: what is wrong."
+          type: string
+    ProblemReport:
+      type: object
+      required:
+        - problems
+        - checks
+      properties:
+        problems:
+          type: array
+          items:
+            $ref: "#/components/schemas/Problem"
+        checks:
+          description: The checks of `violin doctor` that need a daemon, including those that passed.
+          type: array
+          items:
+            $ref: "#/components/schemas/Check"
     Progress:
       description: Progress of a long operation; the last row has kind `done`.
       anyOf:
@@ -8537,6 +8731,11 @@ components:
         isPending:
           description: Whether the host has not accepted the role yet.
           type: boolean
+    Severity:
+      description: "`error`: something does not work. `warning`: it works with a limitation, or is at risk."
+      enum:
+        - error
+        - warning
     Show:
       type: object
       required:

@@ -63,6 +63,10 @@ class Client:
         """Returns a row for each VIOLIN: a pandas frame if pandas is installed, else a list."""
         return _frame(self.api("list"))
 
+    def problems(self) -> list[dict[str, str]]:
+        """Returns what needs attention, each with ``code``, ``severity``, ``name``, ``detail`` and ``remedy``."""
+        return self._bridge.call("problems")
+
     def events(self, follow: bool = False) -> Subscription:
         """Returns the stored events of this host, and with ``follow`` also later ones."""
         return self.api("events", follow=follow)

@@ -2,6 +2,7 @@
  * Requests of the command line and other local clients to the daemon of a host. The daemon implements
  * {@link Service}; client.ts implements the same interface over `api.sock`.
  */
+import type { ProblemReport } from '#core/status/problems/report.ts'
 import type { AccessExplanation, AccessQuestion, NetworkRules } from './access.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { Duplex } from 'node:stream'
@@ -120,6 +121,11 @@ export interface Service extends ClassService, DeviceService, TrashService {
   about(request: Record<string, never>): Promise<About>
   /** Checks the folder of this host. `dir` is its path, as the texts of the checks have it. */
   folder(request: Record<string, never>): Promise<FolderState & { readonly dir: string }>
+  /**
+   * Lists what needs attention on this host, in its mesh and in its VIOLINs. docs/reference/problems.md has the codes.
+   * `withoutFolder` leaves out the problems that `folder` finds.
+   */
+  problems(request: { readonly withoutFolder?: boolean }): Promise<ProblemReport>
   /** Lists the members of the mesh with their states as this host sees them. */
   hosts(request: Record<string, never>): Promise<readonly HostRow[]>
   /** Asks members how they see this host: its NAT, and what others can reach. */

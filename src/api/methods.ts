@@ -26,6 +26,7 @@ export function bodyLimitOf(method: Method): number {
 export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   about: 'value',
   folder: 'value',
+  problems: 'value',
   hosts: 'value',
   checkNetwork: 'value',
   ping: 'value',

@@ -184,6 +184,9 @@ const update = z.boolean().exactOptional()
 export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   about: noFields,
   folder: noFields,
+  problems: z.strictObject({ withoutFolder: z.boolean().exactOptional() } satisfies Shape<
+    Request<'problems'>
+  >),
   hosts: noFields,
   checkNetwork: noFields,
   ping: z.strictObject({ host: name, entity: z.strictObject({ violin: name, name }).exactOptional() }),

@@ -1,6 +1,8 @@
 /**
  * Results of the methods of the local API. Commands print them with `--json`, so their fields must stay.
  */
+import type { Check } from '#core/status/problems/check.ts'
+import type { Diagnoses } from './diagnoses.ts'
 import type { LongLink } from '#core/wires/long-links.ts'
 import type { ProbeSummary } from '#core/status/unwell-hosts.ts'
 import type { Timing } from '#core/status/timing.ts'
@@ -257,6 +259,7 @@ export interface NetworkRow {
   readonly failures?: readonly string[]
   /** The accepted routes that hide a way of this host, each as `problem; remedy`; absent: none. */
   readonly routeWarnings?: readonly string[]
+  readonly diagnoses?: Diagnoses
   /** Number of members; null: unknown, because this host is not a member. */
   readonly members: number | null
   /** Whether this host can join by itself. */
@@ -678,15 +681,4 @@ export interface FolderState {
   readonly checks: readonly Check[]
 }
 
-export interface Check {
-  readonly name: string
-  /** False: the host does not work as it should, and `doctor` exits with 1. */
-  readonly ok: boolean
-  /** The host works, but without this feature, or the feature was not tried. */
-  readonly limited?: true
-  /** Its remedy matters only once the mesh has a second host. */
-  readonly forMeshes?: true
-  readonly detail: string
-  /** Empty if there is nothing to do. */
-  readonly remedy: string
-}
+export type { Check }

@@ -3,6 +3,7 @@
  * adopts them.
  */
 import { join } from 'node:path'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { serveApi } from '#api/server.ts'
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -13,6 +14,7 @@ import { startMaintenance } from './maintenance.ts'
 import { PortMappings } from './nat/port-mappings.ts'
 import { openHost } from './open-host.ts'
 import { createHostMesh } from './peers/host-mesh.ts'
+import { createProblems } from './problems.ts'
 import { createService } from './service.ts'
 
 export interface DaemonOptions {
@@ -51,6 +53,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
     isEnabled: () => open.settings.mapPorts,
     log: open.log
   })
+  let keyMismatch: Diagnosis | null = null
   const mesh = running.adopt(
     await createHostMesh(open, {
       listen,
@@ -58,6 +61,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
       mdns: open.settings.mdns,
       dialsPrivate: () => open.settings.dialPrivate,
       relays,
+      onKeyMismatch: (mismatch) => void (keyMismatch = mismatch),
       forwarded: () => mappings.addresses
     }),
     (hostMesh) => hostMesh.close()
@@ -71,11 +75,12 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   }
   const parts = connectParts(open, mesh, { onLeft, shutdown: hasLeft.resolve }, running)
   await adoptSlices(parts)
-  cleanup.adopt(await serveApi(join(dir, 'api.sock'), createService(parts)), (api) => api.close())
+  const problems = createProblems(parts, () => keyMismatch)
+  cleanup.adopt(await serveApi(join(dir, 'api.sock'), createService(parts, problems)), (api) => api.close())
   // The pages end before the API, which their last hand-ins need.
   cleanup.defer(() => parts.teaching.pages.close())
   open.records.attach(mesh)
-  await startMaintenance(parts.plane, mappings, running)
+  await startMaintenance(parts.plane, mappings, problems, running)
   // Only now, because a service that fails to start every second would displace all earlier events.
   storing.use(open.eventLog.store())
   storing.defer(() => open.eventLog.add('daemon-stopped', null, 'the daemon stopped'))

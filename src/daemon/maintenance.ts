@@ -1,4 +1,5 @@
 /** Keeps a running host's records, membership, images and settings current. */
+import type { Service } from '#api/contract.ts'
 import { errorData } from '#core/base/errors.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import { watchNeighbourTables } from './doctor/neighbour-tables.ts'
@@ -23,6 +24,7 @@ const pathTimerMs = 1_000
 export async function startMaintenance(
   plane: ControlPlane,
   mappings: PortMappings,
+  problems: Service['problems'],
   cleanup: AsyncDisposableStack
 ): Promise<void> {
   const { basics } = plane
@@ -43,7 +45,7 @@ export async function startMaintenance(
     cleanup
   )
   cleanup.defer(watchOwnRevocation(basics, publish))
-  const metrics = new MetricsServer({ ...basics, reconciler, violins, frameContacts })
+  const metrics = new MetricsServer({ ...basics, reconciler, violins, frameContacts, problems })
   cleanup.defer(() => metrics.close())
   const updateMetrics = (): Promise<void> =>
     metrics.update().catch((error: unknown) => eventLog.add('settings', null, errorData(error).message))

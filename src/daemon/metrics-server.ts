@@ -1,6 +1,7 @@
 /** Serves `GET /metrics` on the address in the host's settings. Without an address, the server does not listen. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
+import type { Service } from '#api/contract.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import type { HostParts } from './peers/host-parts.ts'
 import type { Reconciler } from './runtime/reconciler.ts'
@@ -8,16 +9,19 @@ import type { Status } from './status/create.ts'
 import { softwareVersion } from './peers/host.ts'
 import { adminWarning } from './status/mesh-warnings.ts'
 import { formatMetrics, type HostMetrics, type ViolinMetrics } from './metrics.ts'
+import { RecentProblems } from './recent-problems.ts'
 
 interface Parts
   extends
     HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings'>,
-    Pick<Status, 'violins' | 'frameContacts'> {
+    Pick<Status, 'violins' | 'frameContacts'>,
+    Pick<Service, 'problems'> {
   readonly reconciler: Reconciler
 }
 
 export class MetricsServer {
   readonly #parts: Parts
+  readonly #problems: RecentProblems
   #server: Server | null = null
   /**
    * The address from the settings that was applied last. If listening fails, it is not retried until the setting
@@ -27,6 +31,7 @@ export class MetricsServer {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#problems = new RecentProblems(parts.problems)
   }
 
   /** Listens on the address that the settings contain now. Throws ViolinError `refused` if this fails. */
@@ -41,7 +46,7 @@ export class MetricsServer {
         response.writeHead(404).end('see /metrics\n')
         return
       }
-      readMetrics(this.#parts).then(
+      readMetrics(this.#parts, this.#problems).then(
         (metrics) => response.setHeader('content-type', contentType).end(formatMetrics(metrics)),
         () => response.writeHead(500).end()
       )
@@ -72,8 +77,9 @@ export class MetricsServer {
 
 const contentType = 'text/plain; version=0.0.4; charset=utf-8'
 
-async function readMetrics(parts: Parts): Promise<HostMetrics> {
+async function readMetrics(parts: Parts, recent: RecentProblems): Promise<HostMetrics> {
   const { host, records, mesh, peers } = parts
+  const problems = await recent.read()
   const members = new Map<string, number>()
   const ids = [...records.view.members.keys()]
   const framesOnly = await parts.frameContacts.amongLost(ids)
@@ -90,6 +96,7 @@ async function readMetrics(parts: Parts): Promise<HostMetrics> {
     connections: mesh.members().length,
     membershipEndsAt: host.chain.endsAt,
     dependsOnOneHost: adminWarning(parts) !== null,
+    problems,
     traffic: mesh.traffic(),
     cpuSeconds: (user + system) / 1e6,
     memoryBytes: process.memoryUsage.rss(),

@@ -1,4 +1,6 @@
 /** Formats the metrics of this host and its VIOLINs in the text format of Prometheus. */
+import { daemonCodes, problemCodes } from '#core/status/problems/codes.ts'
+import type { Problem } from '#core/status/problems/problem.ts'
 import type { Timing } from '#core/status/timing.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Mesh, ProtocolTraffic } from '#mesh/contract.ts'
@@ -22,6 +24,8 @@ export interface HostMetrics {
   readonly connections: number
   readonly membershipEndsAt: number
   readonly dependsOnOneHost: boolean
+  /** Null: they are not known. */
+  readonly problems: readonly Problem[] | null
   readonly traffic: ReturnType<Mesh['traffic']>
   readonly cpuSeconds: number
   readonly memoryBytes: number
@@ -45,6 +49,7 @@ const families = {
     'gauge',
     '1 while the mesh has neither a second admin nor a recovery file of its admin, else 0'
   ],
+  violin_problems: ['gauge', 'Problems that need attention, by code and severity'],
   violin_entities: ['gauge', 'Entities on this host by state'],
   violin_vswitch_up: ['gauge', '1 if this host is or reaches a vSwitch of the vLAN, else 0'],
   violin_vswitch_active: ['gauge', '1 if this host is the active vSwitch of the vLAN, else 0'],
@@ -126,6 +131,7 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
     violin_connected_members: [[{}, host.connections]],
     violin_membership_end_seconds: [[{}, host.membershipEndsAt / 1_000]],
     violin_mesh_depends_on_one_host: [[{}, Number(host.dependsOnOneHost)]],
+    violin_problems: host.problems === null ? [] : countProblems(host.problems),
     violin_entities: ofViolins(({ entities }) => countStates(entities)),
     violin_vswitch_up: ofViolins(({ switches }) =>
       switches.map(({ lan, active }) => [{ lan }, Number(active !== null)])
@@ -190,6 +196,14 @@ function countStates(entities: readonly EntityStatus[]): Sample[] {
   const counts = new Map<string, number>()
   for (const { state } of entities) counts.set(state, (counts.get(state) ?? 0) + 1)
   return Array.from(counts, ([state, count]) => [{ state }, count])
+}
+
+/** Includes the codes without a problem, so that a series exists before its first problem. */
+function countProblems(problems: readonly Problem[]): Sample[] {
+  return daemonCodes().map((code) => [
+    { code, severity: problemCodes[code].severity },
+    problems.filter((problem) => problem.code === code).length
+  ])
 }
 
 function formatLabels(labels: Labels): string {

@@ -11,7 +11,7 @@ import { withRedirectErrors } from './redirect-errors.ts'
 import { withAcceptance } from './share/named-changes.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 
-export function createService(parts: DaemonParts): Service {
+export function createService(parts: DaemonParts, problems: Service['problems']): Service {
   const { basics, membership, hostImages, status, editing, rights, moving } = parts.plane
   const { attaching, devices, hostNetworks } = parts.entrances
   const { teaching, probing, recovery, reachability } = parts
@@ -50,6 +50,7 @@ export function createService(parts: DaemonParts): Service {
     ...probing.api,
     ...recovery.api,
     invite,
+    problems,
     restoreTrash,
     list: async () =>
       (await status.violins.list()).map((row) =>

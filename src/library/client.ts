@@ -2,6 +2,8 @@
 import type { Service } from '#api/contract.ts'
 import type { EventRow, ListRow, Plan } from '#api/results.ts'
 import { hostDir, serviceOf } from '#client/base/host.ts'
+import { readProblems } from '#client/base/problems.ts'
+import type { Problem } from '#core/status/problems/problem.ts'
 import { type ExperimentOptions, type ExperimentResult, runScenarioFile } from '#experiment/scenario-file.ts'
 import { type ApplyOptions, applySource, type PlanOptions, planSource, type TopologySource } from './apply.ts'
 import { variablesOf } from './objects.ts'
@@ -64,6 +66,11 @@ export class Client implements AsyncDisposable {
   /** Lists the VIOLINs that this host knows. */
   list(): Promise<readonly ListRow[]> {
     return this.api.list({})
+  }
+
+  /** Lists what needs attention on this host, in its mesh and in its VIOLINs. */
+  async problems(): Promise<readonly Problem[]> {
+    return (await readProblems(this.api, await this.api.about({}), {})).problems
   }
 
   /** Returns the stored events of this host, and with `follow` also later ones. */

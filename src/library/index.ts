@@ -24,4 +24,6 @@ export type {
 } from '#api/results.ts'
 export { type ErrorCode, ViolinError } from '#core/base/errors.ts'
 export type { CheckReport, CheckResult } from '#core/spec/check.ts'
+export type { ProblemCode, Severity } from '#core/status/problems/codes.ts'
+export type { Problem } from '#core/status/problems/problem.ts'
 export type { Trace } from '#core/trace/result.ts'

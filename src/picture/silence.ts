@@ -5,8 +5,3 @@ import type { Show } from '#api/results.ts'
 export function silentHosts({ stale, framesOnly = [] }: Pick<Show, 'stale' | 'framesOnly'>): string[] {
   return stale.filter((host) => !framesOnly.includes(host))
 }
-
-/** `names` is a list of hosts as text. */
-export function describeFramesOnly(names: string): string {
-  return `frames of ${names} pass, but the daemons have no connection`
-}

@@ -1,7 +1,8 @@
 /** Describes the state of a VIOLIN in one sentence: the cause first, then its effects. Pure. */
+import { describeFramesOnly } from '#core/status/frames-only.ts'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { isCut } from './conditions.ts'
-import { describeFramesOnly, silentHosts } from './silence.ts'
+import { silentHosts } from './silence.ts'
 
 export type Health = 'good' | 'starting' | 'broken'
 

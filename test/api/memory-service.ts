@@ -138,6 +138,7 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     succeed: ({ file }) =>
       Promise.reject(new ViolinError('refused', `${file} is of another mesh`, 'choose another')),
     folder: () => Promise.resolve({ dir: '', name: null, slices: 0, checks: [] }),
+    problems: () => Promise.resolve({ problems: [], checks: [] }),
     restoredViolins: () => Promise.resolve({ violins: [], waiting: [] }),
     finishJoin: () => Promise.resolve({ name: 'princeton' }),
     cancelInvite: ({ token }) => {

@@ -5,6 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { problemOf } from '#core/status/problems/problem.ts'
 import { noTiming } from '#core/status/timing.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { MetricsServer } from '#daemon/metrics-server.ts'
@@ -17,6 +18,8 @@ const peer = 'B' as HostId
 const traffic = { rxFrames: 1, txFrames: 2, rxBytes: 100, txBytes: 200 }
 const drops = [{ reason: 'no-receiver', frames: 3 }]
 
+const lostMember = problemOf('members-lost', 'mesh', { detail: 'no contact with "b"', remedy: '' })
+
 const host: HostMetrics = {
   self,
   version: '0.1.0',
@@ -24,6 +27,7 @@ const host: HostMetrics = {
   membershipEndsAt: 1_800_000_000_000,
   dependsOnOneHost: true,
   connections: 1,
+  problems: [lostMember, lostMember],
   traffic: {
     inbound: 1,
     outbound: 0,
@@ -93,6 +97,14 @@ test('docs/reference/metrics.md lists every metric, and the Grafana dashboard us
   )
 })
 
+test('problems are counted by code, and are left out while they are unknown', () => {
+  const text = formatMetrics(host)
+  assert.match(text, /^violin_problems\{code="members-lost",severity="warning"\} 2$/m)
+  assert.match(text, /^violin_problems\{code="clock-wrong",severity="error"\} 0$/m)
+  assert.doesNotMatch(text, /daemon-absent|no contact/)
+  assert.doesNotMatch(formatMetrics({ ...host, problems: null }), /violin_problems/)
+})
+
 test(
   'a host serves metrics on the address in its settings, and on no other',
   { timeout: 60_000 },
@@ -100,7 +112,8 @@ test(
     await using stack = new AsyncDisposableStack()
     const [a] = (await meshOf(['a'], stack)) as [TestHost]
     await collect(a.topologies.apply(oneLan('net', ['a']), true, 20_000))
-    const server = new MetricsServer({ ...a, slices: a.slices as unknown as Slices })
+    const problems = () => Promise.resolve({ problems: [], checks: [] })
+    const server = new MetricsServer({ ...a, slices: a.slices as unknown as Slices, problems })
     stack.defer(() => server.close())
     const address = `127.0.0.1:${await freePort()}`
     const set = async (settings: object): Promise<void> => {

@@ -29,7 +29,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     names: ['base', 'ip', 'spec', 'layout', 'networks', 'doors', 'access'],
     records: ['base', 'ip', 'spec', 'admission', 'layout', 'networks'],
     run: ['base', 'spec', 'wires', 'layout', 'routing', 'access', 'records'],
-    status: ['base', 'spec', 'wires', 'layout', 'access', 'records', 'run'],
+    status: ['base', 'spec', 'admission', 'wires', 'layout', 'doors', 'access', 'records', 'run'],
     files: ['base', 'spec', 'routing', 'records', 'run', 'status'],
     plan: ['base', 'spec', 'wires', 'layout', 'access', 'names', 'records', 'run', 'files']
   },

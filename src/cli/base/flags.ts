@@ -10,7 +10,6 @@ import { parseDuration } from '#client/base/duration.ts'
 import { pullPolicies, type PullPolicy } from '#client/input/lab-images.ts'
 import { resolveViolin } from '#client/input/names.ts'
 import type { Show } from '#api/results.ts'
-import { never } from '#core/admission/never.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
 import type { Context } from './context.ts'
 
@@ -275,11 +274,6 @@ export const jetwayArgument: PartArgument = partArgument(
   'A jetway of a VIOLIN',
   ({ jetways }) => jetways
 )
-
-/** Returns the day on which a membership or a record ends; null: it does not expire. */
-export function endDay(endsAt: string): string | null {
-  return Date.parse(endsAt) >= never ? null : endsAt.slice(0, 10)
-}
 
 /** Returns a warning and its remedy on separate lines. */
 export function warningLines(warning: string): readonly string[] {

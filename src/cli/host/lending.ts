@@ -1,6 +1,7 @@
 /** The choice whether other members can run machines on this host. The setting `allow` stores it. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { lendingNotice } from '#core/status/exposure.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { runDaemonTask } from '#client/base/program.ts'
@@ -23,8 +24,6 @@ export const lendFlag = {
       'Let other members run their machines on this host (default: a new host asks; in a script it lends)'
   }
 } as const
-
-export const lendingNotice = 'every member of the mesh can run programs in machines on this host'
 
 /** Machines that a question names. */
 const maxNamed = 5

@@ -7,7 +7,10 @@ import type { Check } from '#api/results.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { describeBuild } from '../base/build.ts'
 import { version } from '#client/base/version.ts'
-import { daemonChecks, printCheck, summarize } from '../host/checks.ts'
+import { readProblems } from '#client/base/problems.ts'
+import { checkOf } from '#core/status/problems/check.ts'
+import { profileProblems } from '../host/apparmor.ts'
+import { printCheck, summarize } from '../host/checks.ts'
 import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
 
 /** Exit status of a program that SIGINT ends. */
@@ -42,10 +45,21 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
     // Without a daemon only the machine can be checked.
     const rows = await this.service.hosts({}).catch(() => [])
     const release = { name: 'version', ok: true, detail: `${version}, ${describeBuild()}`, remedy: '' }
-    const checks = [release, ...machine, ...(await daemonChecks(this, rows))]
+    const checks = [
+      release,
+      ...machine,
+      ...profileProblems(this.dir).map(checkOf),
+      ...(await daemonChecks(this))
+    ]
     printChecks(json === true || all === true ? checks : summarize(checks, rows.length), json === true)
   }
 })
+
+/** Returns no checks if no daemon answers. */
+async function daemonChecks({ service }: Context): Promise<readonly Check[]> {
+  const about = await service.about({}).catch(() => null)
+  return about === null ? [] : (await readProblems(service, about, { withoutFolder: true })).checks
+}
 
 /** Returns null after Ctrl-C, when the checks have removed what they started. */
 async function machineChecks(dir: string, full: boolean): Promise<readonly Check[] | null> {

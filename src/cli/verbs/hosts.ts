@@ -1,9 +1,10 @@
+import { endDay } from '#core/admission/never.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { endDay, type JsonFlag, jsonFlag, type WideFlag, wideFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, type WideFlag, wideFlag } from '../base/flags.ts'
 
 type Flags = JsonFlag & WideFlag
 

@@ -7,7 +7,7 @@ import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { findDaemon } from '../base/setup.ts'
-import { describeExitUse } from '../host/checks.ts'
+import { describeExitUse } from '#core/status/problems/networks.ts'
 import { type JsonFlag, jsonFlag, networkArgument, switchFlag } from '../base/flags.ts'
 import { reportOwnerOfNetwork } from '#client/input/names.ts'
 

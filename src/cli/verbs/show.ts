@@ -1,10 +1,12 @@
+import { endDay } from '#core/admission/never.ts'
+import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import { describeChange } from '#api/changes.ts'
 import type { DroppedFrames, EntityConfig, Show, ShowLan, Stats, Traffic } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { describeLongLinks } from '#core/wires/long-links.ts'
 import { formatRate } from '#picture/rates.ts'
-import { describeFramesOnly, silentHosts } from '#picture/silence.ts'
+import { silentHosts } from '#picture/silence.ts'
 import {
   emphasis,
   line,
@@ -25,7 +27,6 @@ import { describePath, formatLoss } from '../base/path.ts'
 import {
   problemLines,
   warningLines,
-  endDay,
   type JsonFlag,
   jsonFlag,
   violinArgument,

@@ -1,4 +1,5 @@
 /** Applies the access rules to the routes that members offer: who may offer a route, and who has a use for it. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { containsText } from '../ip/networks.ts'
 import { offeredRoutes, ownAddress, withOfferedRoutes } from '../layout/networks.ts'
 import type { Access } from '../spec/access/words.ts'
@@ -64,16 +65,16 @@ export function forbiddenRouteWarnings({ entities, access }: Spec, only?: string
     )
 }
 
-/** Returns a line for each installed route that takes traffic from a default route, unless the owner has listed it. */
+/** Returns a warning for each installed route that takes traffic from a default route, unless the owner has listed it. */
 export function hiddenWayWarnings(
   { name, entities, access }: Spec,
   installed: readonly SpecRoute[],
   gateway: string
-): string[] {
+): Diagnosis[] {
   return installed.flatMap(({ to, via }) => {
     const router = entities.find((one) => ownAddress(one) === via && offeredRoutes(one).includes(to))
     if (router === undefined || isListed(access, router, to)) return []
     const remedy = `an owner confirms it with \`routes:\` (docs/guides/access-rules.md), or run: violin network join ${name} --no-accept-routes`
-    return `the route of ${router.name} to ${to} hides the way through ${gateway}; ${remedy}`
+    return { detail: `the route of ${router.name} to ${to} hides the way through ${gateway}`, remedy }
   })
 }

@@ -1,4 +1,5 @@
 /** What is wrong, and what to do about it. A diagnosis with a code is a `Problem` (src/core/status/problems). */
+import { errorData } from './errors.ts'
 
 export interface Diagnosis {
   /** One line: what is wrong. */
@@ -10,4 +11,10 @@ export interface Diagnosis {
 /** Returns the form that events, warnings and the text fields of the API have. Both parts can contain the separator. */
 export function sentenceOf({ detail, remedy }: Diagnosis): string {
   return remedy === '' ? detail : `${detail}; ${remedy}`
+}
+
+/** Returns the message and the remedy of anything thrown. */
+export function diagnosisOf(error: unknown): Diagnosis {
+  const { message, remedy } = errorData(error)
+  return { detail: message, remedy }
 }

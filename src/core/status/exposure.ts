@@ -1,5 +1,7 @@
-/** What users must know about machines without a jail. */
+/** What users must know about the machines of other members, and machines without a jail. */
 import { someOf } from '../base/suggest.ts'
+
+export const lendingNotice = 'every member of the mesh can run programs in machines on this host'
 
 /** Returns the warning about this host, whose machines run as `user`. */
 export function describeOwnExposure(user: string): string {

@@ -12,7 +12,7 @@ export interface ProbeSummary {
 }
 
 /** The path between two hosts, by their names. */
-interface Path {
+export interface Path {
   readonly hosts: readonly [string, string]
   /** Its relay. */
   readonly via: string | null

@@ -1,4 +1,5 @@
 /** Keeps a server running for the classes whose pages the daemon serves. Each server finds its classes in their files. */
+import { found, passed } from '#core/status/problems/check.ts'
 import type { Check } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
@@ -44,22 +45,19 @@ export class ClassPages {
   /** Returns a check for each class that is to be served. */
   async checks(): Promise<Check[]> {
     return [...(await readPageSettings(this.#dir))].map(([name, settings]) => {
-      const check = { name: `pages of ${name}`, ok: false }
+      const subject = `pages of ${name}`
       const command = `\`violin class serve ${name} --detach\``
       if (settings === null)
-        return {
-          ...check,
+        return found('class-pages-down', subject, {
           detail: `${pageSettingsFile(this.#dir, name)} cannot be read`,
           remedy: `repeat ${command}`
-        }
+        })
       const key = serverKeyOf(settings)
-      if (this.#servers.has(key))
-        return { ...check, ok: true, detail: `served on port ${settings.listen.port}`, remedy: '' }
-      return {
-        ...check,
+      if (this.#servers.has(key)) return passed(subject, `served on port ${settings.listen.port}`)
+      return found('class-pages-down', subject, {
         detail: this.#loop.failureOf(key) ?? 'their server is starting',
         remedy: `the daemon keeps trying; ${command} takes another address or certificate`
-      }
+      })
     })
   }
 

@@ -98,7 +98,7 @@ export class PortalService {
       ...(port === undefined ? {} : { port }),
       ...(announce === undefined ? {} : { announce })
     })
-    await this.#parts.firewalls.warnings(id)
+    await this.#parts.firewalls.problems(id)
     const dropped = this.#droppedReason(id)
     if (dropped !== undefined) yield { kind: 'warning', text: dropped }
     const by = portals.isInKernel(id) ? 'the kernel' : 'wireguard-go'

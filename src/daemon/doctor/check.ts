@@ -2,9 +2,7 @@
 import type { Check } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 
-export function passed(name: string, detail: string): Check {
-  return { name, ok: true, detail, remedy: '' }
-}
+export { passed } from '#core/status/problems/check.ts'
 
 export function limited(name: string, detail: string, remedy = ''): Check {
   return { name, ok: true, limited: true, detail, remedy }

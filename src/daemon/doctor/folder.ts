@@ -2,6 +2,8 @@
 import { existsSync } from 'node:fs'
 import { readdir, statfs } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { diagnosisOf } from '#core/base/diagnosis.ts'
+import { found, passed } from '#core/status/problems/check.ts'
 import { isServing } from '#api/client.ts'
 import { errorData } from '#core/base/errors.ts'
 import { type Identity, loadIdentity, loadRootSeed, rootKeyFile } from '../local/identity.ts'
@@ -14,7 +16,7 @@ import { defaultListen } from '../local/ports.ts'
 import { readSettings } from '../local/settings-task.ts'
 import type { Settings } from '../local/settings.ts'
 import { type JailRecord, readJail } from '../slices/start.ts'
-import { failed, failedBy, limited, passed } from './check.ts'
+import { limited } from './check.ts'
 import { checkJails } from './jails.ts'
 import { checkNeighbourTables } from './neighbour-tables.ts'
 import type { Check, FolderState } from '#api/results.ts'
@@ -54,11 +56,10 @@ export async function folderState(dir: string): Promise<FolderState> {
   const system = existsSync(busyboxPath)
     ? []
     : [
-        failed(
-          'guest system',
-          'it is missing, so no machine can run here',
-          describeGap('guest-system').remedy
-        )
+        found('guest-system-missing', 'guest system', {
+          detail: 'it is missing, so no machine can run here',
+          remedy: describeGap('guest-system').remedy
+        })
       ]
   const tables = slices === 0 ? [] : [await checkNeighbourTables()]
   return { name, checks: [...checks, ...system, ...tables], slices }
@@ -80,12 +81,12 @@ async function readIdentity(dir: string): Promise<readonly [Identity | null, Che
   try {
     const identity = await loadIdentity(dir)
     const overdue = missingRenewal(identity.chain, Date.now() as WallTime)
-    if (overdue !== null) return [identity, limited('identity', overdue.detail, overdue.remedy)]
+    if (overdue !== null) return [identity, found('membership-ending', 'identity', overdue)]
     return [identity, passed('identity', `${identity.name}, in ${dir}`)]
   } catch (error: unknown) {
-    const { code, message, remedy } = errorData(error)
+    const { code } = errorData(error)
     const isIntact = code === 'not-initialised' || code === 'needs-root'
-    return [null, (isIntact ? limited : failed)('identity', message, remedy)]
+    return [null, found(isIntact ? 'no-identity' : 'identity-damaged', 'identity', diagnosisOf(error))]
   }
 }
 
@@ -94,10 +95,16 @@ async function checkSettings(dir: string): Promise<readonly [Settings | null, Ch
   try {
     const settings = await readSettings(dir)
     if (settings.error !== null)
-      return [settings, failed('settings', settings.notice ?? '', settings.error.remedy)]
+      return [
+        settings,
+        found('settings-invalid', 'settings', {
+          detail: settings.notice ?? '',
+          remedy: settings.error.remedy
+        })
+      ]
     return [settings, passed('settings', existsSync(path) ? `${path} is valid` : 'the defaults apply')]
   } catch (error: unknown) {
-    return [null, failedBy('settings', error)]
+    return [null, found('settings-invalid', 'settings', diagnosisOf(error))]
   }
 }
 
@@ -105,11 +112,10 @@ async function rootKey(dir: string): Promise<Check> {
   const path = rootKeyFile(dir)
   if (!existsSync(path)) return passed('root key', 'not on this host')
   if ((await loadRootSeed(dir)) === null)
-    return failed(
-      'root key',
-      `${path} is damaged`,
-      'restore it from a backup, or remove it (docs/guides/keys.md)'
-    )
+    return found('root-key-damaged', 'root key', {
+      detail: `${path} is damaged`,
+      remedy: 'restore it from a backup, or remove it (docs/guides/keys.md)'
+    })
   const remedy = 'move it to offline storage (docs/guides/keys.md)'
   return { ...limited('root key', `stored in ${path}`, remedy), forMeshes: true }
 }
@@ -118,7 +124,7 @@ async function secrets(dir: string): Promise<Check> {
   const exposed = await findReadableSecrets(dir)
   return exposed === null
     ? passed('secrets', 'readable only by their owner')
-    : failed('secrets', exposed.detail, exposed.remedy)
+    : found('secrets-exposed', 'secrets', exposed)
 }
 
 async function meshPort(dir: string, listen: readonly string[]): Promise<Check> {
@@ -136,7 +142,7 @@ async function meshPort(dir: string, listen: readonly string[]): Promise<Check> 
     const remedy = existsSync(join(dir, 'identity'))
       ? `change "listen" in ${join(dir, 'identity', 'host.json')}`
       : 'choose another: violin init --listen /ip4/0.0.0.0/tcp/PORT'
-    return failed('mesh port', `${address} ${problem}`, remedy)
+    return found('mesh-port-unusable', 'mesh port', { detail: `${address} ${problem}`, remedy })
   }
   return passed('mesh port', `${listen[0] ?? ''} is free`)
 }
@@ -148,7 +154,7 @@ async function unwatchedExit(dir: string): Promise<readonly Check[]> {
     (await currentGateway().catch(() => null)) === null
       ? 'traffic to the Internet is blocked, because this host uses an exit and no daemon runs'
       : `traffic to the Internet will be blocked within ${doorLeaseMs / 1_000} s, because this host uses an exit and no daemon runs`
-  return [failed('exit', detail, unblockRemedy)]
+  return [found('exit-blocked', 'exit', { detail, remedy: unblockRemedy })]
 }
 
 async function disk(dir: string): Promise<Check> {
@@ -156,15 +162,22 @@ async function disk(dir: string): Promise<Check> {
   try {
     assertWritable(folder)
   } catch (error: unknown) {
-    return failedBy('disk', error)
+    return found(
+      errorData(error).code === 'disk-full' ? 'host-disk-full' : 'host-disk-unwritable',
+      'disk',
+      diagnosisOf(error)
+    )
   }
   const { bavail, bsize, files, ffree } = await statfs(folder)
   // A file system without a limit of inodes reports none.
   if (files > 0 && ffree < minFreeInodes)
-    return failed('disk', `${ffree} inodes free for ${dir}`, `delete some files: df -i ${folder}`)
+    return found('host-disk-full', 'disk', {
+      detail: `${ffree} inodes free for ${dir}`,
+      remedy: `delete some files: df -i ${folder}`
+    })
   const freeMiB = Math.floor((bavail * bsize) / 2 ** 20)
   const detail = `${freeMiB} MiB free for ${dir}`
   return freeMiB >= minFreeMiB
     ? passed('disk', detail)
-    : failed('disk', detail, `free disk space: df -h ${folder}`)
+    : found('host-disk-full', 'disk', { detail, remedy: `free disk space: df -h ${folder}` })
 }

@@ -2,11 +2,12 @@
  * Checks the kernel's tables of ARP and NDP. The host and all its `netns` machines share them, and a full one drops the
  * packets to each further neighbour. By default they have 1,024 entries, which 33 machines on one vLAN can fill.
  */
+import { found } from '#core/status/problems/check.ts'
 import type { Check } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
-import { failed, limited, passed } from './check.ts'
+import { limited, passed } from './check.ts'
 
 const name = 'neighbour table'
 /** As in config/10-violin.conf: enough for 500 machines that all talk to each other. Unused entries take no memory. */
@@ -41,7 +42,11 @@ export function judgeNeighbourTables(output: string): Check {
   if (small.length === 0) return passed(name, room)
   const remedy = `sudo sysctl ${small.map(largerLimit).join(' ')}`
   const overflows = small.reduce((sum, table) => sum + table.overflows, 0)
-  if (overflows > 0) return failed(name, `${overflows} packets were dropped because ${room}`, remedy)
+  if (overflows > 0)
+    return found('neighbour-table-full', name, {
+      detail: `${overflows} packets were dropped because ${room}`,
+      remedy
+    })
   return limited(name, `${room}: enough for ${Math.floor(Math.sqrt(smallest))} machines on one vLAN`, remedy)
 }
 

@@ -1,6 +1,8 @@
 /** Creates the parts that make this host a member of private networks. */
+import type { Problem } from '#core/status/problems/problem.ts'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import type { Service } from '#api/contract.ts'
-import type { Progress } from '#api/results.ts'
+import type { NetworkRow, Progress } from '#api/results.ts'
 import type { Attaching } from '../attach/create.ts'
 import { NameService } from '../dns/name-service.ts'
 import type { Doors } from '../doors/doors.ts'
@@ -19,7 +21,7 @@ import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
 import { joinedOrOwned } from './find-network.ts'
 import { explainAccess, showRules } from './network-rules.ts'
-import { listNetworks, showNetwork } from './network-show.ts'
+import { listNetworks, listOwnNetworks, showNetwork } from './network-show.ts'
 import { NetworkUpkeep } from './network-upkeep.ts'
 import { Networks, type NetworksParts } from './networks.ts'
 import { OwnEntries } from './own-entries.ts'
@@ -59,6 +61,9 @@ export interface HostNetworks {
   /** Finishes what an earlier daemon has left open. Must run after this host has published its record. */
   start(): void
   inviteScope(network: string): Promise<InviteScope>
+  listOwn(): readonly NetworkRow[]
+  /** Probes the doors of this host and the DNS of its exit. */
+  firewallProblems(): Promise<Problem[]>
   readonly api: Pick<Service, ChangeMethod | ReportMethod | ExitMethod>
 }
 
@@ -92,6 +97,8 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
     void pendingJoins.start()
     void attachments.removeStale((violin) => memberships.get(violin)?.entity === null)
   }
+  const firewallProblems = async (): Promise<Problem[]> =>
+    (await Promise.all([doors.firewalls.problems(), exits.nameProblems()])).flat()
   const api: HostNetworks['api'] = {
     createNetwork: (request) => networks.create(request),
     joinNetwork: (request) => pendingJoins.join(request),
@@ -110,9 +117,7 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
     },
     networks: () => listNetworks({ ...parts, exits }),
     network: ({ name }) => showNetwork({ ...parts, exits }, name),
-    firewalls: async () => ({
-      warnings: (await Promise.all([doors.firewalls.warnings(), exits.nameWarnings()])).flat()
-    }),
+    firewalls: async () => ({ warnings: (await firewallProblems()).map(sentenceOf) }),
     networkRules: ({ name }) => showRules(parts, name),
     explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question)),
     exit: async () => ({ use: await exits.upkeep.use() }),
@@ -121,5 +126,15 @@ export function createNetworks(needs: Needs, cleanup: AsyncDisposableStack): Hos
     offerExit: ({ name, undo = false }) => exits.offer(name, !undo),
     allowExit: ({ name, member, undo = false }) => exits.allow(name, member, !undo)
   }
-  return { networks, joined, exits, memberships, start, inviteScope: (name) => inviteScope(parts, name), api }
+  return {
+    networks,
+    joined,
+    exits,
+    memberships,
+    start,
+    inviteScope: (name) => inviteScope(parts, name),
+    listOwn: () => listOwnNetworks({ ...parts, exits }),
+    firewallProblems,
+    api
+  }
 }

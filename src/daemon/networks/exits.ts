@@ -1,6 +1,8 @@
 /** The commands of `violin network exit`. Each reports success only after it has checked the effect. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { sentenceOf } from '#core/base/diagnosis.ts'
+import { warningRows } from '#api/diagnoses.ts'
+import { type Problem, problemOf } from '#core/status/problems/problem.ts'
+import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
 import type { ExitRow, NetworkShow, Progress } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -77,8 +79,8 @@ export class Exits {
         `traffic to the Internet is blocked: ${use?.blocked}`,
         unblockRemedy
       )
-    const warnings = await this.nameWarnings()
-    for (const text of warnings) yield { kind: 'warning', text }
+    const warnings = await this.nameProblems()
+    yield* warningRows(warnings)
     const state =
       warnings.length === 0
         ? `reaches the Internet through ${use.through}`
@@ -87,14 +89,16 @@ export class Exits {
   }
 
   /** Returns a warning if the exit that carries the traffic of this host answers no DNS queries. */
-  async nameWarnings(): Promise<string[]> {
+  async nameProblems(): Promise<Problem[]> {
     const id = readChoice(this.#parts.dir)?.violin
     const network = id === undefined ? null : this.upkeep.network(id)
     if (network === null) return []
     const use = await this.upkeep.use()
     const exit = network.exits.find(({ name }) => name === use?.through)
     const problem = exit === undefined ? null : await nameProblem(network, exit)
-    return problem === null ? [] : [`the exit ${use?.through} ${problem}`]
+    if (problem === null) return []
+    const detail = `the exit ${use?.through} ${problem.detail}`
+    return [problemOf('exit-without-dns', 'firewall', { detail, remedy: problem.remedy })]
   }
 
   async *stop(): AsyncGenerator<Progress, void, void> {
@@ -115,7 +119,7 @@ export class Exits {
     if (failure !== null) throw new ViolinError('internal', failure, 'correct that; the daemon tries again')
     if (!isOffered) return yield { kind: 'done', text: `this host is no exit of ${network.name}` }
     attachmentIn(network)
-    for (const text of await this.#parts.doors.firewalls.warnings(id)) yield { kind: 'warning', text }
+    yield* warningRows(await this.#parts.doors.firewalls.problems(id))
     if (network.subnets.length > 1 && !isForwarding('ipv6'))
       yield {
         kind: 'warning',
@@ -157,7 +161,9 @@ export class Exits {
       return {
         name: exit.name,
         self: false,
-        problem: answers ? await nameProblem(network, exit) : 'does not answer'
+        problem: answers
+          ? await nameProblem(network, exit).then((one) => one && sentenceOf(one))
+          : 'does not answer'
       }
     })
     const exits = [...(network === null ? [] : this.#ownRow(network)), ...(await Promise.all(others))]
@@ -234,10 +240,13 @@ function attachmentIn({ name, attachment }: ExitNetwork): Attachment {
 async function nameProblem(
   { name, attachment, subnets: [network = ''] }: ExitNetwork,
   exit: Exit
-): Promise<string | null> {
+): Promise<Diagnosis | null> {
   if (typeof attachment === 'string' || (await probeNames(attachment, exit, domainOf(name)))) return null
   const command = withUfw(exitNamePassage(name, { device: `${attachedPrefix}+`, network }))
-  return `answers no DNS queries; run \`violin status\` there for the cause, or with ufw: ${command}`
+  return {
+    detail: 'answers no DNS queries',
+    remedy: `run \`violin status\` there for the cause, or with ufw: ${command}`
+  }
 }
 
 function approvalHint({ name, member }: ExitNetwork): string {

@@ -1,4 +1,7 @@
 /** Keeps this host attached to its private networks, and applies the names and routes from their records. */
+import type { Diagnosis } from '#core/base/diagnosis.ts'
+import { networkSubject } from '#core/status/problems/networks.ts'
+import { type Problem, problemOf } from '#core/status/problems/problem.ts'
 import { canUseRoute, hiddenWayWarnings, withPermittedRoutes } from '#core/access/routes.ts'
 import { isAtSite } from '#core/access/sites.ts'
 import type { ViolinId } from '#core/base/ids.ts'
@@ -128,20 +131,27 @@ export class JoinedNetworks {
       .every(([id, { entity }]) => entity === null || doors.deviceOf(id, entity) !== null)
   }
 
-  /** Returns the parts of a network that do not work for this host, each as `problem; remedy`. */
-  failuresOf(id: ViolinId): string[] {
+  /** Returns the parts of a network that do not work for this host. */
+  failuresOf(id: ViolinId): Problem[] {
     const { memberships, records, doors } = this.#parts
     const row = memberships.get(id)
     if (row?.entity == null) return []
+    const violin = records.view.violins.get(id)
+    const subject = networkSubject(violin?.name ?? id)
     const device = doors.deviceOf(id, row.entity) ?? ''
-    const failed = (step: Step, what: string, remedy = 'see `violin doctor`'): string[] => {
+    const failed = (step: Step, what: string, remedy = 'see `violin doctor`'): Problem[] => {
       const failure = this.#loop.failureOf(step)
-      return failure === null ? [] : [`${what}: ${failure.replaceAll('; ', ', ')}; ${remedy}`]
+      return failure === null
+        ? []
+        : [problemOf('network-degraded', subject, { detail: `${what}: ${failure}`, remedy })]
     }
-    const routers = (records.view.violins.get(id)?.spec?.entities ?? []).filter((entity) =>
+    const routers = (violin?.spec?.entities ?? []).filter((entity) =>
       this.#forwarding.hasFailed(device, ownAddress(entity) ?? '')
     )
-    const disabled = `IP forwarding is disabled, so this host does not route ${row.routes.join(', ')}; enable it: sysctl net.ipv4.ip_forward=1`
+    const disabled = problemOf('forwarding-disabled', subject, {
+      detail: `IP forwarding is disabled, so this host does not route ${row.routes.join(', ')}`,
+      remedy: 'enable it: sysctl net.ipv4.ip_forward=1'
+    })
     return [
       ...failed('memberships', 'cannot store the membership'),
       ...failed(
@@ -153,15 +163,17 @@ export class JoinedNetworks {
       ...failed(`routes ${device}`, 'cannot install the accepted routes'),
       ...failed(`filter ${device}`, 'cannot load the filter for sites and containers'),
       ...(row.routes.length === 0 || isForwarding('ipv4') ? [] : [disabled]),
-      ...routers.map(
-        (router) =>
-          `${router.name}, a router of ${offeredRoutes(router).join(', ')}, answers no probe; run \`violin status\` on ${router.name}`
+      ...routers.map((router) =>
+        problemOf('router-silent', subject, {
+          detail: `${router.name}, a router of ${offeredRoutes(router).join(', ')}, answers no probe`,
+          remedy: `run \`violin status\` on ${router.name}`
+        })
       )
     ]
   }
 
-  /** Returns the accepted routes that hide a way of this host, each as `problem; remedy`. */
-  routeWarningsOf(id: ViolinId): string[] {
+  /** Returns the accepted routes that hide a way of this host. */
+  routeWarningsOf(id: ViolinId): Diagnosis[] {
     const member = this.#joined().find(({ violin }) => violin.id === id)
     if (member === undefined) return []
     const diverted = this.#forwarding.diverted.get(this.#parts.doors.deviceOf(id, member.entity) ?? '')

@@ -1,5 +1,6 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
-import { sentenceOf } from '#core/base/diagnosis.ts'
+import { withDiagnoses } from '#api/diagnoses.ts'
+import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
 import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
 import { canUseRoute, forbiddenRouteWarnings } from '#core/access/routes.ts'
 import { overlapWarnings } from '#core/access/sites.ts'
@@ -50,7 +51,7 @@ interface Parts extends HostParts<'host' | 'mesh' | 'records' | 'peers' | 'slice
 /** Returns the networks of this host and of connected members. */
 export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]> {
   const { admission } = parts
-  const ownNetworks = knownNetworks(parts).map((violin) => rowOf(violin, parts))
+  const ownNetworks = listOwnNetworks(parts)
   const others = (await admission.offered()).filter(({ id }) => !ownNetworks.some((one) => one.id === id))
   const rows = [
     ...ownNetworks,
@@ -65,7 +66,18 @@ export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]>
       open
     }))
   ]
-  return rows.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1))
+  return rows.toSorted(byName)
+}
+
+/** Returns the networks whose records this host has. Asks no member. */
+export function listOwnNetworks(parts: Parts): readonly NetworkRow[] {
+  return knownNetworks(parts)
+    .map((violin) => rowOf(violin, parts))
+    .toSorted(byName)
+}
+
+function byName(a: NetworkRow, b: NetworkRow): number {
+  return a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1
 }
 
 /** Shows a network of this host, with the ways to its members. Throws ViolinError `not-running-here`. */
@@ -89,11 +101,11 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   )
   const members = attached.map((entity) => memberOf(parts, violin, entity, ways))
   // The row of this host as an exit uses these probes.
-  const dropped = await parts.doors.firewalls.warnings(violin.id)
+  const dropped = await parts.doors.firewalls.problems(violin.id)
   const exits = await parts.exits.show(violin, ways.silent)
   const ownName = memberships.get(violin.id)?.entity ?? ''
   const warnings = [
-    ...dropped,
+    ...dropped.map(sentenceOf),
     ...meshWarnings(parts, violin),
     ...parts.violins.restrictionsOf(violin),
     ...consentWarnings(parts, violin),
@@ -150,10 +162,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
       ? `it has no settings for it, as after a restore; run \`violin network join ${violin.name}\``
       : (joined.detachedReason(violin.id, name) ?? missingVswitch(violin.spec as Spec))
   const detached = ownEntity === undefined ? null : detachedReason(ownEntity)
-  const failures = joined.failuresOf(violin.id)
-  const routeWarnings = joined.routeWarningsOf(violin.id)
-  const trouble = detached === null ? vswitchTrouble(violin, parts) : null
-  return {
+  const network: NetworkRow = {
     name: violin.name,
     id: violin.id,
     owner: ownerOf(
@@ -164,20 +173,22 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
     subnet: violin.spec?.lans[0]?.subnet ?? null,
     address: ownEntity === undefined ? null : ownAddress(ownEntity),
     detached,
-    ...(trouble === null ? {} : { trouble }),
-    ...(failures.length === 0 ? {} : { failures }),
-    ...(routeWarnings.length === 0 ? {} : { routeWarnings }),
     members: entities.filter(isAttached).length,
     open: true
   }
+  return withDiagnoses(network, {
+    trouble: detached === null ? vswitchTrouble(violin, parts) : null,
+    failures: joined.failuresOf(violin.id),
+    routeWarnings: joined.routeWarningsOf(violin.id)
+  })
 }
 
 /** Returns why this host exchanges no frames with the other members; null: it has a vSwitch, or no slice. */
-function vswitchTrouble({ id, spec }: ViolinView, { reconciler, peers }: Parts): string | null {
+function vswitchTrouble({ id, spec }: ViolinView, { reconciler, peers }: Parts): Diagnosis | null {
   const running = reconciler.violins.get(id)
   const lan = running?.part?.lans[0]?.name
   if (spec === null || lan === undefined || running?.switches.get(lan)?.active != null) return null
-  return sentenceOf(missingVswitchProblem(spec, lan, (host) => peers.nameOf(host)))
+  return missingVswitchProblem(spec, lan, (host) => peers.nameOf(host))
 }
 
 /** What this host knows of the ways to all members. */

@@ -5,6 +5,7 @@
 import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
+import { warningRows } from '#api/diagnoses.ts'
 import { forbiddenRouteWarnings } from '#core/access/routes.ts'
 import { overlapWarnings } from '#core/access/sites.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -331,8 +332,8 @@ export class Networks {
           ...siteWarnings(row, spec, host.identity.id)
         ])
       yield { kind: 'warning', text }
-    for (const text of this.#parts.joined.failuresOf(id)) yield { kind: 'warning', text }
-    for (const text of await doors.firewalls.warnings(id)) yield { kind: 'warning', text }
+    yield* warningRows(this.#parts.joined.failuresOf(id))
+    yield* warningRows(await doors.firewalls.problems(id))
     const place =
       attached === null
         ? ''

@@ -1,4 +1,5 @@
 /** Gives the mesh this host's keys, sockets and rules of admission. */
+import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
 import { networkFingerprint } from '#core/admission/token.ts'
 import { hex } from '#core/base/derive.ts'
 import type { Mesh, NetworkMismatch } from '#mesh/contract.ts'
@@ -22,6 +23,7 @@ export function createHostMesh(
     readonly announce?: readonly string[]
     readonly dialsPrivate?: () => boolean
     readonly relays?: () => boolean
+    readonly onKeyMismatch?: (mismatch: Diagnosis) => void
     readonly forwarded?: () => readonly string[]
   }
 ): Promise<Mesh> {
@@ -38,8 +40,11 @@ export function createHostMesh(
     limitUnsent: limitUnsentOf,
     hostSeed: identity.hostSeed,
     networkKey: identity.networkKey,
-    onNetworkMismatch: (mismatch) =>
-      eventLog.add('network-key', null, describeNetworkMismatch(identity, mismatch)),
+    onNetworkMismatch: (mismatch) => {
+      const diagnosis = describeNetworkMismatch(identity, mismatch)
+      eventLog.add('network-key', null, sentenceOf(diagnosis))
+      options.onKeyMismatch?.(diagnosis)
+    },
     listen: options.listen,
     meshId: identity.mesh,
     presentation: () => host.chain.bytes,
@@ -61,15 +66,24 @@ export function createHostMesh(
 }
 
 /** Describes how this host's network key differs from the key of the members that it dials. */
-function describeNetworkMismatch({ networkKey }: Identity, mismatch: NetworkMismatch): string {
+function describeNetworkMismatch({ networkKey }: Identity, mismatch: NetworkMismatch): Diagnosis {
   const print = networkKey === null ? '' : ` (${hex(networkFingerprint(networkKey, crypto))})`
   const file = `identity/${networkKeyName}`
   switch (mismatch) {
     case 'open':
-      return `the mesh has no network key, but this host has one${print}; move ${file} away and restart the daemon`
+      return {
+        detail: `the mesh has no network key, but this host has one${print}`,
+        remedy: `move ${file} away and restart the daemon`
+      }
     case 'closed':
-      return `the mesh has a network key, but this host has none; copy ${file} from another host and restart the daemon`
+      return {
+        detail: `the mesh has a network key, but this host has none`,
+        remedy: `copy ${file} from another host and restart the daemon`
+      }
     case 'other-key':
-      return `this host has the wrong network key${print}; copy ${file} from another host and restart the daemon`
+      return {
+        detail: `this host has the wrong network key${print}`,
+        remedy: `copy ${file} from another host and restart the daemon`
+      }
   }
 }

@@ -7,6 +7,7 @@ import { Action } from '../base/action.tsx'
 import { Find } from './find.tsx'
 import { Icon } from '../base/icons.tsx'
 import { ChosenPage } from '../state/page.ts'
+import { HostProblems } from '../state/problems.ts'
 import { changeTheme } from '../state/theme.ts'
 import type { Select } from '../state/selection.ts'
 import type { View } from '../state/view.ts'
@@ -90,10 +91,18 @@ function PageChoice(): VNode {
       {pages.map(({ id, title }) => (
         <button key={id} aria-current={page === id && 'page'} onClick={() => setPage(id)}>
           {title}
+          {id === 'problems' && <ProblemCount />}
         </button>
       ))}
     </nav>
   )
+}
+
+function ProblemCount(): VNode | null {
+  const problems = useContext(HostProblems).value ?? []
+  if (problems.length === 0) return null
+  const worst = problems.some(({ severity }) => severity === 'error') ? 'error' : 'warning'
+  return <span class={`severity ${worst}`}>{problems.length}</span>
 }
 
 export function ThemeButton(): VNode {

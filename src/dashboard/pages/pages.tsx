@@ -2,16 +2,22 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { MeshPage } from './mesh/page.tsx'
+import { ProblemsPage } from './problems/page.tsx'
 import { ChosenPage } from '../state/page.ts'
+import { HostProblems, usePolledProblems } from '../state/problems.ts'
 import { applyTheme } from '../state/theme.ts'
 
-const otherPages = [{ id: 'mesh', title: 'Mesh', Content: MeshPage }]
+const otherPages = [
+  { id: 'mesh', title: 'Mesh', Content: MeshPage },
+  { id: 'problems', title: 'Problems', Content: ProblemsPage }
+]
 const pages = [{ id: 'violins', title: 'VIOLINs' }, ...otherPages]
 
 export function Pages({ violins }: { readonly violins: VNode }): VNode {
   const [page, setPage] = useState(
     pages.find(({ id }) => id === sessionStorage.getItem('page'))?.id ?? 'violins'
   )
+  const problems = usePolledProblems()
   const before = useRef(page)
   useLayoutEffect(applyTheme, [])
   useLayoutEffect(() => {
@@ -23,10 +29,12 @@ export function Pages({ violins }: { readonly violins: VNode }): VNode {
   }, [page])
   return (
     <ChosenPage.Provider value={useMemo(() => ({ pages, page, setPage }), [page])}>
-      <div class="page" inert={page !== 'violins'}>
-        {violins}
-      </div>
-      {otherPages.map(({ id, Content }) => id === page && <Content key={id} />)}
+      <HostProblems.Provider value={problems}>
+        <div class="page" inert={page !== 'violins'}>
+          {violins}
+        </div>
+        {otherPages.map(({ id, Content }) => id === page && <Content key={id} />)}
+      </HostProblems.Provider>
     </ChosenPage.Provider>
   )
 }

@@ -1,5 +1,6 @@
 /** The chosen page. */
 import { type Context, createContext } from 'preact'
+import { useEffect } from 'preact/hooks'
 
 interface PageChoice {
   readonly pages: readonly { readonly id: string; readonly title: string }[]
@@ -12,3 +13,12 @@ export const ChosenPage: Context<PageChoice> = createContext<PageChoice>({
   page: 'violins',
   setPage: () => undefined
 })
+
+/** Names the window after a page while that page is shown. */
+export function usePageTitle(title: string): void {
+  useEffect(() => {
+    const before = document.title
+    document.title = `${title} · VIOLIN`
+    return () => void (document.title = before)
+  }, [title])
+}

@@ -121,6 +121,8 @@ export class Calls {
       }
       case 'plan':
         return client.plan(args.source, args.options)
+      case 'problems':
+        return client.problems()
       case 'run': {
         const running = client.run(args.path, { ...args.options, signal })
         this.#experiments.add(running)

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HostRow, Show, ShowEntity } from '#api/results.ts'
+import type { ShowEntity } from '#api/results.ts'
 import { firstCommand } from '#cli/host/first-command.ts'
-import { hostProblems, violinProblems } from '#cli/host/status.ts'
 
 /** Returns a running machine; each vNIC is written as `LAN ADDRESS`. */
 function machine(name: string, nics: readonly string[], rest: Partial<ShowEntity> = {}): ShowEntity {
@@ -42,18 +41,4 @@ test('suggests no ping that cannot be answered', () => {
   ]
   for (const other of others) assert.equal(commandFor(a, other), 'exec n/a -- ip addr')
   assert.equal(commandFor(machine('a', [], { state: 'booting' })), null)
-})
-
-test('draws attention to failed machines and lost hosts, but not to stopped machines', () => {
-  const entities = [
-    machine('a', [], { state: 'stopped', reason: 'stopped by its owner' }),
-    machine('b', [], { state: 'failed', reason: 'status 3' })
-  ]
-  assert.deepEqual(violinProblems({ name: 'n', entities, jetways: [], lost: null } as unknown as Show), [
-    { name: 'n', detail: 'b is failed: status 3', remedy: 'violin show n' }
-  ])
-  const hosts = ['alive', 'dead', 'left'].map((state, at) => ({ name: `h${at}`, state }) as HostRow)
-  assert.deepEqual(hostProblems(hosts), [
-    { name: 'mesh', detail: 'no contact with h1', remedy: 'violin ping h1' }
-  ])
 })

@@ -140,7 +140,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     ...withoutFields('about', 'folder', 'hosts', 'checkNetwork', 'invites', 'reloadSettings'),
     ...withoutFields('storedState', 'restoredViolins', 'list', 'images', 'networks', 'exit', 'firewalls'),
     rename: ({ api }) => api.rename({ name: 'actor' }),
-    ...withoutFields('checkPages'),
+    ...withoutFields('checkPages', 'problems'),
     servePages: ({ api }) => api.servePages({ name: 'none', settings: null }),
     drain: ({ api }) => api.drain({ off: true, timeoutMs }),
     previewSetting: ({ api }) => api.previewSetting({ name: 'vms', value: '1' }),

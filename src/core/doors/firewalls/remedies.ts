@@ -1,4 +1,5 @@
 /** Names the rule that drops a passage, and the command that permits it in the program that manages that rule. */
+import type { Diagnosis } from '../../base/diagnosis.ts'
 import { isIpv6 } from '../../layout/addresses.ts'
 import { jetwayPrefix } from '../interface-names.ts'
 import type { End, InputPassage, Passage } from './passages.ts'
@@ -14,12 +15,15 @@ interface Match {
 }
 
 /** Returns the problem and its remedy. `onlyAnswers`: the first packet of a connection passes. */
-export function describeBlocker(passage: Passage, blocker: Blocker, onlyAnswers = false): string {
+export function describeBlocker(passage: Passage, blocker: Blocker, onlyAnswers = false): Diagnosis {
   const { location, rule } = blocker
   const [firewall, commands] = remedyOf(passage, blocker, onlyAnswers)
   const what = `${onlyAnswers ? 'the answers to ' : ''}${passage.what}`
   const where = location === null ? '' : ` (${location}: ${rule.replaceAll(';', ',')})`
-  return `${firewall} on this host drops ${what}${where}; allow it: ${commands.join('; ')}`
+  return {
+    detail: `${firewall} on this host drops ${what}${where}`,
+    remedy: `allow it: ${commands.join('; ')}`
+  }
 }
 
 function remedyOf(

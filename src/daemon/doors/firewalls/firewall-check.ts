@@ -2,6 +2,8 @@
  * Checks whether other firewalls of this host drop the passages of its doors. It probes when a command asks, and when
  * the passages or the rules have changed. It changes no table of another program.
  */
+import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
+import { type Problem, problemOf } from '#core/status/problems/problem.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { Passage } from '#core/doors/firewalls/passages.ts'
@@ -32,7 +34,7 @@ export class FirewallCheck {
   readonly #declarations = new Set<Declaration>()
   readonly #report: (problem: string) => void
   readonly #loop: ReconcileLoop<'probes'> = new ReconcileLoop(
-    () => this.#check().catch((error: unknown) => this.#loop.setFailure('probes', describeFailure(error))),
+    () => this.#check().catch((error: unknown) => this.#setFailure(describeFailure(error))),
     (failure) => this.#report(failure)
   )
   #ruleset = { generation: -1, foreign: '' }
@@ -41,7 +43,9 @@ export class FirewallCheck {
   #probeAt = 0
   /** Counts the requests for probes, so that a check that has already begun answers none. */
   #requests = 0
-  #problems: readonly { readonly violin: ViolinId; readonly what: string; readonly text: string }[] = []
+  #problems: readonly { readonly violin: ViolinId; readonly what: string; readonly drop: Diagnosis }[] = []
+  /** Why the last probes could not be sent. */
+  #failure: Diagnosis | null = null
 
   /** Calls `report` once for each new warning. */
   constructor(report: (problem: string) => void) {
@@ -62,16 +66,17 @@ export class FirewallCheck {
     return () => void this.#declarations.delete(declaration)
   }
 
-  /** Probes, and returns the problems of one VIOLIN or of all, each with its remedy. Never rejects. */
-  async warnings(violin?: ViolinId): Promise<string[]> {
+  /** Probes, and returns the problems of one VIOLIN or of all. Never rejects. */
+  async problems(violin?: ViolinId): Promise<Problem[]> {
     await this.#probeNow()
-    const failure = this.#loop.failureOf('probes')
-    return failure === null ? this.#warningsOf(violin) : [failure]
+    if (this.#failure !== null) return [problemOf('firewall-unchecked', 'firewall', this.#failure)]
+    return this.#dropsOf(violin).map((drop) => problemOf('firewall-drops', 'firewall', drop))
   }
 
   /** Returns why the last probe of a passage was dropped; undefined: it was not. */
   lastWarning({ what }: Passage): string | undefined {
-    return this.#problems.find((one) => one.what === what)?.text
+    const drop = this.#problems.find((one) => one.what === what)?.drop
+    return drop && sentenceOf(drop)
   }
 
   /** Returns the rules that the operator has typed for a private network, and must remove after leaving it. */
@@ -83,10 +88,15 @@ export class FirewallCheck {
     return this.#loop.close()
   }
 
-  #warningsOf(violin?: ViolinId): string[] {
+  #setFailure(failure: Diagnosis | null): void {
+    this.#failure = failure
+    this.#loop.setFailure('probes', failure && sentenceOf(failure))
+  }
+
+  #dropsOf(violin?: ViolinId): Diagnosis[] {
     const problems = this.#problems.filter((one) => violin === undefined || one.violin === violin)
     // All private networks share the name server of containers.
-    return [...new Set(problems.map(({ text }) => text))]
+    return [...new Map(problems.map(({ drop }) => [sentenceOf(drop), drop])).values()]
   }
 
   #probeNow(): Promise<void> {
@@ -102,7 +112,7 @@ export class FirewallCheck {
     if (all.length === 0) {
       this.#probed = ''
       this.#problems = []
-      return this.#loop.setFailure('probes', null)
+      return this.#setFailure(null)
     }
     // A door that opens again has a new interface of the same name.
     const inputs = [this.#requests, passages, passages.map(({ from }) => interfaceIndex(from.device ?? ''))]
@@ -113,17 +123,19 @@ export class FirewallCheck {
     this.#probed = state
     this.#probeAt = performance.now() + probeAgainMs.uncertain
     const results = foreign === '' && !hasLegacyRules ? [] : await probePassages(passages, hasLegacyRules)
-    if (!hasLegacyRules && results.every((one) => one === ''))
+    if (!hasLegacyRules && results.every((one) => one === null))
       this.#probeAt = performance.now() + probeAgainMs.passing
-    this.#loop.setFailure('probes', null)
-    const known = this.#warningsOf()
+    this.#setFailure(null)
+    const known = this.#dropsOf().map(sentenceOf)
     this.#problems = passages.flatMap(({ violin, what }, index) => {
-      const text = results[index] ?? ''
-      return violin === undefined || text === '' ? [] : { violin, what, text }
+      const drop = results[index] ?? null
+      return violin === undefined || drop === null ? [] : { violin, what, drop }
     })
-    for (const text of this.#warningsOf()) if (!known.includes(text)) this.#report(text)
-    for (const [index, { door }] of all.entries())
-      if (this.#declarations.has(door)) door.onResult?.(results[index] ?? '')
+    for (const text of this.#dropsOf().map(sentenceOf)) if (!known.includes(text)) this.#report(text)
+    for (const [index, { door }] of all.entries()) {
+      const drop = results[index] ?? null
+      if (this.#declarations.has(door)) door.onResult?.(drop === null ? '' : sentenceOf(drop))
+    }
   }
 
   async #foreignRules(): Promise<string> {
@@ -136,8 +148,8 @@ export class FirewallCheck {
   }
 }
 
-function describeFailure(error: unknown): string {
+function describeFailure(error: unknown): Diagnosis {
   const { code, message, remedy } = errorData(error)
   const hint = code === 'tool-missing' ? remedy : 'see docs/reference/firewalls.md'
-  return `cannot probe the other firewalls of this host: ${message}; ${hint}`
+  return { detail: `cannot probe the other firewalls of this host: ${message}`, remedy: hint }
 }

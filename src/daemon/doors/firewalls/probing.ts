@@ -4,6 +4,7 @@
  */
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { isContainerBridge } from '#core/doors/containers.ts'
@@ -35,11 +36,11 @@ const routeRows = z.array(
   z.object({ dev: z.string(), type: z.string().optional(), prefsrc: z.string().optional() })
 )
 
-/** Returns for each passage which firewall drops it; empty: none, or it has no route. Throws ViolinError, SyscallError. */
+/** Returns for each passage which firewall drops it; null: none, or it has no route. Throws ViolinError, SyscallError. */
 export async function probePassages(
   passages: readonly Passage[],
   hasLegacyRules: boolean
-): Promise<string[]> {
+): Promise<(Diagnosis | null)[]> {
   // Another daemon or `violin doctor` may trace its probes at the same time.
   const firstId = randomInt(1_024, 30_000)
   const probes: Probe[][] = []
@@ -54,7 +55,7 @@ export async function probePassages(
       if (blocker !== null && (blocker.location !== null || hasLegacyRules))
         return describeBlocker(passage, blocker, position > 0)
     }
-    return ''
+    return null
   })
 }
 

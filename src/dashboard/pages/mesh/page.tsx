@@ -1,9 +1,9 @@
 /** The page of the mesh: its members, invites and private networks. */
 import type { VNode } from 'preact'
-import { useEffect } from 'preact/hooks'
 import { counted } from '#core/base/list-first.ts'
 import { PageHeader } from '../../components/header.tsx'
 import { ask } from '../../state/api.ts'
+import { usePageTitle } from '../../state/page.ts'
 import { usePolled } from '../../state/polled.ts'
 import { Invites } from './invites.tsx'
 import { Members } from './members.tsx'
@@ -12,11 +12,7 @@ import { Problem } from './parts.tsx'
 
 export function MeshPage(): VNode {
   const { value: hosts, problem, refresh } = usePolled(() => ask('hosts', {}))
-  useEffect(() => {
-    const before = document.title
-    document.title = 'Mesh · VIOLIN'
-    return () => void (document.title = before)
-  }, [])
+  usePageTitle('Mesh')
   const self = hosts?.find((host) => host.self)
   const isAdmin = self?.role === 'admin' && self.state === 'alive'
   const alive = hosts?.filter(({ state }) => state === 'alive').length

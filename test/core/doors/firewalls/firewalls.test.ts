@@ -23,7 +23,7 @@ test('finds the rule that drops a probe, also if the kernel reuses the id of a t
 
 test('prints the commands for jetways in the program that manages the rule', () => {
   const remedy = (passage: Passage, location: string | null, ...chains: string[]): string =>
-    describeBlocker(passage, { location, rule: 'policy drop', chains }).split('allow it: ')[1] ?? ''
+    describeBlocker(passage, { location, rule: 'policy drop', chains }).remedy.replace('allow it: ', '')
   const iptables = 'ip filter FORWARD'
   const firewalld = 'inet firewalld filter_FORWARD'
   assert.equal(remedy(nat, iptables, 'DOCKER-USER', 'ufw-user-forward'), 'ufw route prepend allow in on vj+')

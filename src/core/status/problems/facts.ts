@@ -1,0 +1,74 @@
+/** What a daemon knows when it lists problems. The fields are those of the API's results (src/api/results.ts). */
+import type { Diagnosis } from '../../base/diagnosis.ts'
+import type { Path } from '../unwell-hosts.ts'
+import type { Check } from './check.ts'
+import type { Problem } from './problem.ts'
+
+export interface Facts {
+  /** Name of this host. */
+  readonly self: string
+  readonly isRevoked: boolean
+  readonly lendsByDefault: boolean
+  readonly hosts: readonly HostFacts[]
+  /** Null: no member has rejected the network key since the daemon started. */
+  readonly keyMismatch: Diagnosis | null
+  readonly networks: readonly NetworkFacts[]
+  readonly firewalls: readonly Problem[]
+  /** A check for each class whose pages the daemon is to serve. */
+  readonly pages: readonly Check[]
+  /** Null: this host uses no exit. */
+  readonly exit: ExitFacts | null
+  /** Each has a name that commands accept, even if several VIOLINs have the same plain name. */
+  readonly violins: readonly ViolinFacts[]
+}
+
+export interface HostFacts {
+  readonly name: string
+  readonly self: boolean
+  readonly state: 'alive' | 'frames-only' | 'suspect' | 'dead' | 'left' | 'revoked' | 'displaced' | 'unknown'
+  readonly role: 'member' | 'admin'
+  readonly version: string | null
+  readonly draining: boolean
+  readonly clockAheadMs: number
+  readonly membershipEndsAt: string | null
+  readonly hasBackup: boolean
+  readonly isAbsent: boolean
+  readonly hasNotStarted?: true
+  readonly withoutJail?: true
+  readonly isTooOld?: true
+}
+
+export interface NetworkFacts {
+  readonly id: string
+  readonly name: string
+  readonly address: string | null
+  readonly detached: string | null
+  readonly diagnoses?: {
+    readonly trouble?: Diagnosis
+    readonly failures?: readonly Problem[]
+    readonly routeWarnings?: readonly Diagnosis[]
+  }
+}
+
+export interface ExitFacts {
+  readonly network: string
+  readonly through: string | null
+  readonly blocked: string | null
+}
+
+export interface ViolinFacts {
+  readonly id: string
+  readonly name: string
+  readonly entities: readonly (PartFacts & { readonly warnings?: readonly string[] })[]
+  readonly jetways: readonly PartFacts[]
+  readonly paths?: readonly Path[]
+  readonly trouble?: string
+  readonly lost: string | null
+}
+
+/** A machine or a jetway. */
+interface PartFacts {
+  readonly name: string
+  readonly state: string
+  readonly reason: string
+}

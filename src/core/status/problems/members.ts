@@ -1,0 +1,96 @@
+/** Finds the problems of the members of the mesh, and of the paths between them. */
+import { oldestPeer } from '../../spec/capabilities.ts'
+import { olderHostRemedy } from '../../spec/releases.ts'
+import { describeExposure, lendingNotice } from '../exposure.ts'
+import { describeFramesOnly } from '../frames-only.ts'
+import { unwellHosts } from '../unwell-hosts.ts'
+import type { Facts, HostFacts } from './facts.ts'
+import { type Problem, problemOf } from './problem.ts'
+
+/** Hosts that one problem names, and unwell hosts that are listed. */
+const maxNamed = 3
+
+/** One problem for all hosts that it affects. Its remedy is for the first of them. */
+interface Rule {
+  readonly affects: (host: HostFacts) => boolean
+  readonly describe: (first: HostFacts, names: readonly string[]) => Problem
+}
+
+const rules: readonly Rule[] = [
+  {
+    affects: ({ state }) => state === 'dead' || state === 'suspect',
+    describe: (first, names) =>
+      problemOf('members-lost', 'mesh', {
+        detail: `no contact with ${listed(names)}`,
+        remedy: `violin ping ${first.name}`
+      })
+  },
+  {
+    affects: ({ isTooOld }) => isTooOld === true,
+    describe: (first, names) =>
+      problemOf('members-too-old', 'mesh', {
+        detail: `no machine can move to or from ${listed(names)}, where code of a release before ${oldestPeer} runs`,
+        remedy: olderHostRemedy(first.name, first.version ?? '')
+      })
+  },
+  {
+    affects: ({ hasNotStarted }) => hasNotStarted === true,
+    describe: (first, names) =>
+      problemOf('members-not-started', 'mesh', {
+        detail: `${listed(names)} joined, but no daemon has connected`,
+        remedy: `run \`violin daemon --detach\` there, or \`violin revoke ${first.name}\``
+      })
+  },
+  {
+    affects: ({ state }) => state === 'frames-only',
+    describe: (first, names) =>
+      problemOf('members-frames-only', 'mesh', {
+        detail: describeFramesOnly(listed(names)),
+        remedy: `run on ${first.name}: violin status`
+      })
+  },
+  {
+    affects: ({ self, withoutJail }) => !self && withoutJail === true,
+    describe: (first, names) =>
+      problemOf('members-unjailed', 'jails', {
+        detail: describeExposure(names),
+        remedy: `run on ${first.name}: violin doctor`
+      })
+  },
+  {
+    affects: ({ self, draining }) => self && draining,
+    describe: () =>
+      problemOf('host-draining', 'drain', {
+        detail: 'this host accepts no machines',
+        remedy: 'violin drain --off'
+      })
+  }
+]
+
+export function memberProblems({ hosts }: Facts): Problem[] {
+  return rules.flatMap(({ affects, describe }) => {
+    const affected = hosts.filter(affects)
+    const names = affected.map(({ name }) => name)
+    const [first] = affected
+    return first === undefined ? [] : describe(first, names)
+  })
+}
+
+function listed(names: readonly string[]): string {
+  return `${names.slice(0, maxNamed).join(', ')}${names.length > maxNamed ? ' and others' : ''}`
+}
+
+/** The operator of a host that joined for a private network may not expect the machines of others. */
+export function lendingProblems({ lendsByDefault, networks }: Facts): Problem[] {
+  const joined = networks.find(({ address }) => address !== null)
+  if (!lendsByDefault || joined === undefined) return []
+  const remedy = `choose: violin network join ${joined.name} --no-lend, or --lend`
+  return [problemOf('lending-unchosen', 'lending', { detail: lendingNotice, remedy })]
+}
+
+export function pathProblems({ violins, self }: Facts): Problem[] {
+  const paths = violins.flatMap((violin) => violin.paths ?? [])
+  return unwellHosts(paths, self)
+    .slice(0, maxNamed)
+    .map((diagnosis) => problemOf('paths-degraded', 'mesh', diagnosis))
+}
