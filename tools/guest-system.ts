@@ -3,6 +3,7 @@
  *   --qemu      also the kernel for QEMU; a daemon runs this at its first use
  *   --all       all parts, as the packages contain them
  *   --update    first replaces the parts that the checkout or the cache has by Debian's present versions
+ *   --json      prints an error as JSON, for a daemon
  */
 import { ViolinError } from '#core/base/errors.ts'
 import { type Part, parts } from './guest-system/assemble.ts'
@@ -20,6 +21,7 @@ try {
     )
 } catch (error: unknown) {
   if (!(error instanceof ViolinError)) throw error
-  process.stderr.write(`setup: ${error.message}; ${error.remedy}\n`)
+  const text = has('--json') ? JSON.stringify(error.toData()) : `setup: ${error.message}; ${error.remedy}`
+  process.stderr.write(`${text}\n`)
   process.exitCode = 1
 }

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { ViolinError } from '#core/base/errors.ts'
+import { readError, ViolinError } from '#core/base/errors.ts'
 import { pcFiles, systemFolder } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
@@ -25,7 +25,7 @@ export function canFetchQemuKernel(): boolean {
 /** Downloads the kernel, or copies it from the user's cache. Throws ViolinError `tool-missing`, or as the signal ends it. */
 export async function fetchQemuKernel(signal: AbortSignal): Promise<void> {
   // The hosts of a lab share the checkout, so one downloads and the others wait.
-  const child = spawn(programPath('flock'), ['--no-fork', tool, process.execPath, tool, '--qemu'], {
+  const child = spawn(programPath('flock'), ['--no-fork', tool, process.execPath, tool, '--qemu', '--json'], {
     stdio: ['ignore', 'ignore', 'pipe'],
     // It has the user's mirror, proxy and cache.
     env: process.env,
@@ -34,9 +34,8 @@ export async function fetchQemuKernel(signal: AbortSignal): Promise<void> {
   const [output, [status]] = await Promise.all([text(child.stderr), once(child, 'close')])
   if (status === 0) return
   const lines = output.trim().split('\n')
-  // The tool ends with its error and a remedy. A crash has the error before its stack.
-  const reason =
-    /^setup: (.*); /.exec(lines.at(-1) ?? '')?.[1] ?? lines.find((line) => /^\w*Error/.test(line))
+  // The tool ends with its error. A crash has the error before its stack.
+  const reason = readError(lines.at(-1) ?? '')?.message ?? lines.find((line) => /^\w*Error/.test(line))
   throw new ViolinError(
     'tool-missing',
     reason ?? 'its download was interrupted',
