@@ -2040,6 +2040,8 @@ paths:
                         const: true
                       warning:
                         type: string
+                      diagnoses:
+                        $ref: "#/components/schemas/Diagnoses"
         4XX:
           $ref: "#/components/responses/Failed"
   /move:
@@ -2928,6 +2930,8 @@ paths:
                                 const: step
                               text:
                                 type: string
+                              running:
+                                type: string
                           - type: object
                             required:
                               - kind
@@ -3032,6 +3036,8 @@ paths:
                               kind:
                                 const: step
                               text:
+                                type: string
+                              running:
                                 type: string
                           - type: object
                             required:
@@ -7001,6 +7007,8 @@ components:
               const: step
             text:
               type: string
+            running:
+              type: string
         - type: object
           required:
             - kind
@@ -7412,6 +7420,20 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Diagnosis"
+        restrictions:
+          type: array
+          items:
+            $ref: "#/components/schemas/Diagnosis"
+        behind:
+          type: array
+          items:
+            $ref: "#/components/schemas/Diagnosis"
+        warnings:
+          type: array
+          items:
+            $ref: "#/components/schemas/Diagnosis"
+        warning:
+          $ref: "#/components/schemas/Diagnosis"
     Diagnosis:
       type: object
       required:
@@ -8190,6 +8212,8 @@ components:
                   type: array
                   items:
                     type: string
+                diagnoses:
+                  $ref: "#/components/schemas/Diagnoses"
             - type: "null"
     NetworkShow:
       description: A private network with its members.
@@ -8557,6 +8581,8 @@ components:
               const: step
             text:
               type: string
+            running:
+              type: string
         - type: object
           required:
             - kind
@@ -8881,6 +8907,8 @@ components:
         trouble:
           description: Why the VIOLIN is degraded, apart from the state of its machines; otherwise absent.
           type: string
+        diagnoses:
+          $ref: "#/components/schemas/Diagnoses"
     ShowDrops:
       description: Frames dropped on one host for one of the reasons in docs/reference/drops.md.
       type: object
@@ -9363,6 +9391,8 @@ components:
           type: array
           items:
             type: string
+        diagnoses:
+          $ref: "#/components/schemas/Diagnoses"
     StoredState:
       description: The part of a host's store that belongs into a recovery file.
       type: object
@@ -9955,6 +9985,8 @@ components:
                 trouble:
                   description: Why the VIOLIN is degraded, apart from the state of its machines; otherwise absent.
                   type: string
+                diagnoses:
+                  $ref: "#/components/schemas/Diagnoses"
   responses:
     Failed:
       description: The request is not valid (400), or the daemon refused it (409)

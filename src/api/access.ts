@@ -1,4 +1,5 @@
 /** Requests and results about the access rules of a private network. */
+import type { Diagnoses } from './diagnoses.ts'
 import type { AccessDecision } from '#core/access/explain.ts'
 
 export interface AccessQuestion {
@@ -34,5 +35,6 @@ export interface NetworkRules {
     /** The members that may run the vSwitch; null: all. */
     readonly vswitch: readonly string[] | null
     readonly warnings: readonly string[]
+    readonly diagnoses?: Diagnoses
   } | null
 }

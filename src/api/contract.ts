@@ -15,6 +15,7 @@ import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Trace } from '#core/trace/result.ts'
 import type { Recovery, RestoredViolins, StoredState, Succession } from './recovery.ts'
+import type { Diagnoses } from './diagnoses.ts'
 import type { DeviceService } from './devices.ts'
 import type {
   About,
@@ -259,6 +260,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
     /** Nothing has moved, because the vLAN has no vSwitch. */
     readonly isWire?: true
     readonly warning?: string
+    readonly diagnoses?: Diagnoses
   }>
   /** Moves a machine: it starts with its files on the new host, and stops on the old one. */
   move(request: {

@@ -7,6 +7,10 @@ export interface Diagnoses {
   readonly trouble?: Diagnosis
   readonly failures?: readonly Problem[]
   readonly routeWarnings?: readonly Diagnosis[]
+  readonly restrictions?: readonly Diagnosis[]
+  readonly behind?: readonly Diagnosis[]
+  readonly warnings?: readonly Diagnosis[]
+  readonly warning?: Diagnosis
 }
 
 type Field = keyof Diagnoses

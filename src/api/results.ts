@@ -210,7 +210,8 @@ export interface Plan {
 /** Progress of a long operation; the last row has kind `done`. */
 export type Progress =
   | { readonly kind: 'plan'; readonly plan: Plan }
-  | { readonly kind: 'step'; readonly text: string }
+  /** `running`: the name of the machine whose start the step reports. */
+  | { readonly kind: 'step'; readonly text: string; readonly running?: string }
   /** Replaces the previous `waiting` row; an empty text removes it. */
   | { readonly kind: 'waiting'; readonly text: string }
   | { readonly kind: 'warning'; readonly text: string }
@@ -490,6 +491,7 @@ export interface Show {
   readonly warnings?: readonly string[]
   /** Why the VIOLIN is degraded, apart from the state of its machines; otherwise absent. */
   readonly trouble?: string
+  readonly diagnoses?: Diagnoses
 }
 
 /** How the frames of a VIOLIN pass between two of its hosts. */
@@ -622,6 +624,7 @@ export interface Stats {
   readonly longLinks?: readonly LongLink[]
   /** The cables that were too fast a moment ago, because the path between their hosts became shorter; absent: none. */
   readonly shortCables?: readonly string[]
+  readonly diagnoses?: Diagnoses
 }
 
 /** Configuration of the services of a machine: generated files, or its own. */

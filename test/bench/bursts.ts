@@ -103,7 +103,10 @@ async function measureLink(): Promise<Sample & { readonly problem: string | null
     }
   )
   const [before, after] = timings
-  return { ...result, problem: after ? timingProblem('p1', timingBetween(before, after)) : 'no timing' }
+  return {
+    ...result,
+    problem: after ? (timingProblem('p1', timingBetween(before, after))?.detail ?? null) : 'no timing'
+  }
 }
 
 const rows: Row[] = []

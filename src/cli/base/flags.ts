@@ -1,6 +1,7 @@
 /** Flags and arguments that several commands share. */
 import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
@@ -276,13 +277,12 @@ export const jetwayArgument: PartArgument = partArgument(
 )
 
 /** Returns a warning and its remedy on separate lines. */
-export function warningLines(warning: string): readonly string[] {
-  const at = warning.indexOf('; ')
-  return at < 0 ? [warning] : [warning.slice(0, at), `  → ${warning.slice(at + 2)}`]
+export function warningLines({ detail, remedy }: Diagnosis): readonly string[] {
+  return remedy === '' ? [detail] : [detail, `  → ${remedy}`]
 }
 
 /** Formats a problem for standard output. A line break in its remedy would split a command that the user copies. */
-export function problemLines(problem: string): readonly Styled[] {
+export function problemLines(problem: Diagnosis): readonly Styled[] {
   const [what = '', ...remedy] = warningLines(problem)
   return [paragraph(what, process.stdout), ...remedy.map((text) => line(text))]
 }

@@ -17,7 +17,7 @@ export async function* briefProgress(rows: AsyncIterable<Progress>): AsyncGenera
     if (row.kind === 'plan' && entitiesOf(row.plan).length > maxListed) {
       isBrief = true
       yield* isNew(row.plan) ? summarise(row.plan) : [row]
-    } else if (!isBrief || row.kind !== 'step' || !/^\S+ runs on /.test(row.text)) yield row
+    } else if (!isBrief || row.kind !== 'step' || row.running === undefined) yield row
   }
 }
 

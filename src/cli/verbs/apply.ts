@@ -38,6 +38,7 @@ import {
 } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { briefProgress } from '../host/brief-progress.ts'
+import { withRunningMachines } from '../host/release-0.5/running-steps.ts'
 import { confirmAccess } from '../host/confirm-access.ts'
 import { canAsk } from '../base/questions.ts'
 
@@ -131,7 +132,7 @@ export async function applyFile(
   const applying = await prepared.apply(lifecycleOf(context), wait, timeout)
   const rows = withKernelWarning(applying, topology)
   await showProgress(
-    setUp === undefined || json ? rows : briefProgress(rows),
+    setUp === undefined || json ? rows : briefProgress(withRunningMachines(context.service, rows)),
     json,
     `applying ${topology.name}`
   )

@@ -1,4 +1,3 @@
-import { sentenceOf } from '#core/base/diagnosis.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import type { ListRow } from '#api/results.ts'
 import { revokedHostProblem } from '#core/status/revoked-host.ts'
@@ -15,7 +14,7 @@ export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
     if (json === true) return printJson(rows)
     print(violinTable(rows))
     if ((await this.service.about({})).isRevoked === true)
-      print(styled(line(), ...problemLines(sentenceOf(revokedHostProblem))))
+      print(styled(line(), ...problemLines(revokedHostProblem)))
   }
 })
 

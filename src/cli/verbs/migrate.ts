@@ -1,3 +1,4 @@
+import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
@@ -38,7 +39,8 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
       return showProgress(moving, json === true, `moving ${target} to ${to}`)
     }
     const moved = await this.service.migrate({ violin, lan: what, ...(to === undefined ? {} : { to }) })
-    if (moved.warning !== undefined) for (const text of warningLines(moved.warning)) reportLine(text)
+    const { warning } = diagnosesOf(moved)
+    if (warning !== undefined) for (const text of warningLines(warning)) reportLine(text)
     if (json === true) return printJson(moved)
     if (moved.isWire !== true)
       printLine(`${moved.active} is now the vSwitch of ${target} (term ${moved.term})`)

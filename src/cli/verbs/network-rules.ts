@@ -1,3 +1,4 @@
+import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import type { NetworkRules } from '#api/access.ts'
 import { describeDecision } from '#core/access/explain.ts'
@@ -82,7 +83,8 @@ function textOf({ name, access }: NetworkRules): Styled {
     return text(
       `${name} has no access rules, so everything passes; to write some, begin with \`violin network export ${name}\``
     )
-  const { groups, rules: all, drops, vswitch, warnings } = access
+  const { groups, rules: all, drops, vswitch } = access
+  const { warnings = [] } = diagnosesOf(access)
   const rows = [
     ...all.map(({ text: rule, allows, frames }, index) => [
       index + 1,

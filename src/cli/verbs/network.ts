@@ -1,3 +1,4 @@
+import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import type { NetworkMember, NetworkRow, NetworkShow, Progress } from '#api/results.ts'
@@ -274,18 +275,16 @@ export const network: RouteMap<Context> = buildRouteMap({
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 
-function troubleLines({
-  name,
-  detached,
-  trouble,
-  failures = []
-}: Omit<NetworkRow, 'members'>): readonly Styled[] {
+function troubleLines(network: Omit<NetworkRow, 'members'>): readonly Styled[] {
+  const { name, detached } = network
+  const { trouble, failures = [] } = diagnosesOf(network)
   if (detached != null) return [line(`this host is not attached to ${name}: ${detached}`)]
   return (trouble === undefined ? failures : [trouble, ...failures]).flatMap(problemLines)
 }
 
 function textOf(shown: NetworkShow): Styled {
-  const { name, subnet, ipv6, owner, members, acceptsRoutes, warnings = [], exits = [], exitUse } = shown
+  const { name, subnet, ipv6, owner, members, acceptsRoutes, exits = [], exitUse } = shown
+  const { warnings = [] } = diagnosesOf(shown)
   const cells = members.map((member) => [
     member.name,
     member.address,
@@ -301,7 +300,9 @@ function textOf(shown: NetworkShow): Styled {
   return styled(
     line(`${name} (${[subnet, ipv6].filter(Boolean).join(', ')}), owned by ${owner}`),
     ...troubleLines(shown),
-    ...(framesOnly.length === 0 ? [] : problemLines(describeFramesOnly(framesOnly.join(', ')))),
+    ...(framesOnly.length === 0
+      ? []
+      : problemLines({ detail: describeFramesOnly(framesOnly.join(', ')), remedy: '' })),
     ...warnings.flatMap(problemLines),
     line(),
     table(

@@ -1,3 +1,5 @@
+import type { Diagnosis } from '#core/base/diagnosis.ts'
+import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { endDay } from '#core/admission/never.ts'
 import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { buildCommand, type Command } from '@stricli/core'
@@ -74,16 +76,20 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
     // The hosts of a lab are lost together, and nobody keeps it for long.
-    reportWarnings([...timingWarnings(show), ...(isLabHost(this.dir) ? [] : (show.warnings ?? []))])
+    reportWarnings([
+      ...timingWarnings(show),
+      ...(isLabHost(this.dir) ? [] : (diagnosesOf(show).warnings ?? []))
+    ])
   }
 })
 
-function timingWarnings({ behind = [], longLinks = [] }: Pick<Stats, 'behind' | 'longLinks'>): string[] {
-  const warning = describeLongLinks(longLinks)
+function timingWarnings(result: Show | Stats): Diagnosis[] {
+  const { behind = [] } = diagnosesOf(result)
+  const warning = describeLongLinks(result.longLinks ?? [])
   return warning === null ? [...behind] : [...behind, warning]
 }
 
-function reportWarnings(warnings: readonly string[]): void {
+function reportWarnings(warnings: readonly Diagnosis[]): void {
   for (const text of warnings.flatMap(warningLines)) report(paragraph(text, process.stderr))
 }
 
@@ -170,6 +176,7 @@ function statsText({ nics, lans, trunks }: Stats): Styled {
 /** Formats a VIOLIN: state and entities first, ids last. */
 function showText(show: Show, wide: boolean): Styled {
   const { name, id, owner, ownerKey, version, expiresAt, hosts } = show
+  const { trouble, restrictions = [] } = diagnosesOf(show)
   const colour = show.state === 'running' ? 'green' : show.state === 'degraded' ? 'red' : 'yellow'
   const isBrief = hosts.length === 1 && !wide
   const end = endDay(expiresAt) ?? (isBrief ? null : 'it is deleted')
@@ -177,7 +184,7 @@ function showText(show: Show, wide: boolean): Styled {
   const isElsewhere = show.lans.length === 0 && show.entities.length === 0
   return styled(
     line(emphasis('bold', name), ' is ', emphasis(colour, show.state)),
-    ...(show.trouble === undefined ? [] : problemLines(show.trouble)),
+    ...(trouble === undefined ? [] : problemLines(trouble)),
     ...(show.lost === null ? [] : [paragraph(show.lost, process.stdout)]),
     ...staleLines(show).map((text) => paragraph(text, process.stdout)),
     ...(isElsewhere
@@ -193,7 +200,7 @@ function showText(show: Show, wide: boolean): Styled {
           line()
         ]),
     ...reasonsOf(show).map((reason) => paragraph(reason, process.stdout)),
-    ...(show.restrictions ?? []).flatMap(problemLines),
+    ...restrictions.flatMap(problemLines),
     line(`version ${version}, owned by ${owner}${validity}`),
     ...roleLines(show),
     ...(wide ? [line(`id ${id}`), line(`owner key ${ownerKey}`)] : [])

@@ -55,7 +55,14 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
       )
     )
     for (const { name, version } of hosts.filter(({ isTooOld }) => isTooOld))
-      print(styled(...problemLines(`${name} ${runsOlderRelease}; ${olderHostRemedy(name, version ?? '')}`)))
+      print(
+        styled(
+          ...problemLines({
+            detail: `${name} ${runsOlderRelease}`,
+            remedy: olderHostRemedy(name, version ?? '')
+          })
+        )
+      )
   }
 })
 

@@ -1,4 +1,5 @@
 /** Checks the access rules of a topology, binds their names to keys, and runs their tests. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { ViolinError } from '../base/errors.ts'
 import { isName } from '../base/name.ts'
 import { closestMatch } from '../base/suggest.ts'
@@ -50,7 +51,7 @@ export function withBoundAccess(spec: Spec, former: Spec | null): Spec {
 }
 
 /** Returns a line for each name of the rules that no longer means the member of this name, or only for one name. */
-export function accessWarnings(spec: Spec, only?: string): string[] {
+export function accessWarnings(spec: Spec, only?: string): Diagnosis[] {
   if (spec.access?.keys === undefined) return []
   const members = currentKeys(spec)
   const names = new Map(Array.from(members, ([name, key]) => [key, name]))
@@ -59,8 +60,8 @@ export function accessWarnings(spec: Spec, only?: string): string[] {
     if (current === name || (only ?? name) !== name) return []
     const what = current === undefined ? `a key that is not in ${spec.name}` : `the member ${current}`
     const other = members.get(name)
-    const remedy = other === undefined ? '' : `; for today's ${name}, write \`keys: { ${name}: ${other} }\``
-    return [`${name} in the access rules stands for ${what}${remedy}`]
+    const remedy = other === undefined ? '' : `for today's ${name}, write \`keys: { ${name}: ${other} }\``
+    return [{ detail: `${name} in the access rules stands for ${what}`, remedy }]
   })
 }
 

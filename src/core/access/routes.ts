@@ -52,16 +52,16 @@ export function canUseRoute(access: Access | undefined, member: SpecEntity, rout
 }
 
 /** Returns a line for each offer that `routes:` forbids, or only for those of one member. */
-export function forbiddenRouteWarnings({ entities, access }: Spec, only?: string): string[] {
+export function forbiddenRouteWarnings({ entities, access }: Spec, only?: string): Diagnosis[] {
   return entities
     .filter(({ name }) => (only ?? name) === name)
     .flatMap((member) =>
       offeredRoutes(member)
         .filter((to) => !permittedRoutes(access, member).includes(to))
-        .map(
-          (to) =>
-            `${member.name} may not route ${to}; an owner must add \`${member.name}: ${to}\` to \`routes:\` of \`access:\``
-        )
+        .map((to) => ({
+          detail: `${member.name} may not route ${to}`,
+          remedy: `an owner must add \`${member.name}: ${to}\` to \`routes:\` of \`access:\``
+        }))
     )
 }
 

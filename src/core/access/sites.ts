@@ -1,4 +1,5 @@
 /** Applies `sites:` of the access rules to the routes that members offer. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { overlapsText } from '../ip/networks.ts'
 import { offeredRoutes } from '../layout/networks.ts'
 import type { Access } from '../spec/access/words.ts'
@@ -14,7 +15,7 @@ export function isAtSite(access: Access | undefined, network: string, router?: s
 }
 
 /** Returns a line for each route that competes with an earlier one of another member, or only those that concern one member. */
-export function overlapWarnings({ name, entities, access }: Spec, only?: string): string[] {
+export function overlapWarnings({ name, entities, access }: Spec, only?: string): Diagnosis[] {
   const offers = entities.flatMap((entity) =>
     offeredRoutes(entity).map((to) => ({
       to,
@@ -34,6 +35,9 @@ export function overlapWarnings({ name, entities, access }: Spec, only?: string)
     const { to, by } = first.by === only ? first : offer
     const what = first.to === offer.to ? `both route ${to}` : `route ${first.to} and ${offer.to}`
     const remedy = `violin network join ${name} --route ${to}=FREE_SUBNET`
-    return `${first.by} and ${offer.by} ${what}, and members use only one of them; if these are two sites, run on ${by}: ${remedy}`
+    return {
+      detail: `${first.by} and ${offer.by} ${what}, and members use only one of them`,
+      remedy: `if these are two sites, run on ${by}: ${remedy}`
+    }
   })
 }

@@ -1,4 +1,5 @@
 /** Checks the `dns:` of a topology, and binds its members to keys, so that no later host of their name gets their records. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { currentKeys } from '../access/ports.ts'
 import { ViolinError } from '../base/errors.ts'
 import { isName } from '../base/name.ts'
@@ -63,7 +64,7 @@ function bindMembers(
 }
 
 /** Returns a line for each member of `dns:` that has left, and for each member whose name `dns:` defines. */
-export function dnsWarnings(spec: Spec): string[] {
+export function dnsWarnings(spec: Spec): Diagnosis[] {
   if (spec.dns === undefined) return []
   const members = currentKeys(spec)
   const present = new Set(members.values())
@@ -72,13 +73,16 @@ export function dnsWarnings(spec: Spec): string[] {
     const remedy = members.has(name)
       ? `for today's ${name}, write \`keys: { ${name}: ${members.get(name)} }\``
       : 'name another member'
-    return `${name} in \`dns:\` stands for a key that is not in ${spec.name}; ${remedy}`
+    return { detail: `${name} in \`dns:\` stands for a key that is not in ${spec.name}`, remedy }
   })
   const hidden = entriesOf(spec.dns).flatMap(({ name, targets }) => {
     const [short = ''] = name.split('.')
     if (name !== `${short}.${domainOf(spec.name)}` || !members.has(short) || targets.includes(short))
       return []
-    return `${name} is defined by \`dns:\`, so the member ${short} has no name; run there: violin rename NAME`
+    return {
+      detail: `${name} is defined by \`dns:\`, so the member ${short} has no name`,
+      remedy: 'run there: violin rename NAME'
+    }
   })
   return [...gone, ...hidden]
 }

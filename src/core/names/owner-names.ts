@@ -1,4 +1,5 @@
 /** Decides which records and name servers of an owner a host uses. It does not rely on the checks of the owner's host. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { currentKeys } from '../access/ports.ts'
 import { ViolinError } from '../base/errors.ts'
 import { listFirst } from '../base/list-first.ts'
@@ -54,12 +55,12 @@ export function isNeverServer(address: string): boolean {
   return isReserved(address) && !isPrivate(address)
 }
 
-/** Returns the names that a host uses, and lines with a remedy about the others. `rows`: the addresses of members. */
+/** Returns the names that a host uses, and warnings about the others. `rows`: the addresses of members. */
 export function usedNames(
   spec: Spec,
   rows: Rows,
   consent: NameConsent
-): { readonly names: OwnerNames; readonly warnings: readonly string[] } {
+): { readonly names: OwnerNames; readonly warnings: readonly Diagnosis[] } {
   const names = { records: new Map<string, string[]>(), servers: new Map<string, string[]>() }
   if (spec.dns === undefined) return { names, warnings: [] }
   const domain = domainOf(consent.network)
@@ -98,14 +99,16 @@ function unusedWarnings(
   unaccepted: string[],
   unrouted: string[],
   { network, domains }: NameConsent
-): string[] {
+): Diagnosis[] {
   const join = `violin network join ${network}`
   const flags = outermost([...domains, ...unaccepted]).map((one) => `--accept-domain ${one}`)
-  const line = (names: string[], rest: string): string[] =>
-    names.length === 0 ? [] : [`the owner's names for ${listFirst(outermost(names), maxNamed)} ${rest}`]
+  const warning = (names: string[], state: string, remedy: string): Diagnosis[] =>
+    names.length === 0
+      ? []
+      : [{ detail: `the owner's names for ${listFirst(outermost(names), maxNamed)} ${state}`, remedy }]
   return [
-    ...line(unaccepted, `are not used; to use them: ${join} ${flags.join(' ')}`),
-    ...line(unrouted, `are not used without a route; if a member offers one: ${join} --accept-routes`)
+    ...warning(unaccepted, 'are not used', `to use them: ${join} ${flags.join(' ')}`),
+    ...warning(unrouted, 'are not used without a route', `if a member offers one: ${join} --accept-routes`)
   ]
 }
 

@@ -1,4 +1,5 @@
 /** Adds devices to a VIOLIN and changes them. A device enters a vLAN by WireGuard, through a portal. Pure. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
@@ -135,13 +136,13 @@ export function devicesOnlyAt(spec: Spec | null, portal: HostId): readonly Devic
 }
 
 /** Returns a line for each device whose exit the network no longer has. */
-export function exitWarnings(spec: Spec): string[] {
+export function exitWarnings(spec: Spec): Diagnosis[] {
   return devicesOf(spec)
     .filter(({ device }) => device.exit !== undefined && exitOfDevice(spec, device) === null)
-    .map(
-      ({ name }) =>
-        `the exit of ${name} is gone; choose another: violin network device set ${spec.name} ${name} --exit MEMBER`
-    )
+    .map(({ name }) => ({
+      detail: `the exit of ${name} is gone`,
+      remedy: `choose another: violin network device set ${spec.name} ${name} --exit MEMBER`
+    }))
 }
 
 /**

@@ -2,6 +2,7 @@
  * Limits a record to the subnets to which this host has agreed with `violin network join` or `violin attach`. An owner can
  * write any address into the record, and this host would send its traffic for that address to the owner. Pure.
  */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
@@ -88,13 +89,13 @@ export function unjoinedWarnings(
   network: string,
   lan: SpecLan | undefined,
   subnets: readonly string[]
-): string[] {
+): Diagnosis[] {
   return subnetsOfLan(lan)
     .filter((subnet) => !subnets.includes(subnet))
-    .map(
-      (subnet) =>
-        `an owner gave ${network} the subnet ${subnet}, which this host has not joined; ${joinRemedy(network)}`
-    )
+    .map((subnet) => ({
+      detail: `an owner gave ${network} the subnet ${subnet}, which this host has not joined`,
+      remedy: joinRemedy(network)
+    }))
 }
 
 /** The subnets of a vLAN, and the destinations of the routes beyond it, at the time of `violin attach`. */

@@ -1,4 +1,5 @@
 /** Finds hosts of a VIOLIN between which no frames pass. Pure. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 
 /** The path between two hosts, by their names. */
 interface Path {
@@ -12,9 +13,12 @@ export function missingPaths<P extends Path>(paths: readonly P[], silent: readon
 }
 
 /** Describes missing paths with the remedy; empty: there are none. */
-export function describeMissingPaths(missing: readonly Path[]): string {
+export function describeMissingPaths(missing: readonly Path[]): Diagnosis | null {
   const [first] = missing
-  if (first === undefined) return ''
+  if (first === undefined) return null
   const others = missing.length === 1 ? '' : `, and between ${missing.length - 1} other pairs of its hosts`
-  return `no frames pass between ${first.hosts.join(' and ')}${others}; open UDP port 4780 of a member that they reach (docs/guides/sites.md)`
+  return {
+    detail: `no frames pass between ${first.hosts.join(' and ')}${others}`,
+    remedy: 'open UDP port 4780 of a member that they reach (docs/guides/sites.md)'
+  }
 }

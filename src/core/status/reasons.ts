@@ -2,6 +2,7 @@
  * Reads the sentences by which hosts and slices report a state. Their messages and the signed records of runs have no
  * field for its kind, so these texts are part of the protocol and must not change. Only this file may match them.
  */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { listFirst } from '../base/list-first.ts'
 
 const maxNamedFolders = 3
@@ -48,6 +49,12 @@ export function readFailure(reason: string): { state: 'refused' | 'failed'; reas
 
 export function withoutRetryNotice(reason: string): string {
   return reason.replace(retryNotice, '')
+}
+
+/** Separates the firewall's commands from the reason of a failed jetway. The remedy is empty if the reason has none. */
+export function readJetwayFailure(reason: string): Diagnosis {
+  const [detail = '', remedy = ''] = withoutRetryNotice(reason).split(/; (?=allow it: )/)
+  return { detail, remedy }
 }
 
 /** Returns whether a text with the reasons of several entities names a script that has not ended. */

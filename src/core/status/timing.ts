@@ -1,4 +1,5 @@
 /** Decides whether a host has kept up with its part of a VIOLIN, so that measurements are faithful. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 
 /** Sums of one host over some time. */
 export interface Timing {
@@ -71,8 +72,8 @@ export function growth<Name extends string>(
   return added
 }
 
-/** Returns how a host fell behind, and the remedy after a semicolon; null: it kept up. */
-export function timingProblem(host: string, timing: Timing): string | null {
+/** Returns how a host fell behind; null: it kept up. */
+export function timingProblem(host: string, timing: Timing): Diagnosis | null {
   const { frames, lateMs, delayMs, drops, elapsedMs, busyMs, waitMs, stolenMs } = timing
   const share = (ms: number): string => `${Math.min(100, Math.round((100 * ms) / elapsedMs))} % of the time`
   const isLate = lateMs > Math.max(ignored.lateMs, frames * wakeUpMs, delayMs * maxLateShare)
@@ -87,11 +88,14 @@ export function timingProblem(host: string, timing: Timing): string | null {
     isStolen && `its hypervisor withheld a processor ${share(stolenMs)}`
   ].filter((cause) => cause !== false)
   if (causes.length === 0) return null
-  const problem = `${host} fell behind: ${causes.join(', ')}`
-  if (isStolen) return `${problem}; give that host dedicated cores, or boot it with idle=poll`
+  const detail = `${host} fell behind: ${causes.join(', ')}`
+  if (isStolen) return { detail, remedy: 'give that host dedicated cores, or boot it with idle=poll' }
   if (isBusy)
-    return `${problem}; lower the rates of the links, stop other programs, or use more \`threads:\` or hosts`
+    return {
+      detail,
+      remedy: 'lower the rates of the links, stop other programs, or use more `threads:` or hosts'
+    }
   if (isLate || isWaiting)
-    return `${problem}; stop other programs on that host, or spread the machines over more hosts`
-  return `${problem}; lower the rates, delays or queues of the links`
+    return { detail, remedy: 'stop other programs on that host, or spread the machines over more hosts' }
+  return { detail, remedy: 'lower the rates, delays or queues of the links' }
 }

@@ -1,4 +1,5 @@
 /** Decides whether a run of an experiment was faithful. */
+import { sentenceOf } from '../base/diagnosis.ts'
 import { describeLongLinks, type LongLink } from '../wires/long-links.ts'
 import { describeShortCables } from '../wires/short-cables.ts'
 import { addTiming, type Timing, timingProblem } from './timing.ts'
@@ -92,7 +93,7 @@ function problemsIn(samples: readonly TimingSample[]): (readonly [host: string, 
   const byHost: Map<string, Timing[]> = Map.groupBy(samples, ({ host }) => host)
   return [...byHost].flatMap(([host, own]) => {
     const problem = timingProblem(host, own.reduce(addTiming))
-    return problem === null ? [] : [[host, problem] as const]
+    return problem === null ? [] : [[host, sentenceOf(problem)] as const]
   })
 }
 
@@ -101,8 +102,9 @@ function pathProblemsIn(
   longLinks: readonly LongLink[],
   shortCables: readonly ShortCableSpan[]
 ): (readonly [cause: string, problem: string])[] {
+  const lengthened = describeLongLinks(longLinks)
   const problems = {
-    'long links': describeLongLinks(longLinks),
+    'long links': lengthened && sentenceOf(lengthened),
     'short cables': describeShortCables([...new Set(shortCables.map(({ lan }) => lan))])
   }
   return Object.entries(problems).flatMap(([cause, problem]) =>

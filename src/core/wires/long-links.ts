@@ -1,4 +1,5 @@
 /** Finds the links whose stated delay the real path between two hosts lengthens. Pure. */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import type { HostId } from '../base/ids.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
@@ -73,7 +74,7 @@ export function findLongLinks(
 }
 
 /** Returns a warning that names all links, with its remedy; null: there are none. */
-export function describeLongLinks(links: readonly LongLink[]): string | null {
+export function describeLongLinks(links: readonly LongLink[]): Diagnosis | null {
   if (links.length === 0) return null
   const figures = links
     .slice(0, maxDescribed)
@@ -84,7 +85,10 @@ export function describeLongLinks(links: readonly LongLink[]): string | null {
   const others = links.slice(maxDescribed).map(({ lan }) => lan)
   const rest = others.length === 0 ? '' : `, and those of ${others.join(', ')}`
   const remedy = 'run the machines of such a link on one host, with `on:` or `near:`'
-  return `the path between hosts lengthens the round trip of ${figures.join(', of ')}${rest}; ${remedy}`
+  return {
+    detail: `the path between hosts lengthens the round trip of ${figures.join(', of ')}${rest}`,
+    remedy
+  }
 }
 
 /** Returns the round trips between the ends of a vLAN that are on different hosts. */

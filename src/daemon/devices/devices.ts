@@ -1,5 +1,6 @@
 /** Adds, changes, removes and lists the devices of a VIOLIN. Its portals confirm each change. */
 import { setTimeout } from 'node:timers/promises'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { accessWarnings } from '#core/access/bind.ts'
 import { mayUseExit } from '#core/access/exit-users.ts'
 import { currentKeys } from '#core/access/ports.ts'
@@ -278,7 +279,7 @@ function ruleWarnings(spec: Spec, { name, device }: DeviceEntity): string[] {
   const isBlocked = device.exit !== undefined && !mayUseExit(spec, currentKeys(spec).get(name) ?? '')
   const remedy = `add \`{ from: ${name}, to: internet }\``
   return [
-    ...accessWarnings(spec, name),
+    ...accessWarnings(spec, name).map(sentenceOf),
     ...(isBlocked ? [`no access rule lets ${name} use its exit; ${remedy}`] : [])
   ]
 }

@@ -1,4 +1,5 @@
 /** Runs a name server on the interface of each private network, and keeps systemd-resolved pointed at it. */
+import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Zone } from '#core/doors/zone.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
@@ -63,6 +64,7 @@ export class NameService {
     { port: memberDnsPort, sourcesFor: (client) => this.#sourcesOfContainer(client) },
     () => void this.update()
   )
+  readonly #failures = new Map<Served | 'containers', Diagnosis>()
   readonly #loop = new ReconcileLoop<Served | 'containers'>(
     () => this.#updateNow(),
     (failure) => this.#parts.onFailure(failure)
@@ -79,15 +81,15 @@ export class NameService {
   }
 
   /** Returns why an interface has no names by DNS; null: it has them, or is not served. */
-  failureOf(device: string): string | null {
+  failureOf(device: string): Diagnosis | null {
     const served = [...this.#served.values()].find(({ link }) => link.device === device)
-    return served === undefined ? null : this.#loop.failureOf(served)
+    return served === undefined ? null : (this.#failures.get(served) ?? null)
   }
 
   /** Returns why containers have no names. */
-  containerWarnings(): string[] {
-    const failure = this.#loop.failureOf('containers')
-    return failure === null ? [] : [failure]
+  containerWarnings(): Diagnosis[] {
+    const failure = this.#failures.get('containers')
+    return failure === undefined ? [] : [failure]
   }
 
   /**
@@ -136,7 +138,7 @@ export class NameService {
     for (const [key, served] of this.#served) {
       if (wanted.has(key)) continue
       this.#served.delete(key)
-      this.#loop.setFailure(served, null)
+      this.#setFailure(served, null)
       served.server?.close()
       // This fails if the interface is gone already, and its settings with it.
       if (served.isInResolved) await revertLinkDns(served.index).catch(() => undefined)
@@ -149,22 +151,33 @@ export class NameService {
     }
     const failure = await (wanted.size === 0 ? this.#containers.close() : this.#containers.update()).then(
       () => null,
-      (error: unknown) =>
-        `containers cannot look up members: ${errorData(error).message}; see whether the port is free: ss -tulp sport = ${memberDnsPort}`
+      (error: unknown) => ({
+        detail: `containers cannot look up members: ${errorData(error).message}`,
+        remedy: `see whether the port is free: ss -tulp sport = ${memberDnsPort}`
+      })
     )
-    this.#loop.setFailure('containers', failure)
+    this.#setFailure('containers', failure)
+  }
+
+  #setFailure(subject: Served | 'containers', failure: Diagnosis | null): void {
+    if (failure === null) this.#failures.delete(subject)
+    else this.#failures.set(subject, failure)
+    this.#loop.setFailure(subject, failure && sentenceOf(failure))
   }
 
   async #serve(served: Served): Promise<void> {
-    const failures: string[] = []
+    const failures: Diagnosis[] = []
     const note = (error: unknown): void => {
       const { message, remedy } = errorData(error)
-      failures.push(`${served.link.zone.domain} is not in the DNS of this host: ${message}; ${remedy}`)
+      failures.push({
+        detail: `${served.link.zone.domain} is not in the DNS of this host: ${message}`,
+        remedy
+      })
     }
     if (served.server === null) await listen(served).catch(note)
     // Also without the server: queries for an exit must fail instead of taking another way.
     await this.#configureResolved(served).catch(note)
-    this.#loop.setFailure(served, failures[0] ?? null)
+    this.#setFailure(served, failures[0] ?? null)
   }
 
   async #configureResolved(served: Served): Promise<void> {

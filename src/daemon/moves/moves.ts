@@ -1,4 +1,5 @@
 /** Moves an entity, or the vSwitch of a vLAN, to another host. */
+import { withDiagnoses } from '#api/diagnoses.ts'
 import { entityOf, withMove, withoutSpares } from '#core/layout/edits.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { canBeWire } from '#core/wires/wired-lans.ts'
@@ -271,10 +272,8 @@ export class Moves {
       return moved
     } catch (error: unknown) {
       const cause = errorData(error).message
-      return {
-        ...moved,
-        warning: `the vSwitch may leave ${moved.active} again: ${cause}; repeat the command`
-      }
+      const detail = `the vSwitch may leave ${moved.active} again: ${cause}`
+      return withDiagnoses(moved, { warning: { detail, remedy: 'repeat the command' } })
     }
   }
 
@@ -285,12 +284,13 @@ export class Moves {
     const violin = violins.findOwned(name)
     const { lans } = await violins.showWith(violin, await violins.statusesOf(violin))
     const { active = null, term = null } = findByName(lans, lan)?.vswitch ?? {}
-    return {
+    const unmoved = {
       active: active ?? peers.nameOf(violin.ownerHost),
       term: term ?? 1,
-      isWire: true,
-      warning: `${lan} joins its two ends directly, so it has no vSwitch to move; move one of its machines instead`
-    }
+      isWire: true
+    } as const
+    const detail = `${lan} joins its two ends directly, so it has no vSwitch to move`
+    return withDiagnoses(unmoved, { warning: { detail, remedy: 'move one of its machines instead' } })
   }
 
   /** Moves the vSwitch of a vLAN with a planned handoff. Throws ViolinError. */

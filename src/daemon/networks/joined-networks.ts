@@ -194,7 +194,7 @@ export class JoinedNetworks {
   }
 
   /** Returns which names of a network this host and its containers cannot look up, and why. */
-  nameWarnings(id: ViolinId): string[] {
+  nameWarnings(id: ViolinId): Diagnosis[] {
     const { nameService, doors } = this.#parts
     const member = this.#joined().find(({ violin }) => violin.id === id)
     if (member === undefined) return []

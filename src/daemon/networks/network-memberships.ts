@@ -1,4 +1,5 @@
 /** Remembers the networks of this host, so that it is attached to them again after a restart. */
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import * as z from 'zod'
 import { sitesOf } from '#core/access/rule-set.ts'
 import { isAtSite } from '#core/access/sites.ts'
@@ -62,7 +63,7 @@ export function reservationOf({ subnets, ...own }: NetworkMembership): Reservati
 }
 
 /** Returns a line for each site whose hosts cannot open connections, because only the operator or the owner has agreed. */
-export function siteWarnings(row: NetworkMembership, { name, access }: Spec, self: HostId): string[] {
+export function siteWarnings(row: NetworkMembership, { name, access }: Spec, self: HostId): Diagnosis[] {
   const isWanted = row.siteToSite === true
   const own = row.routes.filter((route) => isAtSite(access, route, self) !== isWanted)
   const remedy = (route: string): string =>
@@ -74,10 +75,16 @@ export function siteWarnings(row: NetworkMembership, { name, access }: Spec, sel
     !row.acceptsRoutes &&
     sitesOf(access).some(({ routers }) => !routers.includes(self))
   return [
-    ...own.map((route) => `the hosts of ${route} cannot open connections yet; ${remedy(route)}`),
+    ...own.map((route) => ({
+      detail: `the hosts of ${route} cannot open connections yet`,
+      remedy: remedy(route)
+    })),
     ...(isUnanswered
       ? [
-          `this host cannot answer the hosts of other sites; to do so: violin network join ${name} --accept-routes`
+          {
+            detail: 'this host cannot answer the hosts of other sites',
+            remedy: `to do so: violin network join ${name} --accept-routes`
+          }
         ]
       : [])
   ]

@@ -1,4 +1,5 @@
 /** Reports the access rules of a private network, and their decision about a connection. */
+import { withDiagnoses } from '#api/diagnoses.ts'
 import { accessWarnings } from '#core/access/bind.ts'
 import { explain } from '#core/access/explain.ts'
 import { describeRule } from '#core/access/rule-set.ts'
@@ -20,20 +21,23 @@ export async function showRules(parts: Parts, name: string | undefined): Promise
   const counted = counters?.lans.find(({ access }) => access !== undefined)?.access
   return {
     name: spec.name,
-    access: {
-      groups,
-      rules: rules.map((rule, index) => ({
-        text: describeRule(rule),
-        allows: rule.action === undefined,
-        frames: counted?.rules[index] ?? null
-      })),
-      drops:
-        counted === undefined
-          ? null
-          : { unmatched: counted.unmatched, forged: counted.forged, unsupported: counted.unsupported },
-      vswitch,
-      warnings: accessWarnings(spec)
-    }
+    access: withDiagnoses(
+      {
+        groups,
+        rules: rules.map((rule, index) => ({
+          text: describeRule(rule),
+          allows: rule.action === undefined,
+          frames: counted?.rules[index] ?? null
+        })),
+        drops:
+          counted === undefined
+            ? null
+            : { unmatched: counted.unmatched, forged: counted.forged, unsupported: counted.unsupported },
+        vswitch,
+        warnings: []
+      },
+      { warnings: accessWarnings(spec) }
+    )
   }
 }
 

@@ -1,6 +1,6 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
 import { withDiagnoses } from '#api/diagnoses.ts'
-import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
 import { canUseRoute, forbiddenRouteWarnings } from '#core/access/routes.ts'
 import { overlapWarnings } from '#core/access/sites.ts'
@@ -105,7 +105,7 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   const exits = await parts.exits.show(violin, ways.silent)
   const ownName = memberships.get(violin.id)?.entity ?? ''
   const warnings = [
-    ...dropped.map(sentenceOf),
+    ...dropped,
     ...meshWarnings(parts, violin),
     ...parts.violins.restrictionsOf(violin),
     ...consentWarnings(parts, violin),
@@ -119,8 +119,7 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   ]
   const ipv6 = violin.spec?.lans[0]?.ipv6
   return {
-    ...rowOf(violin, parts),
-    ...(warnings.length === 0 ? {} : { warnings }),
+    ...withDiagnoses(rowOf(violin, parts), { warnings }),
     ...(ipv6 === undefined ? {} : { ipv6 }),
     ...exits,
     members,
@@ -130,12 +129,15 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
 }
 
 /** Returns what the record has for this host, and only a command here installs. */
-function consentWarnings({ memberships, host }: Parts, { id, name, spec }: ViolinView): string[] {
+function consentWarnings({ memberships, host }: Parts, { id, name, spec }: ViolinView): Diagnosis[] {
   const row = memberships.get(id)
   const entry = entryOf(spec, host.identity.id)
   if (row?.entity == null || entry === undefined) return []
   const lan = lanOfMember(spec, host.identity.id)
-  const unused = `routes to the other vLANs are not used; to use them: violin network join ${name} --accept-routes`
+  const unused = {
+    detail: 'routes to the other vLANs are not used',
+    remedy: `to use them: violin network join ${name} --accept-routes`
+  }
   return [
     ...siteWarnings(row, spec as Spec, host.identity.id),
     ...unjoinedWarnings(name, lan, joinedSubnets(row.subnets, lan)),
@@ -143,13 +145,16 @@ function consentWarnings({ memberships, host }: Parts, { id, name, spec }: Violi
   ]
 }
 
-/** Returns a line for each route that this host would accept, if the access rules gave it a use. */
-function unusableRouteWarnings({ memberships, host }: Parts, { id, spec }: ViolinView): string[] {
+/** Returns a warning for each route that this host would accept, if the access rules gave it a use. */
+function unusableRouteWarnings({ memberships, host }: Parts, { id, spec }: ViolinView): Diagnosis[] {
   const entry = entryOf(spec, host.identity.id)
   if (spec === null || entry === undefined || memberships.get(id)?.acceptsRoutes !== true) return []
   return [...new Set(routeOffers(spec, entry.name).map(({ to }) => to))]
     .filter((to) => !canUseRoute(spec.access, entry, to))
-    .map((to) => `the route to ${to} is not used; an owner must add a rule from ${entry.name} to it`)
+    .map((to) => ({
+      detail: `the route to ${to} is not used`,
+      remedy: `an owner must add a rule from ${entry.name} to it`
+    }))
 }
 
 function rowOf(violin: ViolinView, parts: Parts): NetworkRow {

@@ -324,14 +324,12 @@ export class Networks {
         text: `the traffic of this host to the public addresses ${subnet} now goes to ${name}; to undo: violin network leave ${name}`
       }
     const spec = records.view.violins.get(id)?.spec
-    for (const text of spec == null
-      ? []
-      : [
-          ...overlapWarnings(spec, entity),
-          ...forbiddenRouteWarnings(spec, entity),
-          ...siteWarnings(row, spec, host.identity.id)
-        ])
-      yield { kind: 'warning', text }
+    if (spec != null)
+      yield* warningRows([
+        ...overlapWarnings(spec, entity),
+        ...forbiddenRouteWarnings(spec, entity),
+        ...siteWarnings(row, spec, host.identity.id)
+      ])
     yield* warningRows(this.#parts.joined.failuresOf(id))
     yield* warningRows(await doors.firewalls.problems(id))
     const place =

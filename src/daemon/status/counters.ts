@@ -1,4 +1,5 @@
 /** Merges the counters of a VIOLIN's vNICs, vLANs and trunks from its hosts. Pure. */
+import { withDiagnoses } from '#api/diagnoses.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { timingProblem } from '#core/status/timing.ts'
@@ -55,7 +56,7 @@ export function mergeCounters(
       ? []
       : (timingProblem(nameOf(host), timing.recent) ?? [])
   )
-  return { at, nics, lans, trunks, hosts, ...(behind.length === 0 ? {} : { behind }) }
+  return withDiagnoses({ at, nics, lans, trunks, hosts }, { behind })
 }
 
 /** Returns the links that miss their stated delay on the hosts and paths that these reports show. */

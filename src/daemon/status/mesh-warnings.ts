@@ -1,5 +1,5 @@
 /** Collects what would end this host's membership, or leave its mesh or a VIOLIN without anybody in charge. */
-import { type Diagnosis, sentenceOf } from '#core/base/diagnosis.ts'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { type Holder, soleAdminWarning, soleOwnerWarning } from '#core/admission/sole-host.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
@@ -15,14 +15,14 @@ interface Parts {
   readonly records: Records
 }
 
-/** Returns each warning with its remedy; with `violin`, also that about its owners. */
-export function meshWarnings(parts: Parts, violin?: ViolinView): readonly string[] {
+/** Returns the warnings; with `violin`, also that about its owners. */
+export function meshWarnings(parts: Parts, violin?: ViolinView): Diagnosis[] {
   const warnings = [
     missingRenewal(parts.host.chain, parts.records.now),
     adminWarning(parts),
     violin === undefined ? null : ownerWarning(parts, violin)
   ]
-  return warnings.flatMap((warning) => (warning === null ? [] : [sentenceOf(warning)]))
+  return warnings.filter((warning) => warning !== null)
 }
 
 export function adminWarning(parts: Parts): Diagnosis | null {

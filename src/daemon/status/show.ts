@@ -1,6 +1,8 @@
 /**
  * Combines a VIOLIN's record and the statuses of its hosts into the output of `violin show`. All functions are pure.
  */
+import { withDiagnoses } from '#api/diagnoses.ts'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { grantedHosts } from '#core/records/sharing/shared-state.ts'
 import { hostBridge, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import { entitiesOn } from '#core/spec/lan-index.ts'
@@ -61,7 +63,7 @@ export async function buildShow(
   const lans =
     spec === null ? [] : await mapInTurns(spec.lans, (lan) => showLan(violin, spec, lan, statuses, nameOf))
   const trouble = silenceTrouble(statuses, nameOf) ?? vswitchTrouble(violin, statuses, nameOf)
-  return {
+  const show: Show = {
     name: violin.name,
     id: violin.id,
     owner: ownerOf(violin, nameOf, (host) => goneOf(host) !== null),
@@ -77,24 +79,24 @@ export async function buildShow(
     offers: (spec?.offers ?? []).map(({ lan, to }) => ({ lan, to: nameOf(to) })),
     stale: [...statuses]
       .filter(([host, status]) => status === null && goneOf(host) === null)
-      .map(([host]) => nameOf(host)),
-    ...(trouble === null ? {} : { trouble })
+      .map(([host]) => nameOf(host))
   }
+  return withDiagnoses(show, { trouble })
 }
 
 /** Names each host whose slice does not answer, with the evidence. */
-function silenceTrouble(statuses: StatusMap, nameOf: (host: HostId) => string): string | null {
+function silenceTrouble(statuses: StatusMap, nameOf: (host: HostId) => string): Diagnosis | null {
   const troubles = [...statuses].flatMap(([host, status]) =>
     status?.silence == null ? [] : `its slice on ${nameOf(host)} does not answer: ${status.silence}`
   )
-  return troubles.length === 0 ? null : troubles.join(', and ')
+  return troubles.length === 0 ? null : { detail: troubles.join(', and '), remedy: '' }
 }
 
 function vswitchTrouble(
   violin: ViolinView,
   statuses: StatusMap,
   nameOf: (host: HostId) => string
-): string | null {
+): Diagnosis | null {
   const [dark, ...others] = lansWithoutCandidate(violin, statuses)
   const problem =
     violin.spec === null || dark === undefined ? null : missingVswitchProblem(violin.spec, dark, nameOf)
@@ -102,7 +104,7 @@ function vswitchTrouble(
     others.length === 0
       ? ''
       : `, nor ${others.length === 1 ? 'has 1 other vLAN' : `have ${others.length} other vLANs`}`
-  return problem && `${problem.detail}${more}; ${problem.remedy}`
+  return problem && { detail: `${problem.detail}${more}`, remedy: problem.remedy }
 }
 
 /** Replaces the missing statuses of some hosts by the states of entities that these hosts last published. */
@@ -160,6 +162,7 @@ export function guestView(whole: Show, guest: string): Show {
   // The trouble can name other vLANs.
   const show = { ...whole }
   delete show.trouble
+  delete show.diagnoses
   const offers = show.offers.filter(({ to }) => to === guest)
   const entities = show.entities.filter(({ by }) => by === guest)
   return {

@@ -146,7 +146,11 @@ export class StateWaiter {
     if (!isReady(current) || running.has(name)) return
     running.add(name)
     const time = bootMs === null ? '' : ` (${(bootMs / 1000).toFixed(1)} s)`
-    yield { kind: 'step', text: `${name} runs on ${this.#parts.peers.nameOf(host as HostId)}${time}` }
+    yield {
+      kind: 'step',
+      text: `${name} runs on ${this.#parts.peers.nameOf(host as HostId)}${time}`,
+      running: name
+    }
     for (const warning of warnings) yield { kind: 'warning', text: `${name}: ${warning}` }
   }
 

@@ -1,6 +1,7 @@
 /** Finds, lists and shows the VIOLINs that this host knows. */
 import { setTimeout } from 'node:timers/promises'
-import { sentenceOf } from '#core/base/diagnosis.ts'
+import { withDiagnoses } from '#api/diagnoses.ts'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ownerRefusal } from '#core/layout/limits.ts'
@@ -311,7 +312,7 @@ export class Violins {
             name: violin.name,
             id: violin.id,
             owner: this.#ownerText(violin),
-            state: this.#revocation()?.state ?? stateOf(violin, statuses),
+            state: this.#isRevoked() ? 'degraded' : stateOf(violin, statuses),
             entities: entities.length,
             running: running.length,
             mine: this.isMine(violin),
@@ -341,24 +342,24 @@ export class Violins {
     const rows = [...drops].flatMap(([host, counts]) =>
       counts.map(({ reason, frames }) => ({ host: this.#parts.peers.nameOf(host), reason, frames }))
     )
-    const warnings = meshWarnings(this.#parts)
-    const restrictions = this.restrictionsOf(violin)
-    return {
+    const show: Show = {
       ...(await this.#withPaths(violin, shown, trunks, patience)),
       ...(patience === 'brief' && { late: this.#lateHosts(violin, trunks) }),
       drops: rows,
-      warnings,
-      ...(stats?.behind === undefined ? {} : { behind: stats.behind }),
-      ...(stats?.longLinks === undefined ? {} : { longLinks: stats.longLinks }),
-      ...(restrictions.length === 0 ? {} : { restrictions })
+      warnings: [],
+      ...(stats?.longLinks === undefined ? {} : { longLinks: stats.longLinks })
     }
+    return withDiagnoses(show, {
+      warnings: meshWarnings(this.#parts),
+      behind: stats?.diagnoses?.behind ?? null,
+      restrictions: this.restrictionsOf(violin)
+    })
   }
 
   /** Names the older hosts of a VIOLIN, each with its remedy. */
-  restrictionsOf({ spec }: ViolinView): string[] {
+  restrictionsOf({ spec }: ViolinView): Diagnosis[] {
     const hosts = spec === null ? [] : [...new Set(namedHosts(spec))]
-    const problems = hosts.flatMap((host) => olderHostProblem(this.#parts.records, host) ?? [])
-    return problems.map(sentenceOf)
+    return hosts.flatMap((host) => olderHostProblem(this.#parts.records, host) ?? [])
   }
 
   /** Adds the paths of frames between hosts. A running VIOLIN whose hosts find no path to each other is degraded. */
@@ -382,7 +383,7 @@ export class Violins {
     await setTimeout(pathGraceMs)
     paths = pathsOf(await this.#parts.trunks.of(hostsOf(violin), violin.id, patience))
     const trouble = describeMissingPaths(missingPaths(paths, silent))
-    return trouble === '' ? { ...shown, paths } : { ...shown, state: 'degraded', paths, trouble }
+    return trouble === null ? { ...shown, paths } : degraded({ ...shown, paths }, trouble)
   }
 
   #lateHosts(violin: ViolinView, answers: ReadonlyMap<HostId, unknown>): string[] {
@@ -432,7 +433,8 @@ export class Violins {
       framesOnly
     }
     const self = this.#parts.peers.nameOf(this.#parts.host.identity.id)
-    return { ...(this.#isGuest(violin) ? guestView(show, self) : show), ...this.#revocation() }
+    const visible = this.#isGuest(violin) ? guestView(show, self) : show
+    return this.#isRevoked() ? degraded(visible, revokedHostProblem) : visible
   }
 
   #ownerText(violin: ViolinView): string {
@@ -444,12 +446,9 @@ export class Violins {
     )
   }
 
-  /** Returns the state of every VIOLIN on a revoked host; null: this host is not revoked. */
-  #revocation(): Pick<Show, 'state' | 'trouble'> | null {
-    const { host, records } = this.#parts
-    return records.set.isRevoked(host.chain)
-      ? { state: 'degraded', trouble: sentenceOf(revokedHostProblem) }
-      : null
+  /** Every VIOLIN is degraded on a revoked host. */
+  #isRevoked(): boolean {
+    return this.#parts.records.set.isRevoked(this.#parts.host.chain)
   }
 
   /** Returns the hosts that have not answered, but whose frames pass. */
@@ -563,4 +562,8 @@ export class Violins {
 /** Returns the hosts that run parts of a VIOLIN, or ran them when it was deleted. */
 export function hostsOf(violin: ViolinView): readonly HostId[] {
   return violin.spec === null ? (violin.ended?.hosts ?? []) : namedHosts(violin.spec)
+}
+
+function degraded(show: Show, trouble: Diagnosis): Show {
+  return withDiagnoses<Show>({ ...show, state: 'degraded' }, { trouble })
 }

@@ -6,7 +6,7 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
-import { withoutRetryNotice } from '#core/status/reasons.ts'
+import { readJetwayFailure } from '#core/status/reasons.ts'
 import type { ViolinEditor } from './editor.ts'
 import type { Peers } from '../peers/peers.ts'
 import { failedChanges, hostsBehind } from '../status/applied-version.ts'
@@ -87,9 +87,12 @@ export class Jetways {
         )
       if (state !== 'failed') continue
       // A command must end its line, so that users can copy it.
-      const [problem, remedy = 'see `violin doctor` there'] =
-        withoutRetryNotice(reason).split(/; (?=allow it: )/)
-      throw new ViolinError('boot-failed', `${jetway} did not open on ${where}: ${problem}`, remedy)
+      const { detail, remedy } = readJetwayFailure(reason)
+      throw new ViolinError(
+        'boot-failed',
+        `${jetway} did not open on ${where}: ${detail}`,
+        remedy || 'see `violin doctor` there'
+      )
     }
     throw new ViolinError(
       'timeout',

@@ -1,4 +1,5 @@
 /** Warns of the links of a plan whose delays the paths between its hosts would lengthen. */
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { type Distances, distancesBetween } from '#core/layout/placement/distances.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
@@ -37,5 +38,5 @@ export async function longLinkWarnings(
   }
   const links = findLongLinks(spec, { hostOf, pathOf, vswitchOf }, (host) => peers.nameOf(host))
   const warning = describeLongLinks(links)
-  return warning === null ? [] : [warning]
+  return warning === null ? [] : [sentenceOf(warning)]
 }

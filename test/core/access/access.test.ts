@@ -1,6 +1,7 @@
 /** Access rules from the file to the record: their checks, the keys behind their names, and `explain`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { accessWarnings, missingVswitch, withBoundAccess } from '#core/access/bind.ts'
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
@@ -100,7 +101,7 @@ test('a name keeps its key until the file gives it another', () => {
   const kept = applied('', former, replaced)
   assert.deepEqual(kept.access, former.access)
   assert.match(
-    accessWarnings(kept).join(),
+    accessWarnings(kept).map(sentenceOf).join(),
     /^phone in the access rules stands for a key that is not in home; /
   )
   assert.deepEqual([accessWarnings(kept, 'phone').length, accessWarnings(kept, 'nas').length], [1, 0])
@@ -135,7 +136,7 @@ test('the loss of the last trusted vSwitch or of the exit of a device is reporte
   const spec = applied(rules, null, members.with(2, phone))
   assert.deepEqual([missingVswitch(spec), exitWarnings(spec)], [null, []])
   assert.match(missingVswitch(withoutEntity(spec, 'nas')) ?? '', /names no host of home/)
-  assert.match(exitWarnings(withoutEntity(spec, 'cafe')).join(), /^the exit of phone is gone/)
+  assert.match(exitWarnings(withoutEntity(spec, 'cafe')).map(sentenceOf).join(), /^the exit of phone is gone/)
 })
 
 test('a mistake in the rules is refused with its place', () => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { lookUp, zoneOf } from '#core/doors/zone.ts'
 import { namesOf } from '#core/layout/addresses.ts'
@@ -47,7 +48,7 @@ test('a member takes over neither the name nor the target of a record', () => {
   assert.ok(
     hostsRows(namesOf(spec), used(spec).names, 'home.violin', '').every((row) => row.address === '10.0.0.1')
   )
-  assert.match(dnsWarnings(spec).join(), /the member git has no name/)
+  assert.match(dnsWarnings(spec).map(sentenceOf).join(), /the member git has no name/)
   const later = network(text, { nas: 'c', git: 'b' })
   assert.equal(answer({ ...spec, entities: later.entities }, 'git'), '')
   assert.throws(() => withBoundDns(later, spec), /nas now has another key/)
@@ -61,7 +62,7 @@ test('a member applies its own limits to a record that skipped the checks', () =
   const { names: accepted, warnings } = used(spec, ['corp.example', 'office.violin'])
   assert.deepEqual([...accepted.records.keys(), ...accepted.servers], ['a.corp.example', 'out.home.violin'])
   assert.match(
-    warnings.join(),
+    warnings.map(sentenceOf).join(),
     /--accept-domain a\.xcorp\.example --accept-domain corp\.example.*--accept-routes/
   )
 })

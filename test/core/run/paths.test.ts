@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
 
 const path = (a: string, b: string, kind: string): { hosts: [string, string]; path: string } => ({
@@ -15,10 +16,13 @@ test('hosts without a path are named, unless one of them does not answer', () =>
     path('home', 'lost', 'none')
   ]
   assert.deepEqual(missingPaths(paths, ['lost']), [paths[0]])
-  assert.equal(describeMissingPaths([]), '')
+  assert.equal(describeMissingPaths([]), null)
   assert.match(
-    describeMissingPaths(missingPaths(paths, ['lost'])),
+    sentenceOf(describeMissingPaths(missingPaths(paths, ['lost']))!),
     /^no frames pass between home and cafe; open UDP/
   )
-  assert.match(describeMissingPaths(missingPaths(paths, [])), /home and cafe, and between 1 other pairs/)
+  assert.match(
+    describeMissingPaths(missingPaths(paths, []))!.detail,
+    /home and cafe, and between 1 other pairs/
+  )
 })

@@ -1,10 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { noTiming, type Timing, timingProblem } from '#core/status/timing.ts'
 import { timesBehind, verdictOf } from '#core/status/verdict.ts'
 
 const second = { ...noTiming, frames: 100, elapsedMs: 1_000 }
-const problem = (timing: Partial<Timing>): string => timingProblem('p1', { ...second, ...timing }) ?? ''
+const problem = (timing: Partial<Timing>): string => {
+  const found = timingProblem('p1', { ...second, ...timing })
+  return found === null ? '' : sentenceOf(found)
+}
 
 test('each way to fall behind has its cause and remedy', () => {
   assert.match(problem({ lateMs: 200 }), /2.0 ms late on average; stop other/)

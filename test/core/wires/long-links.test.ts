@@ -1,6 +1,7 @@
 /** How the paths between hosts count towards the delays of links, in placements, plans and verdicts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import * as fc from 'fast-check'
 import type { Mac } from '#core/base/ids.ts'
 import { planChanges } from '#core/plan/plan.ts'
@@ -96,7 +97,10 @@ test('a run is not faithful while a link is too long, and its warning names ever
   assert.deepEqual([verdict.faithful, verdict.steps], [false, { before: true, during: false }])
   assert.match(verdict.warnings.join(), /^the path .* round trip of l from 2 ms to 20 ms \(h0 – h1\); run /)
   const many = ['v', 'w', 'x', 'y', 'z'].map((name) => ({ ...link!, lan: name }))
-  assert.match(describeLongLinks(many)!, /of v from .* of w from .* of x from .*, and those of y, z;/)
+  assert.match(
+    sentenceOf(describeLongLinks(many)!),
+    /of v from .* of w from .* of x from .*, and those of y, z;/
+  )
 })
 
 test('neither a queue nor a late answer counts as the delay of a path, but a longer route does', () => {

@@ -14,11 +14,24 @@ export function readSentence(sentence: string): Diagnosis {
 /** Returns the diagnoses of a result. Without them, it reads the sentences of the result. */
 export function diagnosesOf(result: Diagnosed & { readonly name?: string }): Diagnoses {
   if (result.diagnoses !== undefined) return result.diagnoses
-  const { name = '', trouble, failures = [], routeWarnings = [] } = result
+  const {
+    name = '',
+    trouble,
+    warning,
+    failures = [],
+    routeWarnings = [],
+    restrictions = [],
+    behind = [],
+    warnings = []
+  } = result
   return {
     ...(trouble !== undefined && { trouble: readSentence(trouble) }),
+    ...(warning !== undefined && { warning: readSentence(warning) }),
     // A sentence has no code, so it gets the most general one.
     failures: failures.map((text) => problemOf('network-degraded', networkSubject(name), readSentence(text))),
-    routeWarnings: routeWarnings.map(readSentence)
+    routeWarnings: routeWarnings.map(readSentence),
+    restrictions: restrictions.map(readSentence),
+    behind: behind.map(readSentence),
+    warnings: warnings.map(readSentence)
   }
 }

@@ -19,7 +19,7 @@ export function describeBlocker(passage: Passage, blocker: Blocker, onlyAnswers 
   const { location, rule } = blocker
   const [firewall, commands] = remedyOf(passage, blocker, onlyAnswers)
   const what = `${onlyAnswers ? 'the answers to ' : ''}${passage.what}`
-  const where = location === null ? '' : ` (${location}: ${rule.replaceAll(';', ',')})`
+  const where = location === null ? '' : ` (${location}: ${rule})`
   return {
     detail: `${firewall} on this host drops ${what}${where}`,
     remedy: `allow it: ${commands.join('; ')}`

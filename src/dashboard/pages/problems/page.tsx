@@ -1,7 +1,6 @@
 /** The page of what needs attention: the list of `violin status`. */
 import type { VNode } from 'preact'
 import { useContext, useEffect } from 'preact/hooks'
-import { counted } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
 import type { Problem } from '#core/status/problems/problem.ts'
 import { PageHeader } from '../../components/header.tsx'
@@ -14,7 +13,7 @@ export function ProblemsPage(): VNode {
   useEffect(() => void refresh(), [])
   return (
     <div class="page problems">
-      <PageHeader>{problems !== null && counted(problems.length, 'problem')}</PageHeader>
+      <PageHeader />
       <main>
         {failure !== '' && (
           <p class="broken" role="alert">
