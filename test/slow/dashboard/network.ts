@@ -283,11 +283,8 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
       return readTopology({ name: current(name).name })
     },
     /** What the hosts logged before the page was opened; each of them reports the vSwitch. */
-    events: async function* ({
-      violin = ''
-    }: {
-      readonly violin?: string
-    }): AsyncGenerator<EventRow, void, void> {
+    events: async function* ({ violin }: { readonly violin?: string }): AsyncGenerator<EventRow, void, void> {
+      if (violin === undefined) return
       const { name, owner, hosts, lans } = current(violin)
       const event = (secondsAgo: number, kind: string, text: string, host = owner): EventRow => ({
         at: new Date(startedAt - 1_000 * secondsAgo).toISOString(),

@@ -393,7 +393,8 @@ test('doctor reports secrets that others can read, and a command that fixes them
     name: 'secrets',
     ok: false,
     detail: `other users can read host.key, owner.key in ${folder}`,
-    remedy: `chmod 600 ${folder}/host.key ${folder}/owner.key`
+    remedy: `chmod 600 ${folder}/host.key ${folder}/owner.key`,
+    code: 'secrets-exposed'
   })
   await promisify(execFile)('sh', ['-c', (await findReadableSecrets(host.dir))?.remedy ?? ''])
   assert.deepEqual(await secrets(), well)

@@ -1,14 +1,14 @@
 /** A daemon of release 0.5.0 has no method `problems`. So the client collects the facts through its other methods. */
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
-import type { About, Check } from '#api/results.ts'
+import type { About } from '#api/results.ts'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { problemsIn } from '#core/status/problems/check.ts'
 import type { Facts, ViolinFacts } from '#core/status/problems/facts.ts'
 import { problemOf } from '#core/status/problems/problem.ts'
 import { type ProblemReport, reportProblems } from '#core/status/problems/report.ts'
-import { runDaemonTask } from '../program.ts'
+import { withCode } from './check-codes.ts'
 import { diagnosesOf, readSentence } from './sentences.ts'
 
 export async function problemsOfOlderDaemon(
@@ -18,9 +18,8 @@ export async function problemsOfOlderDaemon(
 ): Promise<ProblemReport> {
   const report = reportProblems(await readFacts(service, about))
   if (withoutFolder) return report
-  // The daemon's checks of its folder have no codes.
-  const folder = await runDaemonTask('folder', (await service.folder({})).dir, {})
-  return { ...report, problems: [...problemsIn(folder.checks), ...report.problems] }
+  const folder = await service.folder({})
+  return { ...report, problems: [...problemsIn(folder.checks.map(withCode)), ...report.problems] }
 }
 
 async function readFacts(service: Service, about: About): Promise<Facts> {
@@ -41,7 +40,7 @@ async function readFacts(service: Service, about: About): Promise<Facts> {
     keyMismatch,
     networks: networks.map((network) => ({ ...network, diagnoses: diagnosesOf(network) })),
     firewalls: firewalls.warnings.map((text) => problemOf('firewall-drops', 'firewall', readSentence(text))),
-    pages: pages.checks.map((check): Check => (check.ok ? check : { ...check, code: 'class-pages-down' })),
+    pages: pages.checks.map(withCode),
     exit: exit.use,
     violins
   }
