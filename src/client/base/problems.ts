@@ -9,7 +9,8 @@ export async function readProblems(
   about: About,
   request: Request<'problems'>
 ): Promise<ProblemReport> {
-  if (!about.version.startsWith('0.5.')) return service.problems(request)
+  // `status` must also be able to name a daemon that is too old.
+  if (!/^0\.[1-5]\./.test(about.version)) return service.problems(request)
   const { problemsOfOlderDaemon } = await import('./release-0.5/problems.ts')
   return problemsOfOlderDaemon(service, about, request)
 }
