@@ -1,6 +1,7 @@
 /** Chooses a first command to run in a new VIOLIN. Pure. */
 import type { Show, ShowEntity } from '#api/results.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { isMachine } from '#core/spec/drivers.ts'
 
 interface Address {
   readonly entity: ShowEntity
@@ -18,7 +19,7 @@ export function firstCommand(
   hasNames = true
 ): string | null {
   const machines = entities
-    .filter(({ state, driver, by }) => state === 'running' && driver !== 'tap' && by === null)
+    .filter(({ state, driver, by }) => state === 'running' && isMachine({ driver }) && by === null)
     .toSorted((a, b) => Number(a.kind === 'router') - Number(b.kind === 'router'))
   const addresses = machines.flatMap((entity) =>
     entity.nics.flatMap(({ lan, up, ips }) => (up ? ips.map((ip) => ({ entity, lan, ip })) : []))

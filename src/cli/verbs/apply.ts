@@ -10,7 +10,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { deletionNotice } from '#core/plan/plan.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
-import { isNamespace } from '#core/spec/drivers.ts'
+import { isMachine, isNamespace } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { paragraph, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
@@ -205,7 +205,7 @@ async function confirmLosses({ service }: Context, plan: Plan): Promise<void> {
   const losses = stopping.filter(
     ({ name, keptFiles }) =>
       keptFiles === 'deleted' ||
-      entities.some((one) => one.name === name && one.driver !== 'tap' && hasProcesses.has(one.state))
+      entities.some((one) => one.name === name && isMachine(one) && hasProcesses.has(one.state))
   )
   if (losses.length === 0) return
   report(formatPlan(plan, process.stderr))

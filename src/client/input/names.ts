@@ -11,6 +11,7 @@ import { isAlias, isName, toValidName } from '#core/base/name.ts'
 import { closestMatch, someOf } from '#core/base/suggest.ts'
 import { parseTarget } from '../streams/session.ts'
 import { reportFileNote } from './file-notes.ts'
+import { isMachine } from '#core/spec/drivers.ts'
 
 /** A daemon that hangs is reported by the command's own request, which must not wait for long. */
 const ownershipTimeoutMs = 2_000
@@ -256,5 +257,5 @@ function choices(targets: readonly Target[]): string {
 
 /** Returns the entities that the owner of a VIOLIN can stop and start. */
 export function ownMachines({ entities }: Show): ShowEntity[] {
-  return entities.filter(({ driver, by }) => driver !== 'tap' && by === null)
+  return entities.filter((entity) => isMachine(entity) && entity.by === null)
 }
