@@ -2,6 +2,7 @@
  * Runs Debian's Docker engine, ufw and firewalld in the network namespace of a lab's host. They have their own files,
  * processes and control groups, and can change no kernel setting outside /proc/sys/net.
  */
+import { readFileSync } from 'node:fs'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { type CommandOptions, type LabHost, type Outcome } from '#test-mesh/host.ts'
@@ -34,36 +35,7 @@ done)"
 "$@"
 for pair in $groups; do find "$(echo "$pair" | cut -d: -f2-)" -depth -type d -delete; done`
 
-/** Its argument is the cached root. It prints its process id, and ends with its standard input. */
-const setUp = String.raw`read -r pid rest </proc/self/stat
-mount -t tmpfs changes /mnt
-cd /mnt
-mkdir upper work root
-mount -t overlay -o "lowerdir=$1,upperdir=upper,workdir=work" root root
-cd root
-mkdir -p var/lib/docker outer
-for folder in run dev var/lib/docker; do mount -t tmpfs -o mode=755 empty $folder; done
-cp -a --parents /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /dev/net/tun /dev/fd /dev/std* .
-mkdir dev/shm run/lock run/dbus
-mount -t proc proc proc
-mount --bind proc/sys proc/sys
-mount --bind proc/sys/net proc/sys/net
-mount -o remount,bind,ro proc/sys
-mount -t sysfs sysfs sys
-mount -o remount,bind,ro sys
-mount -t tmpfs groups sys/fs/cgroup
-echo "$groups" | while IFS=: read -r top group; do
-  mkdir -p "$group" ".$top"
-  [ ! -e "$group/cpuset.effective_cpus" ] || cp "$group/../cpuset.cpus" "$group/../cpuset.mems" "$group"
-  echo 1 >"$group/cgroup.procs"
-  mount --bind "$group" ".$top"
-done
-echo '127.0.0.1 localhost' >etc/hosts
-: >etc/resolv.conf
-pivot_root . outer
-umount -l outer
-mount --make-rshared /
-exec unshare --cgroup tini -- sh -c "echo $pid; exec cat"`
+const setUp = readFileSync(new URL('server-root.sh', import.meta.url), 'utf8')
 
 /** Joins the control groups and namespaces of the process $0, and runs its arguments. */
 const enter = `for file in /proc/$0/root/sys/fs/cgroup/cgroup.procs /proc/$0/root/sys/fs/cgroup/*/cgroup.procs; do

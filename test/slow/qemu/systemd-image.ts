@@ -1,4 +1,5 @@
 /** Builds a container image of Debian that starts systemd, with two services that have users and files of their own. */
+import { readFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { dockerArchive } from '../../images/saved-image.ts'
@@ -7,35 +8,7 @@ import { bootstrap, cached } from '../systems/systems.ts'
 
 const packages = ['systemd-sysv', 'dbus', 'procps', 'iproute2', 'iputils-ping', 'libcap2-bin', 'sudo']
 
-/** Each service notes at its start whether it can read each secret, and notes its stop. */
-const addServices = String.raw`set -e
-cat >/usr/local/bin/serve <<'END'
-#!/bin/sh
-trap 'echo stopped >>log; exit' TERM
-for user in alice bob; do cat /srv/$user/secret || echo "no secret of $user"; done >>log
-systemd-notify --ready
-sleep infinity &
-wait
-END
-chmod 755 /usr/local/bin/serve
-for user in alice bob; do
-  useradd --system --home-dir /srv/$user $user
-  (umask 77 && mkdir /srv/$user && echo "secret of $user" >/srv/$user/secret)
-  chown -R $user: /srv/$user
-  cat >/etc/systemd/system/$user.service <<END
-[Service]
-Type=notify
-NotifyAccess=all
-User=$user
-WorkingDirectory=~
-ExecStart=/usr/local/bin/serve
-[Install]
-WantedBy=multi-user.target
-END
-  systemctl enable $user
-done
-echo 'alice ALL=NOPASSWD: /usr/bin/id' >/etc/sudoers.d/alice
-: >/etc/machine-id`
+const addServices = readFileSync(new URL('systemd-services.sh', import.meta.url), 'utf8')
 
 /** Returns the path of the image, an archive as `docker save` writes it. */
 export async function systemdImage(): Promise<string> {
