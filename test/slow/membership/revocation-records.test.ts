@@ -13,6 +13,7 @@ import { redeemInvite } from '#daemon/membership/join-client.ts'
 import { hosts } from '#daemon/status/host-rows.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from '../../daemon/hosts.ts'
+import { until as poll } from '../../support/until.ts'
 
 type Three = [TestHost, TestHost, TestHost]
 
@@ -109,6 +110,9 @@ test('a host that never published a record can be revoked by its id', async () =
   const [founder, witness] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
   await rm(rootKeyFile(founder.dir))
   const quiet = await quietHost(founder, witness, stack)
+  // The witness may note the admission after the host has got its answer.
+  const dryRun = () => founder.revocations.revoke(quiet.id, true, true)
+  await poll('the admission', dryRun, ({ isKnown }) => isKnown)
   const out = await founder.revocations.revoke(quiet.id, true)
   assert.deepEqual(out, { id: quiet.id, name: 'quiet', isKnown: true, others: [], warnings: [] })
   await until([witness], () => hasRevocation(witness, quiet.id))
