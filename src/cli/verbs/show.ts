@@ -273,14 +273,14 @@ export function entityTable({ entities }: Pick<Show, 'entities'>): Styled {
     ]),
     ...warnings
   ])
-  return table(['entity', 'state', 'host', 'nic', 'vlan', 'address'], rows)
+  return table(['name', 'state', 'host', 'nic', 'vlan', 'address'], rows)
 }
 
 function programTable({ entities }: Show): readonly Styled[] {
   const rows = entities.flatMap(({ name, program }) =>
     program === undefined ? [] : [[name, program.state, program.exitStatus, program.restarts]]
   )
-  return rows.length === 0 ? [] : [line(), table(['entity', 'program', 'last exit', 'restarts'], rows)]
+  return rows.length === 0 ? [] : [line(), table(['name', 'program', 'last exit', 'restarts'], rows)]
 }
 
 function machineTable({ entities }: Show): Styled {
@@ -291,7 +291,7 @@ function machineTable({ entities }: Show): Styled {
       ...(nic === null ? [null, null] : [nic.name, nic.mac])
     ])
   })
-  return table(['entity', 'kind', 'standby', 'nic', 'mac'], rows)
+  return table(['name', 'kind', 'standby', 'nic', 'mac'], rows)
 }
 
 function lanTable({ lans }: Show, isBrief: boolean): Styled {

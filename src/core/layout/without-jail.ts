@@ -1,4 +1,5 @@
 /** What a host with the setting `withoutJail` can run. Pure. */
+import { realKernelRemedy } from '../run/start-failure.ts'
 import { driverTraits } from '../spec/drivers.ts'
 import type { SpecEntity, TopologyEntity } from '../spec/spec.ts'
 
@@ -6,7 +7,11 @@ import type { SpecEntity, TopologyEntity } from '../spec/spec.ts'
 export type JailNeeds = Pick<SpecEntity, 'driver' | 'keptSince' | 'shared' | 'snapshotSeconds'> &
   Pick<TopologyEntity, 'keep'>
 
-export const withoutJailCommand = 'violin settings set withoutJail true'
+/** Adds the setting to the remedy for missing jails. Not on an emulated kernel, where User-Mode Linux fails too. */
+export function offerWithoutJail(jailRemedy: string): string {
+  if (jailRemedy === realKernelRemedy) return jailRemedy
+  return `${jailRemedy}; or run \`uml\` machines without a jail: violin settings set withoutJail true`
+}
 
 /** Returns the setting of an entity that needs a jail; null: the entity can run without one. */
 export function needOfJail(entity: JailNeeds): string | null {

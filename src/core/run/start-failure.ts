@@ -27,7 +27,7 @@ export interface NamespacePolicy {
 }
 
 export const containerRemedy = 'permit namespaces and mounts; docs/install.md has the options for a container'
-const realKernelRemedy =
+export const realKernelRemedy =
   'run VIOLIN on Linux itself or in a virtual machine, not in gVisor or an emulated container'
 
 /** Returns the remedy for an error of bubblewrap; null: the message has another cause. */

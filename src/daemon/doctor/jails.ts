@@ -1,7 +1,7 @@
 /** Reports machines that run without a jail, and a host that runs none because it cannot create jails. */
 import { found } from '#core/status/problems/check.ts'
 import type { Check } from '#api/results.ts'
-import { withoutJailCommand } from '#core/layout/without-jail.ts'
+import { offerWithoutJail } from '#core/layout/without-jail.ts'
 import { findJailProblem } from '#process/confinement/jail-gap.ts'
 import { runsWithoutJail } from '../peers/drivers.ts'
 import type { JailRecord } from '../slices/start.ts'
@@ -14,11 +14,10 @@ export function checkJails(withoutJail: boolean, slices: readonly JailRecord[]):
   const problem = findJailProblem()
   // A host that only serves private networks lacks nothing.
   if (problem === null || problem.canJailSlices) return []
-  const remedy = `${problem.remedy}; or run \`uml\` machines without a jail: ${withoutJailCommand}`
   return [
     found('jails-unavailable', 'jails', {
       detail: `no machine can run here, because ${problem.detail}`,
-      remedy
+      remedy: offerWithoutJail(problem.remedy)
     })
   ]
 }

@@ -92,6 +92,7 @@ describe('the output', () => {
     assert.match(stdout, /\nversion 1, owned by princeton, signed until 2027-11-25\n$/)
     assert.match(stdout, /no answer from purdue/)
     assert.match(stdout, /^lan1 +10\.0\.0\.0\/24 +princeton +- +1 +2$/m)
+    assert.match(stdout, /^NAME +STATE +HOST +NIC +VLAN +ADDRESS$/m)
     assert.match(stdout, /^b +running +princeton +eth0 +lan1 +10\.0\.0\.9\/24\n {2}! FRR refused a line$/m)
     const wide = await bench.violin(['show', 'net', '--wide'])
     assert.match(wide.stdout, /^b +host +- +eth0 +02:00:00:00:00:01$/m)

@@ -16,7 +16,7 @@ import {
   qemuObjection
 } from './image-needs.ts'
 import { memoryOf, type EntitySize } from '../limits.ts'
-import { needOfJail, withoutJailCommand } from '../without-jail.ts'
+import { needOfJail, offerWithoutJail } from '../without-jail.ts'
 import type { Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec/driver-gaps.ts'
 import { type Acceleration, type DriverName, driverTraits } from '../../spec/drivers.ts'
@@ -304,8 +304,8 @@ function driverRemedy(entity: EntitySize, rooms: readonly Room[]): string | null
   if (host === undefined) return null
   const gap = host.missingDrivers?.get(driver)
   if (isJailGap(gap)) {
-    const otherwise = needOfJail(entity) === null ? `; or run it without a jail: ${withoutJailCommand}` : ''
-    return `on ${host.name}: ${host.jailRemedy ?? describeGap(gap).remedy}${otherwise}`
+    const remedy = host.jailRemedy ?? describeGap(gap).remedy
+    return `on ${host.name}: ${needOfJail(entity) === null ? offerWithoutJail(remedy) : remedy}`
   }
   const instead =
     (gap === 'root' || gap === 'off') && driver === 'netns' ? 'use `--driver uml` or `driver: uml`, or ' : ''

@@ -5,6 +5,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { placedAfter } from '#core/layout/placement/coordinate.ts'
 import { findHost } from '#core/layout/placement/find-host.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
+import { containerRemedy, realKernelRemedy } from '#core/run/start-failure.ts'
 import {
   entity as namespace,
   host,
@@ -347,4 +348,14 @@ test('the first candidates of a large vLAN are at different sites', () => {
   assert.deepEqual(new Set(sitesOf(candidatesOf(10))), new Set([0, 1, 2]))
   assert.equal(sitesOf(candidatesOf(10))[0], 1)
   assert.deepEqual(sitesOf(candidatesOf(8)), [1, 1, 1])
+})
+
+test('offers machines without a jail in a container, but not on an emulated kernel', () => {
+  const place = (jailRemedy: string) => () => {
+    const missingDrivers = new Map([['uml', 'namespaces']] as const)
+    const jailless = { ...host('h1'), drivers: [], missingDrivers, jailRemedy }
+    return hostsOf(topology(lans, [entity('x', ['a'])]), [jailless])
+  }
+  assert.throws(place(containerRemedy), { remedy: /options for a container; or .* withoutJail true$/ })
+  assert.throws(place(realKernelRemedy), { remedy: /not in gVisor or an emulated container$/ })
 })
