@@ -188,7 +188,7 @@ function driverName(driver: MachineDriver): string {
 function gapCheck(driver: MachineDriver, gap: DriverGap | undefined): Check[] {
   if (gap === undefined) return []
   // QEMU is optional.
-  if (driver === 'qemu') return [limited(driverName(driver), describeGap(gap).cause, describeGap(gap).remedy)]
+  if (driver === 'qemu') return [limited(driverName(driver), describeGap(gap).cause, localRemedy(gap))]
   return [
     (limitations.has(gap) ? limited : failed)(
       driverName(driver),
