@@ -312,3 +312,11 @@ test('builds with a warning if no mirror has security updates, but not if their 
   missing = /^\/security.*binary/
   await assert.rejects(unpackWithUpdates([]), /has no packages for amd64/)
 })
+
+test('refuses security updates that have no signature', async () => {
+  handlers.push(
+    ({ url = '' }, response) =>
+      /^\/security.*InRelease$/.test(url) && response.end('Codename: updates\n').writableEnded
+  )
+  await assert.rejects(unpackWithUpdates([], { warn: () => undefined }), /updates at .* has no signature/)
+})

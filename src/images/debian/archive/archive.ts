@@ -6,7 +6,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { fieldOf, type ListedPackage, newestByName, parseIndex } from '#core/debian/package-index.ts'
 import { progressText } from '../../download/resume.ts'
 import { type ListedFile, Mirror, MissingError, retryRemedy } from './mirror.ts'
-import { checkRelease, fetchRelease, type Release } from './release.ts'
+import { checkRelease, fetchRelease, type Release, UnsignedError } from './release.ts'
 import type { Suite } from './suites.ts'
 import { readFolder, unpackIndex } from './unpack.ts'
 
@@ -104,7 +104,7 @@ async function fetchSuite(
       return packages
     } catch (error: unknown) {
       const failure = asRefusal(error)
-      if (release === null) absence ??= failure
+      if (release === null && !(failure instanceof UnsignedError)) absence ??= failure
       else rejection ??= failure
       if (mirror !== all.at(-1)) onNextMirror?.(failure.message)
     }

@@ -10,6 +10,9 @@ export interface Release extends Signatures.SignedText {
   readonly mirror: Mirror
 }
 
+/** A mirror has the release file, but no signature for it. */
+export class UnsignedError extends ViolinError {}
+
 /** Text and signature of a file `InRelease` (RFC 9580, 7). They are separated here, so that only signed text is read. */
 const clearSigned =
   /^-----BEGIN PGP SIGNED MESSAGE-----\n(?:.+\n)*\n([^]*?)\n(-----BEGIN PGP SIGNATURE-----\n[^]*)$/
@@ -57,7 +60,7 @@ async function fetchFrom(
   if (inline === undefined && text === undefined) return null
   const signature = inline === undefined ? await read('Release.gpg') : clearSigned.exec(inline)?.[2]
   if (text !== undefined && signature !== undefined) return { mirror, text, signature }
-  throw new ViolinError('refused', `${codename} at ${mirror.address} has no signature`, retryRemedy)
+  throw new UnsignedError('refused', `${codename} at ${mirror.address} has no signature`, retryRemedy)
 }
 
 /** Checks the signature and the dates. Returns the date of an expiry that is permitted, or null. Throws ViolinError `refused`. */
