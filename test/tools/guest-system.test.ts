@@ -25,7 +25,7 @@ import {
   unpackWithUpdates
 } from '../images/debian/signed-archive.ts'
 import { fileNeeds, program } from '../support/abilities.ts'
-import { installPart, type Places, updatePart } from '../../tools/guest-system/install.ts'
+import { installPart, type Places, replace, updatePart } from '../../tools/guest-system/install.ts'
 
 await fileNeeds(program('depmod', 'kmod'))
 
@@ -241,4 +241,14 @@ test('follows an absolute link of a package inside the image', async () => {
   ])
   assert.ok(statSync(join(root, outside, 'second')).isFile())
   assert.deepEqual(globSync('*', { cwd: outside }), [])
+})
+
+test('names the folder whose disk is full, and leaves nothing in it', async () => {
+  const cache = mkdtempSync(join(folder, 'cache-'))
+  const fill = async (work: string): Promise<string> => {
+    writeFileSync(join(work, 'half'), 'x')
+    throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
+  }
+  await assert.rejects(replace(join(cache, 'part'), fill), { message: `the disk of ${cache} is full` })
+  assert.deepEqual(globSync('{*,.*}', { cwd: cache }), [])
 })

@@ -15,6 +15,7 @@ import {
 } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { pcFiles } from '#process/guest-system.ts'
 import { debian, type Suite, withChosenMirror } from '#images/debian/archive/suites.ts'
 import { assemblePart, type Part } from './assemble.ts'
@@ -109,8 +110,18 @@ function isCurrent(folder: string): boolean {
   return existsSync(join(folder, recipeName)) && readFileSync(join(folder, recipeName), 'utf8') === recipe
 }
 
-/** Replaces a folder by the one that `make` creates in an empty folder beside it. */
+/** Replaces a folder by the one that `make` creates in an empty folder beside it. Throws ViolinError `disk-full`. */
 export async function replace(target: string, make: (work: string) => Promise<string>): Promise<void> {
+  try {
+    await replaceFolder(target, make)
+  } catch (error: unknown) {
+    if (errorData(error).code !== 'disk-full') throw error
+    const message = `the disk of ${dirname(target)} is full`
+    throw new ViolinError('disk-full', message, 'free space there, and try again', { cause: error })
+  }
+}
+
+async function replaceFolder(target: string, make: (work: string) => Promise<string>): Promise<void> {
   mkdirSync(dirname(target), { recursive: true })
   for (const path of globSync(`${workPrefix}*`, { cwd: dirname(target) }).map((one) =>
     join(dirname(target), one)
