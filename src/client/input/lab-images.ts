@@ -13,7 +13,7 @@ import { daemonRemedies } from '../base/systemd.ts'
 export const pullPolicies = ['missing', 'never'] as const
 export type PullPolicy = (typeof pullPolicies)[number]
 
-const remedy = 'import it: violin image import FILE'
+const importRemedy = 'import it: violin image import FILE'
 
 /** Gets images, and returns those that this host cannot have. */
 export type GetImages = (images: readonly string[]) => Promise<MissingImages>
@@ -32,8 +32,14 @@ export function pullImages({ service, dir }: Host): GetImages {
     const disks = elsewhere.filter((image) => !looksLikeReference(image))
     const failures =
       references.length === 0 ? {} : await runDaemonTask('pull-lab', dir, { images: references })
-    const reasons = [...Object.entries(failures), ...disks.map((disk) => [disk, 'no member has it'] as const)]
-    return new Map(reasons.map(([image, why]) => [image, `${why}; ${remedy}`]))
+    const reasons = new Map<string, string>()
+    for (const [image, why] of Object.entries(failures))
+      reasons.set(
+        image,
+        `${why}; ${importRemedy}; or build it: violin image build host --as ${image} --with PACKAGES`
+      )
+    for (const disk of disks) reasons.set(disk, `no member has it; ${importRemedy}`)
+    return reasons
   }
 }
 

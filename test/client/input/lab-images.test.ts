@@ -45,6 +45,7 @@ test(
     assert.deepEqual([...missing.keys()].toSorted(), [wrong, ...unreachable].toSorted())
     for (const image of unreachable)
       assert.match(missing.get(image) ?? '', /127\.0\.0\.1:1 failed: .*; import it/)
+    assert.ok(missing.get(wrong)?.endsWith(`violin image build host --as ${wrong} --with PACKAGES`))
     assert.ok((await new ImageStore(join(dir, 'images')).find(imageNameOf(remote))) !== null)
     assert.match(
       (await findImages(service)([own, remote])).get(remote) ?? '',
