@@ -81,6 +81,16 @@ for (const width of [1440, 390])
       assert.ok(await page.$eval('.members', (one) => one.scrollWidth <= one.clientWidth))
     })
 
+test('beside the invites, the table of members stays inside its card', async () => {
+  const daemon = scriptedDaemon([])
+  const mesh = scriptMesh(daemon, 6)
+  const lastSeenAt = new Date(Date.now() - 30_000).toISOString()
+  mesh.hosts = mesh.hosts.map((host) => (host.state === 'dead' ? { ...host, lastSeenAt } : host))
+  const page = await openMesh(daemon, 1200)
+  await page.waitForSelector('.members table >> text=less than a minute ago')
+  assert.ok(await page.$eval('.members', (one) => one.scrollWidth <= one.clientWidth))
+})
+
 test('draws the paths between other hosts, and shows their round trips by mouse and keyboard', async () => {
   const daemon = scriptedDaemon([])
   scriptMesh(daemon, 6)

@@ -35,6 +35,7 @@ export function MeshPicture({ hosts, matching }: PictureProps): VNode {
   const shown = drawn.find(({ id }) => id === pointedId) ?? selected
   const shownPaths = paths.filter(({ ends }) => shown !== undefined && ends.includes(shown.id))
   const placeOf = new Map(drawn.map(({ id }, index) => [id, places[index] as RingPlace]))
+  const names = drawn.map(({ name }) => name)
   const noteOf = (host: HostRow): Note => {
     if (shown === undefined || shown === host) return describeHost(host)
     const path = shownPaths.find(({ ends }) => ends.includes(host.id))
@@ -60,6 +61,7 @@ export function MeshPicture({ hosts, matching }: PictureProps): VNode {
           <RingHost
             key={host.id}
             host={host}
+            names={names}
             place={placeOf.get(host.id) as RingPlace}
             note={noteOf(host)}
             isFaded={!matching.has(host.id)}

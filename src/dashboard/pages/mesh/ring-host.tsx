@@ -2,13 +2,11 @@
 import type { VNode } from 'preact'
 import type { HostRow } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
+import { splitName } from '#picture/mesh/names.ts'
 import type { MeshPath } from '#picture/mesh/paths.ts'
 import type { RingPlace } from '#picture/mesh/ring.ts'
 import { formatRtt, lastSeenOf } from './parts.tsx'
 import { stateLooks, stateOf } from './states.ts'
-
-/** Names in a series differ at their ends, so a shortened name keeps this many of its last characters. */
-const keptEnd = 3
 
 /** The text beside a name. A crowded ring has room only for the brief one. */
 export interface Note {
@@ -36,6 +34,8 @@ export function describeWay(path: MeshPath | undefined, isKnown: boolean): Note 
 
 interface RingHostProps {
   readonly host: HostRow
+  /** Names of all drawn hosts. */
+  readonly names: readonly string[]
   readonly place: RingPlace
   readonly note: Note
   readonly isFaded: boolean
@@ -46,9 +46,10 @@ interface RingHostProps {
 }
 
 export function RingHost(props: RingHostProps): VNode {
-  const { host, place, note, isFaded, isSelected, isTabStop, point, select } = props
+  const { host, names, place, note, isFaded, isSelected, isTabStop, point, select } = props
   const { x, y, width, height } = place.label
   const name = printable(host.name)
+  const [start, end] = splitName(name, names)
   const [, style] = stateLooks[host.state]
   const description = printable(`${name}, ${stateOf(host)}, ${note.full}`)
   return (
@@ -70,8 +71,8 @@ export function RingHost(props: RingHostProps): VNode {
       >
         <i style={{ left: `${place.x - x}px`, top: `${place.y - y}px` }} />
         <b>
-          <span>{name.slice(0, -keptEnd)}</span>
-          <span>{name.slice(-keptEnd)}</span>
+          <span>{start}</span>
+          <span>{end}</span>
         </b>
         <small class={`full ${note.style}`}>{printable(note.full)}</small>
         <small class={`brief ${note.style}`}>{note.brief}</small>
