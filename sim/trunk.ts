@@ -2,7 +2,7 @@
  * The trunk between two hosts: a session that their daemons agree on, and its datagrams on a direct path or through a
  * relay. Each end chooses its path (trunk-end.ts). Invariants ask here which paths would work.
  */
-import { spareTrunkMs } from '#core/election/settings.ts'
+import { nearRttMs, spareTrunkMs } from '#core/election/settings.ts'
 import { isEnclosed } from '#frame/paths/path-candidate.ts'
 import type { Host, Trunk, World } from './contract.ts'
 import { wireBytes } from './meter.ts'
@@ -182,6 +182,8 @@ export class VirtualTrunk implements Trunk, Wire {
   isSettled(end: TrunkEnd): boolean {
     if (!end.isUp) return !this.#hasSession()
     if (this.#world.meter !== null) return false
+    // Late answers after a stall make a host seem far, until further probes correct its round trip.
+    if ((end.paths.current?.rttMs ?? 0) > nearRttMs) return false
     const isCalm = end.isDirect && end.paths.current?.missed === 0 && Number.isNaN(end.paths.current.sentMs)
     return isCalm && this.#world.scenario.network.loss === 0 && this.#directWorks()
   }
