@@ -1,5 +1,5 @@
 /** What a host with the setting `withoutJail` can run. Pure. */
-import { realKernelRemedy } from '../run/start-failure.ts'
+import { realKernelRemedy } from '../base/host-remedies.ts'
 import { driverTraits } from '../spec/drivers.ts'
 import type { SpecEntity, TopologyEntity } from '../spec/spec.ts'
 

@@ -1,5 +1,6 @@
 /** Finds the cause and the remedy when a slice or a machine does not start. Pure. */
 import type { Diagnosis } from '../base/diagnosis.ts'
+import { containerRemedy, realKernelRemedy } from '../base/host-remedies.ts'
 
 /** Longest cause that is shown, characters. */
 const maxCauseLength = 400
@@ -25,10 +26,6 @@ export interface NamespacePolicy {
   /** `kernel.unprivileged_userns_clone` of Debian's and Arch's kernels is 0. */
   readonly needsPrivilege: boolean
 }
-
-export const containerRemedy = 'permit namespaces and mounts; docs/install.md has the options for a container'
-export const realKernelRemedy =
-  'run VIOLIN on Linux itself or in a virtual machine, not in gVisor or an emulated container'
 
 /** Returns the remedy for an error of bubblewrap; null: the message has another cause. */
 export function jailRemedy(message: string, policy: NamespacePolicy, allowCommand: string): string | null {

@@ -1,7 +1,8 @@
 /** Finds out whether this host can create jails, by trying it: root of a container has the user id, but not the rights. */
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { containerRemedy, jailRemedy } from '#core/run/start-failure.ts'
+import { containerRemedy } from '#core/base/host-remedies.ts'
+import { jailRemedy } from '#core/run/start-failure.ts'
 import { describeGap, type JailGap } from '#core/spec/driver-gaps.ts'
 import { readOrEmpty } from '../files/read.ts'
 import { libraryArguments } from '../node-runtime.ts'

@@ -5,7 +5,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { placedAfter } from '#core/layout/placement/coordinate.ts'
 import { findHost } from '#core/layout/placement/find-host.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
-import { containerRemedy, realKernelRemedy } from '#core/run/start-failure.ts'
+import { containerRemedy, realKernelRemedy } from '#core/base/host-remedies.ts'
 import {
   entity as namespace,
   host,
