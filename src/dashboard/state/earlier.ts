@@ -29,9 +29,10 @@ const looks: Readonly<Record<string, Pick<Story, 'icon' | 'health'>>> = {
 
 /** Returns the latest events before `until`, each once, although several hosts report it. Uses the words of story.ts. */
 export function earlierEvents(rows: readonly EventRow[], until: string): EarlierEvent[] {
-  const seenAtMs = new Map<string, number>()
+  const switchStoryOf = createSwitchStories()
   const lostHosts = new Set<string>()
-  const storyOf = ({ at, kind, text, host }: EventRow): Story | null => {
+  const storyOf = (row: EventRow): Story | null => {
+    const { kind, text, host } = row
     // The text of an event about a host begins with its name.
     const [subject = ''] = text.split(' ')
     if (kind === 'host-lost' && !lostHosts.has(subject)) {
@@ -45,12 +46,7 @@ export function earlierEvents(rows: readonly EventRow[], until: string): Earlier
     }
     if (kind === 'host-back' && lostHosts.delete(subject))
       return { icon: 'good', health: 'good', title: `${subject} answers again`, text: '' }
-    if (kind === 'vswitch') {
-      // All hosts of a vLAN report its vSwitch, with its term.
-      if (Date.parse(at) - (seenAtMs.get(text) ?? -Infinity) < sameReportMs) return null
-      seenAtMs.set(text, Date.parse(at))
-      return describeSwitch(text)
-    }
+    if (kind === 'vswitch') return switchStoryOf(row)
     const look = looks[kind]
     return look === undefined ? null : { ...look, title: text, text: `on ${host}` }
   }
@@ -61,9 +57,19 @@ export function earlierEvents(rows: readonly EventRow[], until: string): Earlier
   return events.slice(-maxEarlier)
 }
 
-/** Returns null for the time between two vSwitches, which hosts of release 0.5.0 report as a vSwitch on `nobody`. */
-function describeSwitch(text: string): Story | null {
-  const [, host, lan] = /^(\S+) is the active vSwitch of (\S+)/.exec(text) ?? []
-  if (host === undefined || host === 'nobody') return null
-  return { icon: 'moved', health: 'moved', title: `${host} switches ${lan}`, text: '' }
+/** Returns a function that describes the first report of each vSwitch. All hosts of its vLAN report it, with its term. */
+function createSwitchStories(): (row: EventRow) => Story | null {
+  const shownAtMs = new Map<string, number>()
+  const latestByLan = new Map<string, string>()
+  return ({ at, text, host }) => {
+    const [, active, lan = ''] = /^(\S+) is the active vSwitch of (\S+)/.exec(text) ?? []
+    // Hosts of release 0.5.0 report the time between two vSwitches as a vSwitch on `nobody`.
+    if (active === undefined || active === 'nobody') return null
+    if (Date.parse(at) - (shownAtMs.get(text) ?? -Infinity) < sameReportMs) return null
+    // A host that joins or returns reports the vSwitch that the others already have.
+    if (latestByLan.get(lan) === text && host !== active) return null
+    shownAtMs.set(text, Date.parse(at))
+    latestByLan.set(lan, text)
+    return { icon: 'moved', health: 'moved', title: `${active} switches ${lan}`, text: '' }
+  }
 }

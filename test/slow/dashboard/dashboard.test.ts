@@ -160,6 +160,29 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     ])
   })
 
+  it('lists a vSwitch again after a restart of all hosts, but not when another host returns', async (t) => {
+    const reports = [
+      ['00:00', 'chicago'],
+      ['00:00', 'purdue'],
+      // Seattle returns, and learns of the vSwitch.
+      ['01:00', 'seattle'],
+      // All hosts have restarted.
+      ['02:00', 'purdue'],
+      ['02:00', 'chicago']
+    ] as const
+    const text = 'chicago is the active vSwitch of core'
+    t.mock.method(daemon, 'events', async function* () {
+      for (const [time, host] of reports)
+        yield { at: `2020-01-01T${time}:00Z`, kind: 'vswitch', violin: 'campus', text, host }
+    })
+    const { page } = await open()
+    await page.waitForSelector('.event[aria-disabled]')
+    assert.deepEqual(await page.locator('.event[aria-disabled] b').allTextContents(), [
+      'chicago switches core',
+      'chicago switches core'
+    ])
+  })
+
   it('names no standby and no term with one host', async (t) => {
     const { page } = await open()
     t.after(() => daemon.change(campus))
