@@ -359,7 +359,8 @@ export class UnderlayPaths {
     if (this.current === null)
       return (candidate.probesSent <= searchFastProbes ? searchFastMs : laterMs) * jitter
     if (candidate === this.current) return (candidate.missed > 0 ? probeTimeoutMs : keepAliveMs) * jitter
-    if (isIndirect(this.current) && !isIndirect(candidate) && !candidate.isReachable) return searchMs * jitter
+    if (isIndirect(this.current) && !isIndirect(candidate) && !isAnswering(candidate))
+      return searchMs * jitter
     return (candidate.isReachable || candidate.probesSent > 3 ? spareMs : searchMs) * jitter
   }
 }

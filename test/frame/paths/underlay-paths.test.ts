@@ -262,6 +262,17 @@ function cutOff(): Network {
   return network
 }
 
+test('leaves the relay right after an outage of the direct path, however short that was', () => {
+  for (let outageMs = 2_000; outageMs <= 12_000; outageMs += 250) {
+    const network = cutOff()
+    network.run(network.now + outageMs)
+    assert.equal(network.paths.current?.ip, relayIp)
+    network.rtt.set(near.ip, 3)
+    network.run(network.now + searchMs + 10)
+    assert.equal(network.paths.current?.ip, near.ip, `after an outage of ${outageMs} ms`)
+  }
+})
+
 test('replaces a relay that stops forwarding', () => {
   const network = cutOff()
   network.run(10_000)
