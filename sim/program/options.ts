@@ -182,7 +182,7 @@ export const help: string = `violin-sim: virtual meshes that run VIOLIN's own co
   violin-sim idle [--hosts N] [--seed N|random] [--json]
       Measure the traffic of the members of an idle private network (default: 500 hosts).
   violin-sim report [--only SECTION]... [--long] [--html FILE] [--json]
-      Measure the control plane; takes some minutes, and longer but more precisely with --long.
+      Measure the control plane; takes over 20 minutes. With --long, it takes hours and is more precise.
       Sections: ${sectionNames.join(', ')}
   violin-sim list [--json]
       List scenarios, invariants and bugs that can be planted.
