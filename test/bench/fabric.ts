@@ -23,7 +23,7 @@ const values = readOptions({
   options: {
     json,
     runs: numberOption('times that all is started', 1),
-    kills: numberOption('core routers that die in each run, one after another', 1, 1, half * half - 1),
+    kills: numberOption('core routers that die in each run, one after another', 1, 0, half * half - 1),
     driver: word('of all entities', drivers, 'netns'),
     routers: word('of routers alone; as the others', drivers, null)
   }
