@@ -3,8 +3,9 @@
  * continues in the background. Its input is a named pipe, on which src/guest/requests writes a line for each session:
  * `ID IN OUT ERR`, with the numbers of the ports. SCRIPT is src/guest/session. Sessions run in the namespaces of the process INIT.
  *
- * A session has two processes: its program, and a leader that copies the output and reports the exit status. The program
- * cannot be the leader, because setsid(2) and setpgid(2) would then fail in it.
+ * A session has two processes: its program, and a leader that copies its streams and reports the exit status. The program
+ * cannot be the leader, because setsid(2) and setpgid(2) would then fail in it. Only the leader opens the ports, so background
+ * programs cannot keep them in use.
  * `npm run native` compiles this file; the library has an entry point and needs no other.
  */
 #include "../process/system-calls.h"
@@ -105,7 +106,7 @@ static void enter_init(const char *kind)
 }
 
 /* Returns the process id, or a negative error. */
-static __attribute__((noinline)) int start_program(int output, int errors)
+static __attribute__((noinline)) int start_program(int input, int output, int errors)
 {
     const char *arguments[] = {script, NULL};
     /* Not through a function: its return in the child would change the stack of the parent. */
@@ -113,6 +114,7 @@ static __attribute__((noinline)) int start_program(int output, int errors)
     __asm__ volatile("syscall" : "+a"(pid) : : "rcx", "r11", "memory");
     if (pid != 0)
         return pid;
+    sys(dup2, input, 0);
     sys(dup2, output, 1);
     sys(dup2, errors, 2);
     block_signals(0);
@@ -138,27 +140,56 @@ static void await_connection(const int ports[3])
         sys(nanosleep, &pause, NULL);
 }
 
-static void close_output(struct pollfd *pipe, int port)
+/* What the leader waits for. The first three are the pipes of the program's streams. */
+enum { input_pipe, output_pipe, errors_pipe, input_port, signal_file, event_count };
+
+/* Input that its pipe has not taken yet. */
+static struct {
+    char bytes[65536];
+    long start, end;
+    bool is_last;
+} input;
+
+static void stop_watching(struct pollfd *event)
 {
-    if (pipe->fd < 0)
-        return;
-    sys(close, pipe->fd);
-    sys(close, port);
-    pipe->fd = -1;
+    sys(close, event->fd);
+    event->fd = -1;
 }
 
-/* Empties the pipe, even one of the largest size. */
+/* Copies input without waiting, because the program may have to write before it reads. A read from a port returns only one page. */
+static void copy_input(struct pollfd events[event_count])
+{
+    if (input.start == input.end) {
+        input.start = input.end = 0;
+        long count = 1;
+        while (count > 0 && input.end < (long)sizeof input.bytes)
+            if ((count = sys(read, events[input_port].fd, input.bytes + input.end, sizeof input.bytes - input.end)) > 0)
+                input.end += count;
+        input.is_last = count <= 0 && count != -EAGAIN;
+    }
+    long written = sys(write, events[input_pipe].fd, input.bytes + input.start, input.end - input.start);
+    if (written > 0)
+        input.start += written;
+    bool is_waiting = input.start < input.end;
+    events[input_pipe].events = is_waiting ? POLLOUT : 0;
+    events[input_port].events = is_waiting ? 0 : POLLIN;
+    if (events[input_pipe].revents & POLLERR || (input.is_last && !is_waiting))
+        stop_watching(events + input_pipe);
+}
+
+/* Empties the pipe, even one of the largest size. Without a port, discards the output. */
 static void copy_output(struct pollfd *pipe, int port)
 {
     static char bytes[1 << 20];
     long count = sys(read, pipe->fd, bytes, sizeof bytes);
-    if (count <= 0 || !write_all(port, bytes, count))
-        close_output(pipe, port);
+    if (count == -EAGAIN)
+        return;
+    if (count <= 0 || (port >= 0 && !write_all(port, bytes, count)))
+        stop_watching(pipe);
 }
 
 static void report_exit(int reports, const char *id, int status)
 {
-    sys(close, 0);
     /* The files of a command that has ended survive the end of the slice. */
     if (sys(access, "/violin/keep", 0) == 0)
         sys(sync, 0);
@@ -166,29 +197,41 @@ static void report_exit(int reports, const char *id, int status)
     write_text(reports, joined("exit ", id, " ", decimal(status), "\n"));
 }
 
-/* Runs until the program has ended, and its background programs have closed the outputs. */
-static void supervise(int reports, const char *id, int program, struct pollfd events[3], const int ports[3])
+/* Copies the streams until the program has ended, and returns its exit status. */
+static int supervise(int program, struct pollfd events[event_count], const int ports[3])
 {
-    while (program > 0 || events[1].fd >= 0 || events[2].fd >= 0) {
-        if (sys(poll, events, 3, -1) < 0)
+    for (;;) {
+        /* A port that the slice has closed would end each wait at once. */
+        events[input_port].fd = events[input_pipe].fd >= 0 && events[input_port].events ? ports[0] : -1;
+        if (sys(poll, events, event_count, -1) < 0)
             continue;
-        /* The kernel checks the signals first, so the program's last output is copied before its status is reported. */
-        for (int stream = 1; stream <= 2; stream++)
-            if (events[stream].revents)
-                copy_output(events + stream, ports[stream]);
+        if (events[input_pipe].revents || events[input_port].revents)
+            copy_input(events);
         struct signalfd_siginfo signal = {0};
-        if (events[0].revents)
-            sys(read, events[0].fd, &signal, sizeof signal);
+        if (events[signal_file].revents)
+            sys(read, events[signal_file].fd, &signal, sizeof signal);
+        int state = 0;
+        bool has_ended = signal.ssi_signo == SIGCHLD && sys(wait4, program, &state, WNOHANG) > 0;
+        for (int stream = output_pipe; stream <= errors_pipe; stream++)
+            if (has_ended || events[stream].revents)
+                copy_output(events + stream, ports[stream]);
+        if (has_ended)
+            return state & 127 ? 128 + (state & 127) : state >> 8;
         /* The caller has disconnected. */
         if (signal.ssi_signo == SIGHUP)
-            for (int stream = 1; stream <= 2; stream++)
-                close_output(events + stream, ports[stream]);
-        int state = 0;
-        if (signal.ssi_signo == SIGCHLD && sys(wait4, program, &state, WNOHANG) > 0) {
-            report_exit(reports, id, state & 127 ? 128 + (state & 127) : state >> 8);
-            program = 0;
-        }
+            for (int stream = input_pipe; stream <= errors_pipe; stream++)
+                stop_watching(events + stream);
     }
+}
+
+/* Reads the output of background programs until they close it. They would die of SIGPIPE without a reader. */
+static void discard_output(struct pollfd outputs[2])
+{
+    while (outputs[0].fd >= 0 || outputs[1].fd >= 0)
+        if (sys(poll, outputs, 2, -1) > 0)
+            for (int stream = 0; stream < 2; stream++)
+                if (outputs[stream].revents)
+                    copy_output(outputs + stream, -1);
 }
 
 static void lead_session(const struct request *request)
@@ -198,7 +241,7 @@ static void lead_session(const struct request *request)
      * A signal to all processes of a session ends only its programs. The server must not block SIGTERM, because systemd would
      * wait for it at a shutdown.
      */
-    block_signals(bit_of(SIGCHLD) | bit_of(SIGHUP) | bit_of(SIGINT) | bit_of(SIGQUIT) | bit_of(SIGTERM));
+    block_signals(bit_of(SIGCHLD) | bit_of(SIGHUP) | bit_of(SIGINT) | bit_of(SIGQUIT) | bit_of(SIGTERM) | bit_of(SIGPIPE));
     enter_init("mnt");
     set_handler(SIGCHLD, SIG_DFL);
     write_file(joined(STATE, id, ".sid"), joined(decimal(sys(setsid, 0)), "\n"));
@@ -207,25 +250,32 @@ static void lead_session(const struct request *request)
     sys(close, server_requests);
     sys(close, 0);
 
-    /* Programs write to pipes, because they may open /dev/stdout and /dev/stderr again, and a port can be opened only once. */
-    int ports[3], output[2], errors[2];
-    ports[0] = sys(open, joined("/dev/vport0p", request->ports[0]), O_RDONLY);
-    for (int stream = 1; stream <= 2; stream++)
-        ports[stream] = open_file(joined("/dev/vport0p", request->ports[stream]), O_WRONLY);
+    /* Programs get pipes, because they may open their streams again, and a port can be opened only once. */
+    int ports[3], pipes[3][2];
+    struct pollfd events[event_count];
+    for (int stream = 0; stream < 3; stream++) {
+        bool is_input = stream == input_pipe;
+        ports[stream] = open_file(joined("/dev/vport0p", request->ports[stream]), is_input ? O_RDONLY | O_NONBLOCK : O_WRONLY);
+        if (ports[stream] < 0 || sys(pipe2, pipes[stream], O_CLOEXEC) < 0)
+            return report_exit(reports, id, failed_status);
+        events[stream] = (struct pollfd){pipes[stream][is_input], is_input ? 0 : POLLIN, 0};
+        sys(fcntl, events[stream].fd, F_SETFL, O_NONBLOCK);
+    }
     u64 watched = bit_of(SIGCHLD) | bit_of(SIGHUP);
-    int signals = sys(signalfd4, -1, &watched, sizeof watched, SFD_CLOEXEC);
-    if (ports[0] < 0 || ports[1] < 0 || ports[2] < 0 || signals < 0 || sys(pipe2, output, O_CLOEXEC) < 0 ||
-        sys(pipe2, errors, O_CLOEXEC) < 0)
-        return report_exit(reports, id, failed_status);
+    events[input_port] = (struct pollfd){ports[0], POLLIN, 0};
+    events[signal_file] = (struct pollfd){sys(signalfd4, -1, &watched, sizeof watched, SFD_CLOEXEC), POLLIN, 0};
     await_connection(ports);
     write_text(reports, joined("started ", id, "\n"));
-    int program = start_program(output[1], errors[1]);
+    int program = events[signal_file].fd < 0 ? -1 : start_program(pipes[0][0], pipes[1][1], pipes[2][1]);
     if (program < 0)
         return report_exit(reports, id, failed_status);
-    sys(close, output[1]);
-    sys(close, errors[1]);
-    struct pollfd events[] = {{signals, POLLIN, 0}, {output[0], POLLIN, 0}, {errors[0], POLLIN, 0}};
-    supervise(reports, id, program, events, ports);
+    for (int stream = 0; stream < 3; stream++)
+        sys(close, pipes[stream][stream != input_pipe]);
+    report_exit(reports, id, supervise(program, events, ports));
+    stop_watching(events + input_pipe);
+    for (int stream = 0; stream < 3; stream++)
+        sys(close, ports[stream]);
+    discard_output(events + output_pipe);
 }
 
 /* Each request is padded to the size of `line`, so that one call reads exactly one. */

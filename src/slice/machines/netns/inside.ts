@@ -14,7 +14,7 @@ import { launchInside } from './launcher.ts'
 /** Time for one step of a machine's configuration. */
 export const stepTimeoutMs = 20_000
 /** Maximum number of characters kept of a program's output. */
-export const keptOutputLength: number = 64 * 1024
+const keptOutputLength = 64 * 1024
 /** Maximum number of characters of output in an error. */
 const errorOutputLength = 4_000
 
@@ -66,8 +66,8 @@ export interface PipedProgram {
   readonly stdin: Socket
   readonly stdout: Socket
   readonly stderr: Socket
-  /** Returns the output that the pipes contain now, without waiting for the event loop. */
-  readonly readRest: () => Buffer[]
+  /** The descriptors of `stdout` and `stderr`, for {@link readPipe}. */
+  readonly outputFds: readonly [number, number]
 }
 
 /** Starts a program with pipes. The caller must end it and the streams. */
@@ -81,9 +81,9 @@ export function spawnWithPipes(jail: Jail, argv: readonly string[], context: Pro
     Socket
   ]
   const childEnds = [input.read, output.write, errors.write] as const
-  const readRest = (): Buffer[] => [readPipe(stdout, output.read), readPipe(stderr, errors.read)]
+  const outputFds = [output.read, errors.read] as const
   try {
-    return { child: spawnInside(jail, argv, context, childEnds), stdin, stdout, stderr, readRest }
+    return { child: spawnInside(jail, argv, context, childEnds), stdin, stdout, stderr, outputFds }
   } catch (error: unknown) {
     for (const stream of [stdin, stdout, stderr]) stream.destroy()
     throw error
@@ -92,12 +92,12 @@ export function spawnWithPipes(jail: Jail, argv: readonly string[], context: Pro
   }
 }
 
-/** Returns the content of a stream's pipe, which the stream has made non-blocking. */
-function readPipe(stream: Socket, fd: number): Buffer {
+/** Returns the content of a stream's non-blocking pipe or terminal, without waiting for the event loop. */
+export function readPipe(stream: Socket, fd: number): Buffer {
   // A destroyed stream has closed its descriptor, whose number may be in use again.
   if (stream.destroyed) return Buffer.alloc(0)
   const data = Buffer.allocUnsafe(pipeBytes)
-  return ignoring(['EAGAIN'], () => data.subarray(0, readSync(fd, data))) ?? Buffer.alloc(0)
+  return ignoring(['EAGAIN', 'EIO'], () => data.subarray(0, readSync(fd, data))) ?? Buffer.alloc(0)
 }
 
 /** Sends a signal to the process group of a program started by {@link spawnInside}. */
@@ -117,7 +117,7 @@ export interface RunOptions extends ProgramContext {
  * of output if the program fails or does not end in time.
  */
 export async function runInside(jail: Jail, argv: readonly string[], options: RunOptions): Promise<string> {
-  const { child, stdin, stdout, stderr, readRest } = spawnWithPipes(jail, argv, options)
+  const { child, stdin, stdout, stderr, outputFds } = spawnWithPipes(jail, argv, options)
   let output = ''
   const keep = (chunk: Buffer): void => {
     output = (output + chunk.toString()).slice(-keptOutputLength)
@@ -138,7 +138,8 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
   try {
     const failure = await promise
     // All ended children are reported at once, also those whose output Node has not polled yet.
-    for (const chunk of readRest()) keep(chunk)
+    keep(readPipe(stdout, outputFds[0]))
+    keep(readPipe(stderr, outputFds[1]))
     if (failure === null) return output
     signalGroup(child, 'SIGKILL')
     const { name = argv.slice(0, 2).join(' ') } = options

@@ -2,7 +2,8 @@
  * Serves `exec` and `console` sessions of a `netns` entity: connects session frames to a program in its jail.
  */
 import { closeSync } from 'node:fs'
-import type { Duplex, Readable } from 'node:stream'
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { ReadStream } from 'node:tty'
 import { asError, ViolinError } from '#core/base/errors.ts'
 import {
@@ -18,11 +19,11 @@ import {
   type Jail,
   type PipedProgram,
   type ProgramContext,
+  readPipe,
   signalGroup,
   spawnInside,
   spawnWithPipes
 } from './inside.ts'
-import { pipeBytes } from '#syscalls/files/pipe.ts'
 import { childrenOf } from '#process/children.ts'
 import { findProcess, killGroupOf } from '#process/process-id.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
@@ -31,13 +32,20 @@ import type { JailLayer } from './layer.ts'
 
 /** Time between SIGHUP and SIGKILL for a program whose caller has disconnected. */
 const killAfterMs = 2_000
-/** A pipe that delivers no data for this time counts as empty. */
-const emptyAfterMs = 200
+/** The largest capacity that a program can give a pipe. */
+const maxPipeBytes = 2 ** 20
 /** Explains the end of a session with a machine that was stopped. */
 const stoppedNotice =
   'violin: the machine was stopped or moved to another host; run the command again when it runs\n'
 
 type SessionJail = Jail & Pick<JailLayer, 'endedFrozen'>
+
+/** A pipe or a terminal to which a program writes, and the type of its frames. */
+interface Output {
+  readonly source: Socket
+  readonly fd: number
+  readonly type: number
+}
 
 /** Serves a session. The stream ends with `exit`, or with `failed` if the program cannot be started. */
 export function serveSession(
@@ -58,19 +66,24 @@ export function serveSession(
 
 function serveWithPipes(
   jail: SessionJail,
-  { child, stdin, stdout, stderr }: PipedProgram,
+  { child, stdin, stdout, stderr, outputFds }: PipedProgram,
   stream: Duplex
 ): void {
   stdin.on('error', () => undefined)
   stdin.on('drain', () => stream.resume())
-  forward(stdout, sessionFrameType.stdout, stream)
-  forward(stderr, sessionFrameType.stderr, stream)
+  const outputs = [
+    { source: stdout, fd: outputFds[0], type: sessionFrameType.stdout },
+    { source: stderr, fd: outputFds[1], type: sessionFrameType.stderr }
+  ]
+  for (const output of outputs) forward(output, stream)
   readFrames(stream, child, ({ type, payload }) => {
     if (type === sessionFrameType.stdin && !stdin.write(Buffer.from(payload))) stream.pause()
     if (type === sessionFrameType.stdinEnd) stdin.end()
   })
-  endWith(jail, child, stream, [stdout, stderr], () => {
-    for (const pipe of [stdin, stdout, stderr]) pipe.destroy()
+  endWith(jail, child, stream, outputs, () => {
+    stdin.destroy()
+    // Background programs would die of SIGPIPE without a reader.
+    for (const pipe of [stdout, stderr]) pipe.resume()
   })
 }
 
@@ -96,7 +109,8 @@ function serveWithTerminal(
     closeSync(slave)
   }
   terminal.on('drain', () => stream.resume())
-  forward(terminal, sessionFrameType.stdout, stream)
+  const output = { source: terminal, fd: master, type: sessionFrameType.stdout }
+  forward(output, stream)
   readFrames(stream, child, ({ type, payload }) => {
     if (terminal.destroyed) return
     if (type === sessionFrameType.stdin && !terminal.write(Buffer.from(payload))) stream.pause()
@@ -107,41 +121,39 @@ function serveWithTerminal(
       resizeTerminal(master, view.readUInt16BE(0), view.readUInt16BE(2))
     }
   })
-  endWith(jail, child, stream, [terminal], () => terminal.destroy())
+  endWith(jail, child, stream, [output], () => terminal.destroy())
 }
 
 /** Forwards output as session frames, with back-pressure. */
-function forward(output: Readable, type: number, stream: Duplex): void {
-  output.on('data', (chunk: Buffer) => {
-    if (stream.destroyed || stream.writableEnded) return
-    let hasRoom = true
-    for (let at = 0; at < chunk.length; at += maxSessionPayload)
-      hasRoom = stream.write(encodeSessionFrame(type, chunk.subarray(at, at + maxSessionPayload)))
-    if (!hasRoom) output.pause()
+function forward({ source, type }: Output, stream: Duplex): void {
+  source.on('data', (chunk: Buffer) => {
+    if (!send(chunk, type, stream)) source.pause()
   })
-  stream.on('drain', () => output.resume())
+  stream.on('drain', () => source.resume())
+}
+
+/** Returns whether the stream accepts more. */
+function send(bytes: Buffer, type: number, stream: Duplex): boolean {
+  let hasRoom = true
+  for (let at = 0; at < bytes.length && stream.writable; at += maxSessionPayload)
+    hasRoom = stream.write(encodeSessionFrame(type, bytes.subarray(at, at + maxSessionPayload)))
+  return hasRoom
 }
 
 /**
- * Resolves when all output written before this call was forwarded, even if the caller reads slowly. This function
- * cannot wait for the end of the output, because background programs may keep the pipes open and write more.
+ * Forwards what a pipe or a terminal contains when its program has ended. This cannot wait for the end of the output, because
+ * background programs may keep it open and write more.
  */
-function drained(output: Readable, stream: Duplex): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>()
-  if (output.destroyed || output.readableEnded) resolve()
-  let remaining = output.readableLength + pipeBytes
-  const timer = setTimeout(() => {
-    if (output.isPaused() && !stream.destroyed) timer.refresh()
-    else resolve()
-  }, emptyAfterMs)
-  output.on('data', (chunk: Buffer) => {
-    remaining -= chunk.length
-    if (remaining <= 0) resolve()
-    else timer.refresh()
-  })
-  output.once('end', resolve)
-  output.once('close', resolve)
-  return promise.finally(() => clearTimeout(timer))
+function forwardRest({ source, fd, type }: Output, stream: Duplex): void {
+  source.removeAllListeners('data').pause()
+  const buffered = source.read() as Buffer | null
+  if (buffered !== null) send(buffered, type, stream)
+  for (let count = 0; count < maxPipeBytes;) {
+    const bytes = readPipe(source, fd)
+    if (bytes.length === 0) return
+    send(bytes, type, stream)
+    count += bytes.length
+  }
 }
 
 function readFrames(stream: Duplex, child: Child, handleFrame: (frame: SessionFrame) => void): void {
@@ -169,7 +181,7 @@ function endWith(
   jail: SessionJail,
   child: Child,
   stream: Duplex,
-  outputs: readonly Readable[],
+  outputs: readonly Output[],
   close: () => void
 ): void {
   const end = async (status: number): Promise<void> => {
@@ -188,7 +200,7 @@ function endWith(
     stream.end(encodeSessionFrame(sessionFrameType.exit, payload))
   }
   void Promise.all([child.ended, child.endSignal]).then(async ([status, signal]) => {
-    await Promise.all(outputs.map((output) => drained(output, stream)))
+    for (const output of outputs) forwardRest(output, stream)
     await end(signal === 0 ? status : 128 + signal)
   })
 }

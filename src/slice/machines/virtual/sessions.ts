@@ -21,8 +21,8 @@ import { encodeSize, encodeTelnet, TelnetDecoder } from './telnet.ts'
 /** Maximum number of simultaneous sessions. With three ports each, they take 24 MB of the guest's memory. */
 export const maxSessions = 8
 /**
- * Number of slots, each with the ports for one session. There are more slots than sessions, because background
- * programs may keep the ports of an ended session open. UML limits a device to 64 rings, which is 31 ports.
+ * Number of slots, each with the ports for one session. There are more slots than sessions, because the guest closes
+ * the ports of a session a moment after its end. UML limits a device to 64 rings, which is 31 ports.
  */
 const maxSlots = 10
 /** Time for a slot to become free. In QEMU, the ports of a session can close some milliseconds after its end. */
@@ -39,9 +39,9 @@ const startTimeoutMs = 20_000
 /** Time between SIGHUP and SIGKILL for a program whose caller has disconnected. */
 const killAfterMs = 2_000
 /**
- * After a program has ended, its output counts as complete after this time without data, because background programs
- * may keep the ports open. The exit status arrives on another port than the output. So on a busy host, output may
- * arrive up to this time after the exit status.
+ * After a program has ended, its output counts as complete after this time without data, if the guest does not
+ * end it. The exit status arrives on another port than the output. So on a busy host, output may arrive up to this time after
+ * the exit status.
  */
 const drainMs = 2_000
 /** Time for the exit status to arrive after all outputs have ended. */
@@ -238,8 +238,8 @@ export class Sessions {
     for (let slot = 0; slot < maxSlots; slot++) if (!this.#usedSlots.has(slot)) return slot
     throw new ViolinError(
       'refused',
-      'background programs of earlier commands keep all sessions of the machine open',
-      'restart the machine, and start such programs with `>/dev/null 2>&1 &`'
+      'the machine has not closed the ports of its earlier sessions',
+      'try again, or restart the machine'
     )
   }
 
@@ -268,8 +268,9 @@ export class Sessions {
   ): void {
     const decoder = new TelnetDecoder()
     let greeting = telnetdPrefixLength
-    const output = new Output(port, stream, (chunk) => {
+    const output: Output = new Output(port, stream, (chunk) => {
       const bytes = decoder.push(chunk)
+      if (decoder.hasEnded) output.complete()
       const skip = Math.min(greeting, bytes.length)
       greeting -= skip
       return { type: sessionFrameType.stdout, bytes: bytes.subarray(skip) }
@@ -322,7 +323,7 @@ export class Sessions {
       started()
       clearTimeout(killTimer)
       clearTimeout(statusTimer)
-      // Background programs may keep writing until they close the ports.
+      // Background programs may keep writing to a terminal.
       for (const output of outputs) output.discard()
       ports[0]?.end()
       for (const port of ports) whenEnded(port, () => port.end())
@@ -385,6 +386,7 @@ class Output {
   readonly #port: Readable
   /** Resolves when the guest closes the port. */
   readonly ended: Promise<void>
+  readonly #completion = Promise.withResolvers<void>()
   #isDiscarding = false
   #lastDataAt = 0
 
@@ -403,21 +405,25 @@ class Output {
     stream.on('drain', () => port.resume())
   }
 
+  /** Notes that all output of the program has arrived, although the port stays open. */
+  complete(): void {
+    this.#completion.resolve()
+  }
+
   /** Discards all further output. */
   discard(): void {
     this.#isDiscarding = true
     this.#port.resume()
   }
 
-  /** Resolves when the guest closes the port, or after `quietMs` without output while the caller accepts more. */
+  /** Resolves when the output is complete, or after `quietMs` without output while the caller accepts more. */
   async drained(quietMs: number, wasPaused: () => boolean): Promise<void> {
     this.#lastDataAt = performance.now()
-    const { promise, resolve } = Promise.withResolvers<void>()
     const timer = setInterval(() => {
       if (wasPaused() || this.#port.isPaused()) this.#lastDataAt = performance.now()
-      else if (performance.now() - this.#lastDataAt > quietMs) resolve()
+      else if (performance.now() - this.#lastDataAt > quietMs) this.complete()
     }, quietMs / 4)
-    await Promise.race([this.ended, promise])
+    await Promise.race([this.ended, this.#completion.promise])
     clearInterval(timer)
   }
 }
