@@ -4765,6 +4765,59 @@ paths:
                   - $ref: "#/components/schemas/Error"
         4XX:
           $ref: "#/components/responses/Failed"
+  /logs:
+    post:
+      operationId: logs
+      summary: Returns the stored output of machines from all their hosts, sorted by time
+      description: Returns the stored output of machines from all their hosts, sorted by time. Needs the right to
+        enter them. The first row can be empty. With `follow`, later lines arrive in the order of each host,
+        until the VIOLIN is deleted.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                machine:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                tail:
+                  type: integer
+                  minimum: 0
+                  maximum: 9007199254740991
+                follow:
+                  type: boolean
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/LogLines"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /leave:
     post:
       operationId: leave
@@ -8608,6 +8661,31 @@ components:
         isBlocked:
           description: This host blocks its owner, so its plain name does not find it.
           const: true
+    LogLine:
+      description: A line that a machine has printed.
+      type: object
+      required:
+        - at
+        - machine
+        - text
+      properties:
+        at:
+          description: ISO 8601 with microseconds, by the clock of the machine's host.
+          type: string
+        machine:
+          type: string
+        text:
+          description: Without its line end.
+          type: string
+    LogLines:
+      type: object
+      required:
+        - lines
+      properties:
+        lines:
+          type: array
+          items:
+            $ref: "#/components/schemas/LogLine"
     LossyLink:
       type: object
       required:
@@ -9250,6 +9328,10 @@ components:
           description: "Its restarts since it last ran for settledMs, without those during the start of the machine;
             absent: none."
           type: number
+        cannotStart:
+          description: It has kept failing since the start of its machine, which stays `booting` until the program stays
+            up.
+          const: true
         state:
           description: "`restarting`: it has ended, and starts again after a pause. `exited`: it has ended, and does not
             start again. `paused` and `killed`: it has a fault, until `violin fault resume`."

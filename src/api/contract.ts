@@ -29,6 +29,7 @@ import type {
   CheckpointRow,
   EntityConfig,
   EventRow,
+  LogLines,
   ExitUse,
   FolderState,
   HostPing,
@@ -95,6 +96,15 @@ export interface FilePart {
   readonly bytes: number
   readonly at: number
   readonly data: Uint8Array
+}
+
+export interface LogsQuery {
+  readonly violin: string
+  /** Absent: all machines. */
+  readonly machine?: string
+  /** Lines from the end of each machine's log; absent: all. */
+  readonly tail?: number
+  readonly follow?: boolean
 }
 
 export interface TraceRequest {
@@ -453,6 +463,11 @@ export interface Service extends ClassService, DeviceService, TrashService {
    * did not answer have an event of kind `not-reached`.
    */
   events(request: { readonly follow: boolean; readonly violin?: string }): AsyncIterable<EventRow>
+  /**
+   * Returns the stored output of machines from all their hosts, sorted by time. Needs the right to enter them. The first row
+   * can be empty. With `follow`, later lines arrive in the order of each host, until the VIOLIN is deleted.
+   */
+  logs(request: LogsQuery): AsyncIterable<LogLines>
   /** Adds a vNIC to a running machine. Changes the record like `apply`. */
   addNic(request: {
     readonly violin: string

@@ -114,6 +114,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   heal: 'value',
   drain: 'stream',
   events: 'stream',
+  logs: 'stream',
   leave: 'stream',
   trace: 'value',
   check: 'value',

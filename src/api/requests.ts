@@ -473,6 +473,12 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   } satisfies Shape<Request<'pathFault'>>),
   heal: z.strictObject({ violin: name, timeoutMs } satisfies Shape<Request<'heal'>>),
   drain: z.strictObject({ off: z.boolean(), timeoutMs } satisfies Shape<Request<'drain'>>),
+  logs: z.strictObject({
+    violin: name,
+    machine: name.exactOptional(),
+    tail: z.int().nonnegative().exactOptional(),
+    follow: z.boolean().exactOptional()
+  } satisfies Shape<Request<'logs'>>),
   events: z.strictObject({ follow: z.boolean(), violin: name.exactOptional() } satisfies Shape<
     Request<'events'>
   >),

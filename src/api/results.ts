@@ -668,6 +668,19 @@ export interface EntityConfig {
   readonly routes?: readonly { readonly to: string; readonly via: string }[]
 }
 
+/** A line that a machine has printed. */
+export interface LogLine {
+  /** ISO 8601 with microseconds, by the clock of the machine's host. */
+  readonly at: string
+  readonly machine: string
+  /** Without its line end. */
+  readonly text: string
+}
+
+export interface LogLines {
+  readonly lines: readonly LogLine[]
+}
+
 export interface EventRow {
   /** ISO 8601. */
   readonly at: string

@@ -115,6 +115,7 @@ function openSlices(
   const slices: Slices = new Slices({
     folder: join(dir, 'slices'),
     kept: join(dir, 'kept'),
+    logs: join(dir, 'logs'),
     self,
     ports: host.identity.ports,
     images: imageStore.folder,

@@ -62,6 +62,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
       reconciler,
       isLost,
       keptFiles,
+      logs: runtime.logs,
       trashForecast: runtime.trashForecast,
       trashRequests,
       violins,

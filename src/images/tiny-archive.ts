@@ -57,7 +57,7 @@ function link(path: string, target: string): ArchiveEntry {
 /** Returns the programs of this folder that run in every virtual machine, with their names. */
 export function readGuestPrograms(): Promise<(readonly [string, Uint8Array])[]> {
   return Promise.all(
-    ['end-offloads', 'link-events', 'session-server'].map(
+    ['end-offloads', 'link-events', 'port-relay', 'session-server'].map(
       async (name) => [name, await readFile(new URL(`${name}-x64.so`, import.meta.url))] as const
     )
   )

@@ -60,7 +60,7 @@ export interface Protocols {
   events: 'its events'
   find: 'its summary, for a host without its record'
   pointer: 'the pointer from its name to its owner'
-  session: '`exec`, `console`, `capture` and `trace`'
+  session: '`exec`, `console`, `capture`, `logs` and `trace`'
   // Private networks and offers
   networks: 'the networks that a host can join'
   'network-join': 'joins one'

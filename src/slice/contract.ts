@@ -59,6 +59,8 @@ export interface SliceStart {
   readonly contents: string
   /** Folder with the files of machines with `keep:`, by `keptName`. Absent: the slice runs no such machines. */
   readonly kept?: string
+  /** Folder for the logs of machines (logs/log-format.ts). Absent: their output is not stored. */
+  readonly logs?: string
   /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH/root`. */
   readonly images: string
   /** With `kvm`, the jail gets that device with its first `qemu` machine. */

@@ -18,7 +18,7 @@ import {
   bootQueueReason,
   failedChangeNotice,
   heldNotice,
-  readyNotice,
+  programNotice,
   retryNotice,
   scriptNotice,
   mirrorNotice,
@@ -45,6 +45,8 @@ import { overlayWork } from './machines/netns/kept-root.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
 import { filesAtStart, hasMovedHere } from './copies/incoming.ts'
 import { OutgoingCopies } from './copies/outgoing.ts'
+import { LogRing } from './logs/log-ring.ts'
+import { MachineOutput } from './logs/machine-output.ts'
 import { Hold } from './machines/hold.ts'
 import { MirrorWait } from './machines/binds/mirror-wait.ts'
 import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
@@ -69,6 +71,8 @@ export interface EntitiesOptions extends PortOptions {
   readonly moved: string | null
   /** Folder with the files of machines with `keep:`; null: none. */
   readonly kept: string | null
+  /** Folder with the logs of machines; null: none are stored. */
+  readonly logs: string | null
   /** Folder with the stored files of each entity. */
   readonly contents: string
   readonly shared: SharedFolders
@@ -474,6 +478,12 @@ export class Entities {
     return health
   }
 
+  #openOutput({ name }: EntityEntry, health: RunHealth): MachineOutput {
+    const { logs } = this.#options
+    const ring = logs === null ? null : new LogRing(logs, name, () => this.#diskRule)
+    return new MachineOutput(ring, (hasLastWords) => health.setDiskFull('output', hasLastWords))
+  }
+
   /** Starts the machine of an entity, and connects it to the forwarder. */
   #launch(
     entry: EntityEntry,
@@ -490,6 +500,7 @@ export class Entities {
     const { identity, ...files } = filesAtStart(options.moved, spec)
     const { violin, images, acceleration } = options
     const health = this.#renewHealth(entry)
+    const output = this.#openOutput(entry, health)
     const machine = start({
       violin,
       images,
@@ -517,13 +528,16 @@ export class Entities {
         failed: (failure) => this.#handleDiagnosis(entry, run, failure),
         scriptFailed: (reason) => this.#handleScriptFailure(entry, run, reason),
         program: (report) => health.setProgram(report),
-        diskFull: (isFull) => health.setDiskFull(isFull),
+        programFails: () => this.#handleFailingProgram(entry, run),
+        output: (source, bytes) => output.write(source, bytes),
+        diskFull: (isFull) => health.setDiskFull('space', isFull),
         killed: (programs, limitMiB) => this.#handleKills(entry, run, { programs, limitMiB })
       }
     })
     run = {
       spec,
       machine,
+      output,
       identity,
       copy: files.copy,
       freeze: null,
@@ -536,6 +550,7 @@ export class Entities {
       hasFailedScript: false,
       openSessions: 0,
       warnings: [],
+      outputWarnings: [],
       killed: null
     }
     entry.run = run
@@ -580,6 +595,7 @@ export class Entities {
     run.mirrorWait?.cancel()
     run.copy?.stream.destroy()
     await run.machine.stop(run.freeze !== null)
+    run.output.endLines()
     this.#ports.remove(run)
     entry.run = null
     if (run.runningSince !== null) entry.failedChange = null
@@ -592,7 +608,7 @@ export class Entities {
   #watchScript(entry: EntityEntry, run: MachineRun): void {
     if (run.spec.run === '') return
     setTimeout(() => {
-      if (entry.state !== 'booting' || run.mirrorWait !== undefined || entry.reason === readyNotice) return
+      if (entry.state !== 'booting' || isWaiting(entry.reason)) return
       this.#handleState(entry, run, 'booting', scriptNotice)
     }, slowScriptMs).unref()
   }
@@ -604,13 +620,15 @@ export class Entities {
   ): void {
     if (entry.run !== run) return
     if (entry.hasFailed && !(entry.canEnter && state === 'failed')) return
+    if (entry.health !== null) entry.health.cannotStart = reason.startsWith(programNotice)
     switch (state) {
       case 'failed':
-        return this.#handleFailure(entry, run, reason)
+        return this.#handleFailure(entry, run, run.output.explain(reason))
       case 'running':
         run.warnings = warnings
         if (run.runningSince !== null) return this.#options.onChange(this.#status(entry))
         run.runningSince = performance.now()
+        run.outputWarnings = run.output.warnings(run.spec, entry.health?.status.program)
         // A program may have failed until `run:` or another machine was ready.
         entry.health?.settle()
         entry.bootMs = Math.round(run.runningSince - run.startedAt)
@@ -637,8 +655,17 @@ export class Entities {
     if (run === null || entry.run !== run || entry.hasFailed) return
     run.hasFailedScript = true
     this.#ports.setLinks(entry)
-    this.#handleFailure(entry, run, reason)
+    this.#handleFailure(entry, run, run.output.explain(reason))
     this.#reconcilePending(entry)
+  }
+
+  /** Keeps the machine, whose program restarts in place. Only a move fails, because the former machine can continue. */
+  #handleFailingProgram(entry: EntityEntry, run: MachineRun | null): void {
+    if (run === null || entry.run !== run || entry.health?.cannotStart !== false) return
+    const status = entry.health.status.program?.exitStatus ?? 'unknown'
+    const reason = run.output.quote(`${programNotice}, last with status ${status}`, 'program')
+    if (hasMovedHere(this.#options.moved, entry.name)) this.#handleScriptFailure(entry, run, reason)
+    else this.#handleState(entry, run, 'booting', reason)
   }
 
   /** Gives up a machine that stayed up after its script had failed. */

@@ -4,8 +4,9 @@ import type { HostId, Mac } from '#core/base/ids.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
 import type { SliceEntity } from './contract.ts'
 import type { EntityRun, EntityState, EntityStatus } from './status.ts'
+import type { MachineOutput } from './logs/machine-output.ts'
 import type { MirrorWait } from './machines/binds/mirror-wait.ts'
-import type { IncomingCopy, Machine } from './machines/contract.ts'
+import { type IncomingCopy, type Machine, warningsFrom } from './machines/contract.ts'
 import type { RunHealth } from './run-health.ts'
 import { bindStoreName } from './shared-name.ts'
 
@@ -23,6 +24,7 @@ export interface MachineRun {
   hasBindStore?: boolean
   spec: SliceEntity
   readonly machine: Machine
+  readonly output: MachineOutput
   readonly identity: EntityRun
   readonly copy: IncomingCopy | undefined
   freeze: Freeze | null
@@ -39,7 +41,10 @@ export interface MachineRun {
   runningSince: number | null
   hasFailedScript: boolean
   openSessions: number
+  /** Those of its driver. */
   warnings: readonly string[]
+  /** Those in its output, at the end of its start. */
+  outputWarnings: readonly string[]
   /** Programs that the kernel killed for lack of memory, and the machine's own limit; null: none were killed. */
   killed: { readonly programs: number; readonly limitMiB: number | null } | null
 }
@@ -127,10 +132,7 @@ export function statusOf(
   })
   const claim = desired?.claim ?? run?.spec.claim ?? 0
   const restart = entry.failedChange === null ? [] : [entry.failedChange]
-  const warnings =
-    run === null
-      ? []
-      : [...restart, ...killWarnings(run), ...bindWarnings(run), ...run.warnings].slice(0, maxWarnings)
+  const warnings = run === null ? [] : [...restart, ...warningsOf(run)].slice(0, maxWarnings)
   const faults = state === 'running' ? entry.health?.faults : null
   const firstProcess = run?.machine.firstProcess ?? null
   return {
@@ -158,6 +160,11 @@ function reportedRun({ identity, freeze }: MachineRun): EntityRun {
   return freeze?.movesTo === undefined
     ? identity
     : { ...identity, freeze: { id: freeze.id, movesTo: freeze.movesTo } }
+}
+
+function warningsOf(run: MachineRun): string[] {
+  const ofStart = warningsFrom([...run.warnings, ...run.outputWarnings].join('\n'))
+  return [...killWarnings(run), ...bindWarnings(run), ...ofStart]
 }
 
 function bindWarnings({ hasBindStore, spec }: MachineRun): string[] {

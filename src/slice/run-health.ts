@@ -9,9 +9,12 @@ const reportDelayMs = 100
 
 export class RunHealth {
   clockOffsetS = 0
+  /** Whether the start of the machine waits for a program that keeps failing. */
+  cannotStart = false
   readonly #onChange: () => void
   #program: ProgramReport | null = null
-  #isDiskFull = false
+  /** What shows that the disk is full. */
+  readonly #signsOfFullDisk = new Set<'space' | 'output'>()
   /** The restarts that no longer need attention. */
   #settledRestarts = 0
   #settleTimer: NodeJS.Timeout | undefined
@@ -24,9 +27,13 @@ export class RunHealth {
   get status(): Pick<EntityStatus, 'program' | 'isDiskFull'> {
     const program = this.#program
     const recentRestarts = (program?.restarts ?? 0) - this.#settledRestarts
+    const trouble = {
+      ...(recentRestarts > 0 && { recentRestarts }),
+      ...(this.cannotStart && { cannotStart: true as const })
+    }
     return {
-      ...(program !== null && { program: recentRestarts > 0 ? { ...program, recentRestarts } : program }),
-      ...(this.#isDiskFull && { isDiskFull: true })
+      ...(program !== null && { program: { ...program, ...trouble } }),
+      ...(this.#signsOfFullDisk.size > 0 && { isDiskFull: true })
     }
   }
 
@@ -43,9 +50,10 @@ export class RunHealth {
     this.#reportSoon()
   }
 
-  setDiskFull(isFull: boolean): void {
-    if (isFull === this.#isDiskFull) return
-    this.#isDiskFull = isFull
+  setDiskFull(sign: 'space' | 'output', isFull: boolean): void {
+    if (isFull === this.#signsOfFullDisk.has(sign)) return
+    if (isFull) this.#signsOfFullDisk.add(sign)
+    else this.#signsOfFullDisk.delete(sign)
     this.#reportSoon()
   }
 

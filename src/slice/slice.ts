@@ -205,6 +205,7 @@ export class Slice {
       acceleration: start.acceleration,
       moved: start.moved,
       kept: start.kept ?? null,
+      logs: start.logs ?? null,
       contents: start.contents,
       shared: new SharedFolders(start.kept ?? join(start.folder, sliceFiles.shared)),
       machines,

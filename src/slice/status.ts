@@ -96,7 +96,8 @@ export const entityStatus = z.object({
       state: z.enum(programStates),
       exitStatus: z.int().min(0).max(255).nullable(),
       restarts: count,
-      recentRestarts: count.exactOptional()
+      recentRestarts: count.exactOptional(),
+      cannotStart: z.literal(true).exactOptional()
     })
     .exactOptional(),
   /** Absent: it has none. */

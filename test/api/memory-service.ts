@@ -398,6 +398,9 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
       yield { kind: 'done', text: off ? 'princeton takes part' : 'princeton is drained' } satisfies Progress
     },
     events: ({ follow }) => journal.read(follow),
+    async *logs() {
+      yield { lines: [] }
+    },
     async *leave({ stop }) {
       if (violins.size > 0 && !stop) {
         throw new ViolinError(

@@ -52,8 +52,7 @@ export function probeScript({ facts }: Machine): string {
     file: `md5sum /dev/null ${rest('file').map(quote).join(' ')}`,
     neighbour: `${rest('neighbour')
       .map((one) => `(${busybox} arping -q -f -w 3 -I ${one} && echo ${one}) & `)
-      .join('')}wait`,
-    log: 'cat /var/log/run.log'
+      .join('')}wait`
   }
   return Object.entries(sections)
     .map(([name, command]) => `echo; echo '@@ ${name}'; { ${command}; } 2>/dev/null`)

@@ -81,7 +81,14 @@ export async function runLab(run: Run, original: string, machines?: readonly Mac
     }
     const observations = new Map<Machine, Observed>()
     for (const machine of expected) {
-      const observed = new Map(readProbe(await output(run, machine, probeScript(machine))))
+      const state = await output(run, machine, probeScript(machine))
+      const printed = await run.host.violin(
+        'logs',
+        `${run.name}/${entityOf(machine.name)}`,
+        '--tail',
+        '10000'
+      )
+      const observed = new Map(readProbe(`${state}\n@@ log\n${printed}`))
       for (const key of await workingHostLinks(run, machine)) observed.set(key, [present])
       observations.set(machine, observed)
       const log = observed.get('log') ?? []

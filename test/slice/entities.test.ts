@@ -32,6 +32,7 @@ function slice(moved: string | null = null) {
     images: '',
     moved,
     kept: folder,
+    logs: null,
     contents: '',
     shared: new SharedFolders(folder),
     machines: {

@@ -1,23 +1,27 @@
+import { once } from 'node:events'
 import { buildCommand, type Command } from '@stricli/core'
+import type { LogLine } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { escapedOutput, reportLine } from '#terminal/print.ts'
+import { printableLines } from '#core/base/printable.ts'
+import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import { type LogOptions, printDaemonLog } from '../host/daemon-log.ts'
-import { resolvePart } from '#client/input/names.ts'
-import { defaultLogLines, readMachineLog } from '#client/streams/machine-log.ts'
+import { resolveViolinOrEntity } from '#client/input/names.ts'
+import { defaultLogLines, readLogs } from '#client/streams/machine-log.ts'
 import { entityArgument, switchFlag } from '../base/flags.ts'
 
 interface Flags {
   readonly follow?: boolean
   readonly tail: number
+  readonly timestamps?: boolean
 }
 
 export const logs: Command<Context> = buildCommand<Flags, [target?: string], Context>({
   docs: {
-    brief: 'Print the log of the daemon, or the output of a machine',
+    brief: 'Print the log of the daemon, or the output of machines',
     fullDescription:
-      'Without an argument, prints the log of the daemon, also if systemd runs it. For a running machine on any host, prints the output of its `run:` script, then that of its program, then the log of FRR.'
+      'Without an argument, prints the log of the daemon, also if systemd runs it. For a machine on any host, prints the output of its program, its `run:` script and its services, also from before a restart. For a VIOLIN, prints the lines of all its machines in the order of their times.'
   },
   parameters: {
     flags: {
@@ -27,40 +31,52 @@ export const logs: Command<Context> = buildCommand<Flags, [target?: string], Con
         parse: parseCount,
         default: String(defaultLogLines),
         placeholder: 'N',
-        brief: 'Lines from the end'
-      }
+        brief: 'Lines from the end of each log'
+      },
+      timestamps: switchFlag('Begin each line of a machine with its time')
     },
-    aliases: { f: 'follow', n: 'tail' },
-    positional: { kind: 'tuple', parameters: [{ ...entityArgument, optional: true }] }
+    aliases: { f: 'follow', n: 'tail', t: 'timestamps' },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        {
+          ...entityArgument,
+          placeholder: 'NAME[/MACHINE]',
+          brief: 'A machine, or a whole VIOLIN',
+          optional: true
+        }
+      ]
+    }
   },
-  async func({ follow = false, tail }, target) {
+  async func({ follow = false, tail, timestamps = false }, target) {
     using interruption = untilInterrupted()
     const options = { lines: tail, follow, signal: interruption.signal }
     try {
-      process.exitCode = await (target === undefined
-        ? printDaemonLog(this, options)
-        : printMachineLog(this, target, options))
+      if (target === undefined) process.exitCode = await printDaemonLog(this, options)
+      else await printMachineLogs(this, target, options, timestamps)
     } catch (error: unknown) {
       if (!interruption.signal.aborted) throw error
     }
   }
 })
 
-async function printMachineLog(context: Context, target: string, options: LogOptions): Promise<number> {
-  const { lines, follow, signal } = options
-  let bytes = 0
-  const status = await readMachineLog(
-    context.service,
-    { ...(await resolvePart(context.service, target)), lines, follow },
-    {
-      output: escapedOutput(process.stdout),
-      errors: escapedOutput(process.stderr),
-      signal,
-      onTransfer: (count) => (bytes += count)
-    }
-  )
-  if (bytes === 0 && lines > 0 && status === 0) reportLine(`${target} has printed nothing`)
-  return status
+async function printMachineLogs(
+  { service }: Context,
+  target: string,
+  { lines: tail, follow, signal }: LogOptions,
+  withTimes: boolean
+): Promise<void> {
+  const { violin, entity: machine } = await resolveViolinOrEntity(service, target)
+  const query = { violin, ...(machine !== undefined && { machine }), tail, follow }
+  const format = (line: LogLine): string =>
+    `${withTimes ? `${line.at} ` : ''}${machine === undefined ? `${line.machine} | ` : ''}${line.text}\n`
+  let count = 0
+  for await (const lines of readLogs(service, query, signal)) {
+    count += lines.length
+    if (!process.stdout.write(printableLines(lines.map(format).join(''))))
+      await once(process.stdout, 'drain', { signal })
+  }
+  if (count === 0 && tail > 0 && !follow) reportLine(`${target} has printed nothing`)
 }
 
 function parseCount(text: string): number {

@@ -21,11 +21,11 @@ export async function waitForExit(service: Service, target: Target, timeoutMs: n
   for await (const row of { [Symbol.asyncIterator]: () => rows }) {
     show = applyWatchRow(show, row)
     const machine = machineIn(show, target)
-    const { state, exitStatus = null, restarts = 0 } = machine.program ?? {}
+    const { state, exitStatus = null, restarts = 0, cannotStart = false } = machine.program ?? {}
     // During the start of its machine, a program may fail until `run:` has prepared what it needs.
     const isStarting = machine.state !== 'running' && machine.state !== 'failed'
     const hasEnded = isStarting
-      ? state === 'exited'
+      ? state === 'exited' || cannotStart
       : (state !== 'running' && state !== 'paused') || restarts > knownRestarts
     if (exitStatus !== null && (hasEnded || machine.state === 'failed')) return exitStatus
     if (machine.state === 'running') knownRestarts = restarts

@@ -70,6 +70,20 @@ export interface CopyRequest {
   readonly hasBindStore?: true
 }
 
+/** A request of a daemon for the logs that another one stores (daemon/violins/log-stream.ts). */
+export interface LogsRequest {
+  readonly violin: string
+  readonly logs: {
+    /** Absent: all machines. */
+    readonly machine?: string
+    /** Lines from the end of each machine's log; absent: all. */
+    readonly tail?: number
+    /** Omits the lines up to this time, µs since 1970. */
+    readonly afterUs?: number
+    readonly follow: boolean
+  }
+}
+
 /** The sessions that a slice serves. */
 export type SliceSessionRequest = SessionRequest | CaptureRequest | ProbeWatchRequest
 

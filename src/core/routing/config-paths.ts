@@ -47,14 +47,10 @@ export const livePaths: readonly string[] = [
 
 /** Marker file: newer files count as changed since the start of the machine. */
 export const startedPath = '/run/violin/started'
-/** Output of the `run` script, and of the programs that it starts in the background. */
-export const runLogPath = '/var/log/run.log'
-/** Output of the watched program. */
-export const programLogPath = '/var/log/program.log'
-/** The last report of that program's watcher (core/status/program.ts). */
+/** The last report of the watcher of the machine's program (core/status/program.ts). */
 export const programStatePath = '/run/violin/program.state'
-/** Log of FRR's daemons, unless their configuration names a file. */
-export const frrLogPath = '/run/frr/frr.log'
+/** The agent of a virtual machine passes the lines of this pipe to the slice. */
+export const reportsPath = '/run/violin/out'
 
 /** The script that starts FRR in a machine whose `run:` calls it. In other machines, FRR starts before `run:`. */
 export const frrStartPath = '/run/violin/frr-start'

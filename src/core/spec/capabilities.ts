@@ -39,6 +39,8 @@ export const hostCapabilities = {
   fillsFolders: { name: 'lab-mirror', version: 1, since: '0.6.0' },
   /** It copies a machine with `snapshot:` before a change restarts it (files/planned-restarts.ts). */
   freshCopies: { name: 'fresh-copy', version: 1, since: '0.6.0' },
+  /** It stores the output of its machines, and serves it. */
+  machineLogs: { name: 'logs', version: 1, since: '0.7.0' },
   /** It has written a recovery file. */
   backedUp: { name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. */

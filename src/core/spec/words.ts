@@ -389,7 +389,7 @@ export interface ContainerSettings {
   readonly volumes?: readonly string[]
   /** A line for /bin/sh. */
   readonly ready?: string
-  /** Absent: the program of an image runs once, and that of the topology follows routing/program-failure.ts. */
+  /** Absent: the program of an image runs once, and that of the topology restarts after a failure. */
   readonly respawn?: 'always' | 'on-failure' | 'never'
   /** The topology names a program for an image that is no container image. Without this, such a program is ignored. */
   readonly plainImage?: true

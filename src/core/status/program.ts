@@ -25,8 +25,12 @@ export interface ProgramReport {
 export interface ProgramStatus extends ProgramReport {
   /** Its restarts since it last ran for {@link settledMs}, without those during the start of the machine; absent: none. */
   readonly recentRestarts?: number
+  /** It has kept failing since the start of its machine, which stays `booting` until the program stays up. */
+  readonly cannotStart?: true
 }
 
+/** The start of a machine waits until its `command:` or `click:` has run for this time. */
+export const provenSeconds = 2
 /** After a program has run for this time, its earlier restarts need no attention. */
 export const settledMs = 60_000
 /** This many recent restarts are a loop. */

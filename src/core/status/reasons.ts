@@ -16,6 +16,8 @@ export const scriptNotice = 'its `run:` script has not ended'
 export const readyNotice = 'waits for its `ready:` check'
 /** The reason of a booting machine whose programs wait for a pass of the mirror. */
 export const mirrorNotice = "waits for the files of the lab's folder"
+/** The start of the reason of a booting machine whose `command:` keeps failing. */
+export const programNotice = 'its program keeps failing'
 export const bootQueueReason = 'waits for other machines to boot'
 /** The starts of the reasons for which a machine waits on its new host. */
 export const fetchingReason = 'fetches its files'
@@ -41,9 +43,9 @@ export function waitKind(
   return reason.startsWith(fetchFailedReason) ? 'fetch-failed' : null
 }
 
-/** Returns whether a booting machine only waits for the user's script or check. */
+/** Returns whether a booting machine only waits for the user's script, program or check. */
 export function waitsForPrograms(reason: string): boolean {
-  return reason === scriptNotice || reason === readyNotice
+  return reason === scriptNotice || reason === readyNotice || reason.startsWith(programNotice)
 }
 
 /** Separates a refusal from other failures of an entity. */
@@ -65,6 +67,12 @@ export function namesRunningScript(reasons: string): boolean {
 /** Returns whether only a script, a check of the program or the start of the services has failed, so that the machine itself works. */
 export function isScriptFailure(reason: string): boolean {
   return /^(?:start|run|command|ready) (?:ended with|did not end)/.test(reason)
+}
+
+/** Returns whose output explains the failure of a machine; null: the reason is complete. */
+export function failedPart(reason: string): 'script' | 'program' | null {
+  if (reason.startsWith('run ')) return 'script'
+  return /^(?:ready .*: its program|its init) ended with status \d+$/.test(reason) ? 'program' : null
 }
 
 /** Returns whether a member has refused a request to join because it does not know the format. */

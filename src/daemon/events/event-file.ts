@@ -1,5 +1,5 @@
 /**
- * Stores events as JSON lines in `events/current` of the host's folder. A full file replaces `events/previous`. Lines
+ * Stores events as JSON lines in the file `current` of a folder. A full file replaces `previous`. Lines
  * are written at once, so that they survive a kill of the daemon, but not synced, because no command acknowledges them.
  */
 import { appendFileSync, mkdirSync, renameSync } from 'node:fs'
@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import type { EventRow } from '#api/results.ts'
 import { readOrEmpty } from '#process/files/read.ts'
-import { eventsFolderName } from '../local/identity.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 
 export interface StoredEvent {
@@ -36,8 +35,8 @@ export class EventFile {
   #isOpen = false
 
   /** Only the daemon that has locked the store may use the file. */
-  constructor(dir: string, maxLines: number) {
-    this.#folder = join(dir, eventsFolderName)
+  constructor(folder: string, maxLines: number) {
+    this.#folder = folder
     this.#maxLines = maxLines
   }
 
@@ -69,6 +68,7 @@ export class EventFile {
   }
 
   #flush(): void {
+    if (this.#unwritten.length === 0) return
     try {
       mkdirSync(this.#folder, { recursive: true, mode: 0o700 })
       for (; this.#unwritten.length > 0; this.#unwritten.shift()) this.#write(this.#unwritten[0] as string)

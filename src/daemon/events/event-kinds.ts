@@ -14,6 +14,10 @@ export const eventKinds = {
   'entity-warning': 'A machine runs, but part of it does not work; see the text.',
   'entity-superseded':
     'Another host runs the same machine with a higher claim; the ports of the copy here are closed.',
+  'program-started': 'The program of a machine started, or stays up after a loop.',
+  'program-ended': 'The program of a machine ended; the text has its status.',
+  'program-looping':
+    'The program of a machine keeps ending; see `violin logs`. Its further restarts are no events.',
   'fault-started': 'A fault of `violin fault` took effect; the text names the fault.',
   'fault-ended': 'A fault of `violin fault` ended, on request or because its machine stopped.',
   'files-lost':
@@ -126,6 +130,7 @@ export type EventKind = keyof typeof eventKinds
 export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'entity-failed',
   'entity-warning',
+  'program-looping',
   'snapshot-failed',
   'snapshot-set-aside',
   'files-lost',

@@ -1,12 +1,15 @@
 /** The latest events of this host, which `violin events` prints. Each is also a line of the daemon's log. */
-import { EventClock } from '#core/base/event-clock.ts'
+import { join } from 'node:path'
+import { EventClock, stampText } from '#core/base/event-clock.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import type { EventRow } from '#api/results.ts'
 import { type Log, silentLog } from '#core/base/log.ts'
+import { isProgramEvent } from '#core/status/program-events.ts'
+import { eventsFolderName } from '../local/identity.ts'
 import { EventFile, type StoredEvent } from './event-file.ts'
 import { type EventKind, faultKinds } from './event-kinds.ts'
 
-/** Events kept; the oldest are dropped. */
+/** Events kept of programs, and as many of all other kinds. The oldest are dropped. */
 const maxEvents = 1000
 /** Longest text of an event, characters. Guests and members supply parts of it. */
 const maxEventText = 2_000
@@ -17,21 +20,42 @@ export interface EventSubject {
   readonly name: string
 }
 
+interface History {
+  readonly events: StoredEvent[]
+  readonly file: EventFile | null
+}
+
 export class EventLog {
-  readonly #events: StoredEvent[]
+  /** Programs can end at any rate, so their events displace only each other. */
+  readonly #histories: Readonly<Record<'programs' | 'others', History>>
   readonly #clock = new EventClock()
   readonly #followers = new Set<(row: EventRow) => void>()
   readonly #log: Log
-  readonly #file: EventFile | null
 
   /** Continues the events that are stored in the host's folder `dir`; null: keeps events only in memory. */
   constructor(log: Log = silentLog, dir: string | null = null) {
     this.#log = log
-    this.#file = dir === null ? null : new EventFile(dir, maxEvents)
-    this.#events = this.#file?.load().slice(-maxEvents) ?? []
+    const load = (subfolder: string): History => {
+      const file = dir === null ? null : new EventFile(join(dir, eventsFolderName, subfolder), maxEvents)
+      return { file, events: file?.load().slice(-maxEvents) ?? [] }
+    }
+    this.#histories = { others: load(''), programs: load('programs') }
     const { last } = this
     // Date.parse drops the microseconds.
     if (last !== null) this.observe((Date.parse(last.at) + 1) as WallTime)
+  }
+
+  /** All kept events, oldest first. */
+  get #events(): StoredEvent[] {
+    const { others, programs } = this.#histories
+    const merged = [...others.events]
+    // Each list keeps its order, even if the clock was set back.
+    let index = 0
+    for (const event of programs.events) {
+      while (index < merged.length && (merged[index] as StoredEvent).row.at <= event.row.at) index++
+      merged.splice(index++, 0, event)
+    }
+    return merged
   }
 
   get last(): EventRow | null {
@@ -40,8 +64,9 @@ export class EventLog {
 
   /** Writes the events of this daemon to the folder, until the result is disposed. */
   store(): Disposable {
-    this.#file?.open()
-    return { [Symbol.dispose]: () => this.#file?.close() }
+    const files = Object.values(this.#histories).map(({ file }) => file)
+    for (const file of files) file?.open()
+    return { [Symbol.dispose]: () => files.forEach((file) => file?.close()) }
   }
 
   /** Adds an event; `violin` is null for an event of the host itself. The events of the `affected` VIOLINs also list it. */
@@ -49,8 +74,9 @@ export class EventLog {
     const at = stampText(this.#clock.stamp(Date.now() as WallTime))
     const row: EventRow = { at, kind, violin: violin?.name ?? null, text: text.slice(0, maxEventText) }
     const event = { row, id: violin?.id ?? null, ...(affected.length > 0 && { affected }) }
-    if (this.#events.push(event) > maxEvents) this.#events.shift()
-    this.#file?.append(event)
+    const { events, file } = this.#histories[isProgramEvent(row) ? 'programs' : 'others']
+    if (events.push(event) > maxEvents) events.shift()
+    file?.append(event)
     const subject = violin === null ? '' : `${violin.name}: `
     this.#log[faultKinds.has(kind) ? 'warn' : 'info'](`[${kind}] ${subject}${row.text}`)
     for (const follower of this.#followers) follower(row)
@@ -78,7 +104,7 @@ export class EventLog {
     let wake = (): void => {}
     const follower = (row: EventRow): void => {
       // A slow reader loses the oldest events, as the log itself does.
-      if (waiting.push(row) > maxEvents) waiting.shift()
+      if (waiting.push(row) > 2 * maxEvents) waiting.shift()
       wake()
     }
     const end = (): IteratorResult<EventRow> => {
@@ -103,10 +129,4 @@ export class EventLog {
       return: () => Promise.resolve(end())
     }
   }
-}
-
-/** Formats a time as ISO 8601 with microseconds, which also sorts as text. */
-function stampText(stampUs: number): string {
-  const us = String(stampUs % 1_000).padStart(3, '0')
-  return new Date(Math.floor(stampUs / 1_000)).toISOString().replace('Z', `${us}Z`)
 }

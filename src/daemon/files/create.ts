@@ -20,6 +20,7 @@ import { openSharedNotes, SharedFiles } from './shared-files.ts'
 import { PlannedRestarts, type PlannedRestartsParts } from './planned-restarts.ts'
 import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
+import { StoredLogs } from './stored-logs.ts'
 import { ReplacedEdits } from './replaced-edits.ts'
 import { Trash } from './trash.ts'
 import { TrashForecast } from './trash-forecast.ts'
@@ -61,6 +62,7 @@ export interface Files {
   readonly checkpointSteps: CheckpointSteps
   readonly replacedEdits: ReplacedEdits
   readonly diskRules: DiskRules
+  readonly logs: StoredLogs
   readonly trash: Trash
   readonly trashForecast: TrashForecast
   readonly trashRequests: TrashRequests
@@ -126,7 +128,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const trashForecast = new TrashForecast({ ...common, keptFolder, checkpointsFolder })
   const trashRequests = new TrashRequests({ ...common, ...stores })
   const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
-  return { ...stores, ...diskParts, movedFiles, restarts, frozenMachines, sentFiles, checkpointSteps }
+  const logs = new StoredLogs({ ...common, folder: join(dir, 'logs') })
+  return { ...stores, ...diskParts, logs, movedFiles, restarts, frozenMachines, sentFiles, checkpointSteps }
 }
 
 type CommonParts = HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> &

@@ -19,8 +19,8 @@ import { storedViolins } from './last-runs.ts'
 
 /** Measuring takes long. It is repeated when the free space has changed enough, and at least at this interval. */
 const measureMs = 60_000
-/** The folders with copies of machines, by VIOLIN. */
-const copyFolders = ['checkpoints', 'snapshots'] as const
+/** The folders with copies and logs of machines, by VIOLIN. */
+const furtherFolders = ['checkpoints', 'snapshots', 'logs'] as const
 /** Stands for the owners of files whose records this host lacks. */
 const unknownOwner = 'unknown' as HostId
 
@@ -127,7 +127,7 @@ export class OwnerUsage {
   }
 
   #violins(): ViolinId[] {
-    return ['kept', ...copyFolders].flatMap((name) => storedViolins(join(this.#parts.dir, name)))
+    return ['kept', ...furtherFolders].flatMap((name) => storedViolins(join(this.#parts.dir, name)))
   }
 
   async #measure(violin: ViolinId): Promise<number> {
@@ -139,7 +139,7 @@ export class OwnerUsage {
       ?.spec?.entities.some(({ driver }) => driverTraits[driver].bootsDiskImages)
     const paths = [
       keptFilesFolder(join(dir, 'kept'), violin),
-      ...copyFolders.map((name) => join(dir, name, violin)),
+      ...furtherFolders.map((name) => join(dir, name, violin)),
       ...(hasOverlays === true ? [join(run, sliceFiles.entities)] : [])
     ]
     let sum = 0

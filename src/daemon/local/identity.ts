@@ -410,6 +410,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'runs',
     'shared-notes',
     'snapshots',
+    'logs',
     'programs',
     'images',
     reserveFolderName,

@@ -99,7 +99,7 @@ const fields = {
   }),
   ownerDiskMiB: z.int().min(16).exactOptional().meta({
     description:
-      'Space for the kept files, shared folders, checkpoints, snapshots and trash of one owner, MiB; default: no limit. Above it, the trash of that owner is deleted, and its growing machines stop'
+      'Space for the kept files, shared folders, checkpoints, snapshots, logs and trash of one owner, MiB; default: no limit. Above it, the trash of that owner is deleted, and its growing machines stop'
   }),
   publicImages: z
     .array(z.string().max(64).refine(isImageWord, 'neither a name nor a hash'))

@@ -27,6 +27,7 @@ const formerState = [
   'runs',
   'shared-notes',
   'snapshots',
+  'logs',
   eventsFolderName,
   dialHintsName,
   pendingJoinsName

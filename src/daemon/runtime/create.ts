@@ -18,7 +18,10 @@ interface Needs extends HostParts<
   readonly images: Images
 }
 
-export interface Runtime extends Pick<Files, 'keptFiles' | 'trash' | 'trashForecast' | 'trashRequests'> {
+export interface Runtime extends Pick<
+  Files,
+  'keptFiles' | 'trash' | 'logs' | 'trashForecast' | 'trashRequests'
+> {
   readonly reconciler: Reconciler
   readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
@@ -83,6 +86,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     checkpointSteps: files.checkpointSteps,
     keptFiles: files.keptFiles,
     trash: files.trash,
+    logs: files.logs,
     trashForecast: files.trashForecast,
     trashRequests: files.trashRequests,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })

@@ -29,6 +29,7 @@ import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
 import type { PlannedRestarts } from '../files/planned-restarts.ts'
 import type { SharedFiles } from '../files/shared-files.ts'
+import type { StoredLogs } from '../files/stored-logs.ts'
 import type { ReplacedEdits } from '../files/replaced-edits.ts'
 import type { Images } from '../images/images.ts'
 import type { Doors } from '../doors/doors.ts'
@@ -57,6 +58,7 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
+  readonly logs: StoredLogs
   readonly replacedEdits: ReplacedEdits
   readonly relays: () => boolean
 }
@@ -300,6 +302,7 @@ export class Reconciler {
    * before the restart may be outdated.
    */
   async start(): Promise<void> {
+    await this.#parts.logs.prune()
     this.#started = true
     await this.#publisher.publishAll()
   }
@@ -472,6 +475,7 @@ export class Reconciler {
       await this.#parts.checkpoints.prune()
       await this.#parts.sharedFiles.prune(violin)
       await this.#parts.keptFiles.prune(violin)
+      await this.#parts.logs.prune([violin])
       this.violins.delete(violin)
       this.startFailures.forget(violin)
       this.#parts.eventLog.add('stopped', this.violins.subject(violin), step.why)
@@ -486,6 +490,7 @@ export class Reconciler {
       // Run no slice without entities and vSwitches. Otherwise, a blocked owner could make this host start a process
       // for each VIOLIN.
       await this.#parts.slices.remove(violin)
+      await this.#parts.logs.prune([violin])
       running.entities.clear()
       running.switches.clear()
       Object.assign(running, { part, error: '', silence: null })
@@ -512,6 +517,7 @@ export class Reconciler {
     const entities = isOlderSlice(slice) ? part.entities.map(withCommandInScript) : part.entities
     await slice.configure({ ...part, entities, keptMiB: this.#parts.keptFiles.limitMiB })
     this.#parts.diskRules.watch()
+    await this.#parts.logs.prune([violin])
     // A machine can begin to wait during its restart, while the slice still reads its contents.
     const claimed = this.#parts.claims.entities(violin)
     const waiting = (record?.entities ?? []).filter(

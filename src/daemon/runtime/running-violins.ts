@@ -3,6 +3,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { faultEvents } from '#core/status/machine-faults.ts'
 import type { LocalPart } from '#core/run/reconcile.ts'
+import { programEvents } from '#core/status/program-events.ts'
 import { refusedMark } from '#core/status/reasons.ts'
 import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
 import type { Doors } from '../doors/doors.ts'
@@ -152,6 +153,7 @@ export class RunningViolins {
     this.#claims.updateStatus(violin, entity)
     // Do not log the failure of an entity that is being stopped.
     const isLeaving = state === 'failed' && !this.#claims.entities(violin).has(name)
+    this.#logProgram(violin, previous, entity)
     if (previous?.state !== state && !isLeaving) {
       const why = reason === '' ? '' : `: ${reason}`
       this.#eventLog.add(`entity-${state}`, this.subject(violin), `${name} is ${state}${why}`)
@@ -172,6 +174,17 @@ export class RunningViolins {
       changed: previous?.state !== state || previous.canEnter !== entity.canEnter,
       supersededBy: newerClaim?.by ?? null
     }
+  }
+
+  #logProgram(
+    violin: ViolinId,
+    previous: EntityStatus | undefined,
+    { name, program, run }: EntityStatus
+  ): void {
+    if (program === undefined || run === undefined) return
+    const before = previous?.run?.id === run.id ? previous.program : undefined
+    for (const { kind, text } of programEvents(before, program))
+      this.#eventLog.add(kind, this.subject(violin), `the program of ${name} ${text}`)
   }
 
   /** Sets why the slice of a VIOLIN cannot get the current version; empty: it can. */

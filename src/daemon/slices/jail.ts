@@ -46,7 +46,8 @@ export const inside = {
   folder: '/slice',
   daemon: '/daemon',
   images: '/images',
-  kept: '/kept'
+  kept: '/kept',
+  logs: '/logs'
 } as const
 
 export interface SliceJailOptions {
@@ -56,6 +57,8 @@ export interface SliceJailOptions {
   readonly images: string
   /** The folder for machines with `keep:`; null: none. */
   readonly kept: string | null
+  /** The folder for the logs of machines; null: none. */
+  readonly logs: string | null
   /** The slice's own links to the image `tiny`, which hide the host's; null: the host has not built it. */
   readonly tiny: string | null
   /** Folders of the control groups into which the slice puts its machines, by hierarchy. */
@@ -106,7 +109,7 @@ export function jailCommand(options: SliceJailOptions): string[] {
 }
 
 function jailArguments(options: SliceJailOptions): string[] {
-  const { folder, daemon, images, kept, tiny, groups, start, user, granted, program } = options
+  const { folder, daemon, images, kept, logs, tiny, groups, start, user, granted, program } = options
   const run = [jailNode, ...nodeFlags, join(programFolder, program.main)]
   const hasKvm = start.acceleration === 'kvm'
   return [
@@ -129,6 +132,7 @@ function jailArguments(options: SliceJailOptions): string[] {
     usrViewArguments(inside.daemon),
     ['--dir', readOnlyView, '--ro-bind', folder, join(readOnlyView, inside.folder)],
     kept === null ? [] : ['--bind', kept, inside.kept],
+    logs === null ? [] : ['--bind', logs, inside.logs],
     ['--dir', groupsFolder],
     [...groups].flatMap(([name, path]) => ['--bind', path, join(groupsFolder, name)]),
     ['--ro-bind-try', images, inside.images, '--chdir', '/'],

@@ -33,6 +33,8 @@ export interface SlicesOptions {
   readonly folder: string
   /** Folder for the files of machines with `keep:`, `DIR/kept`; default: slices run no such machines. */
   readonly kept?: string
+  /** Folder for the logs of machines, `DIR/logs`; default: none are stored. */
+  readonly logs?: string
   readonly self: HostId
   /** UDP ports for trunks: each slice takes the first free one. */
   readonly ports: UdpPorts
@@ -208,6 +210,7 @@ export class Slices {
       violin,
       folder,
       kept: this.#options.kept,
+      logs: this.#options.logs,
       self,
       ports,
       images,

@@ -25,6 +25,7 @@ import type { SliceEvent } from '#slice/status.ts'
 import { type ControlGroups, unbounded } from './control-groups.ts'
 import { inside, jailCommand, type SliceProgram } from './jail.ts'
 import { idsForFiles, keptFilesFolder } from './kept-folder.ts'
+import { openLogFolder } from './log-folder.ts'
 import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts'
 import { linkProgram } from './program-copy.ts'
 import { createQemuView } from './qemu-view.ts'
@@ -68,6 +69,8 @@ export interface SliceOptions {
   readonly folder: string
   /** Folder for the kept files of all slices (kept-folder.ts); absent: none. */
   readonly kept?: string | undefined
+  /** Folder for the logs of all slices (log-folder.ts); absent: none. */
+  readonly logs?: string | undefined
   readonly self: HostId
   /** UDP ports for trunks: the slice gets the first free one. */
   readonly ports: UdpPorts
@@ -189,6 +192,7 @@ async function launchCommand(
   const { home, run } = pathsOf(options)
   const { violin, self, images } = options
   const kept = options.kept === undefined || isUnjailed ? null : keptFilesFolder(options.kept, violin)
+  const logs = options.logs === undefined ? null : await openLogFolder(options.logs, violin, user)
   const program = await linkProgram(options.program, join(home, 'program'))
   const tiny = linkTiny(join(images, 'tiny'), join(home, 'tiny'))
   const folders = isUnjailed ? unjailedFolders : inside
@@ -204,16 +208,17 @@ async function launchCommand(
     moved: join(folders.daemon, movedFolder),
     contents: join(folders.daemon, contentsFolder),
     ...(kept === null ? {} : { kept: inside.kept }),
+    ...(logs === null ? {} : { logs: folders.logs }),
     daemon: folders.daemon
   }
   const { prefix, machines: groups } = options.groups?.open(violin, user, options.name) ?? unbounded
-  if (isUnjailed) return [...prefix, ...(await prepareUnjailed({ home, tiny, start, user, program }))]
+  if (isUnjailed) return [...prefix, ...(await prepareUnjailed({ home, logs, tiny, start, user, program }))]
   if (user !== null) await checkReadable(join(program.root, program.main))
   const granted = user !== null ? null : kept === null ? grantedIds() : await idsForFiles(kept)
   const daemon = join(home, 'daemon')
   return [
     ...prefix,
-    ...jailCommand({ folder: run, daemon, images, kept, tiny, groups, start, user, granted, program })
+    ...jailCommand({ folder: run, daemon, images, kept, logs, tiny, groups, start, user, granted, program })
   ]
 }
 

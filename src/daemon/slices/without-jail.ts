@@ -20,19 +20,24 @@ import { copyProgram, makeReadableFolder } from './program-copy.ts'
 const workingFolder = '/proc/self/cwd'
 /** Node would resolve the working folder to its real path. */
 const pathFlags = ['--preserve-symlinks', '--preserve-symlinks-main']
-/** Reports the process as bubblewrap does, and closes the descriptors that bubblewrap would close. */
-const reportAndRun = `echo "\\"child-pid\\": $$" >&3 && cd "$1" && export VIOLIN_SLICE="$2" && shift 2 &&
-exec "$@" 3>&- ${inside.filter}<&-`
+/** The slice reaches its logs by a descriptor. It takes the place of the filter, which only bubblewrap reads. */
+const logsDescriptor = inside.filter
+/** Reports the process as bubblewrap does, and closes the descriptor of that report. */
+const reportAndRun = `echo "\\"child-pid\\": $$" >&3 && cd "$1" && export VIOLIN_SLICE="$2" &&
+exec ${logsDescriptor}<"$3" && shift 3 && exec "$@" 3>&-`
 
 /** The folders of slices.ts, as a slice without a jail reaches them. */
-export const unjailedFolders: Readonly<Record<'folder' | 'daemon' | 'images', string>> = {
+export const unjailedFolders: Readonly<Record<'folder' | 'daemon' | 'images' | 'logs', string>> = {
   folder: join(workingFolder, 'run'),
   daemon: join(workingFolder, 'daemon'),
-  images: workingFolder
+  images: workingFolder,
+  logs: `/proc/self/fd/${logsDescriptor}`
 }
 
 interface UnjailedSlice {
   readonly home: string
+  /** The folder for the logs of machines; null: none. */
+  readonly logs: string | null
   /** The slice's own links to the image `tiny`; null: the host has not built it. */
   readonly tiny: string | null
   readonly start: SliceStart
@@ -44,6 +49,7 @@ interface UnjailedSlice {
 /** Completes the folder of a slice, and returns the command that starts it there. */
 export async function prepareUnjailed({
   home,
+  logs,
   tiny,
   start,
   user,
@@ -60,7 +66,17 @@ export async function prepareUnjailed({
   await chmod(home, 0o711)
   const parameters: SliceStart = { ...start, hasFlowCache: false, withoutJail: { user } }
   const run = [process.execPath, ...nodeFlags, ...pathFlags, join(workingFolder, 'program', program.main)]
-  return [busyboxPath, 'sh', '-c', reportAndRun, 'sh', home, JSON.stringify(parameters), ...run]
+  return [
+    busyboxPath,
+    'sh',
+    '-c',
+    reportAndRun,
+    'sh',
+    home,
+    JSON.stringify(parameters),
+    logs ?? '/dev/null',
+    ...run
+  ]
 }
 
 /** Returns what `up` and `status` say while machines of this host run without a jail. */

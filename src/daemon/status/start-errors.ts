@@ -92,6 +92,13 @@ export function bootError(
   return new ViolinError('boot-failed', `${name} did not start: ${reason.replace(/: ?$/, '')}`, remedy)
 }
 
+/** Returns the error for a machine that stays up, because its program keeps failing. */
+export function programError(violin: string, { name }: SpecEntity, reason: string): ViolinError {
+  const target = `${violin}/${name}`
+  const remedy = `see \`violin logs ${target}\`; mend it with \`violin console ${target}\`, or change the file and run \`violin up FILE\` again`
+  return new ViolinError('boot-failed', `${name} did not start: ${reason}`, remedy)
+}
+
 /** Returns the error for an entity that a host refused or would refuse. */
 export function refusalError(
   host: string,

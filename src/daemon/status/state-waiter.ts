@@ -22,7 +22,7 @@ import {
   switchOf,
   type StatusMap
 } from './show.ts'
-import { bootError, refusalError, sliceFailureOf, switchError } from './start-errors.ts'
+import { bootError, programError, refusalError, sliceFailureOf, switchError } from './start-errors.ts'
 import type { Statuses } from './statuses.ts'
 import { hostsOf, type Violins } from './violins.ts'
 
@@ -127,6 +127,7 @@ export class StateWaiter {
     const { peers } = this.#parts
     const { state, reason, host, again } = current
     if (state === 'refused') return refusalError(peers.nameOf(host as HostId), entity, reason, violin)
+    if (current.program?.cannotStart === true) return programError(violin.name, entity, reason)
     // The host may be the cause of a first failure. After a second one, the cause is probably the topology.
     if (state === 'failed')
       return again && failed.get(entity.name) !== true

@@ -9,6 +9,7 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { grantedRole } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { isProgramEvent } from '#core/status/program-events.ts'
 import type { EventRow } from '#api/results.ts'
 import { requestTimeout } from '#mesh/limits/request-timeout.ts'
 import type { EventKind } from '../events/event-kinds.ts'
@@ -17,6 +18,8 @@ import { jsonProtocol } from '../local/wire.ts'
 
 /** Maximum number of events that one host returns, so that they fit into one answer. */
 const maxRows = 400
+/** The events of programs take no more of these rows, unless others are left over. */
+const programRows = 100
 /** Maximum length of an event's text in an answer. */
 const maxText = 400
 const answerTimeoutMs = 2_000
@@ -79,7 +82,11 @@ export class ViolinEvents {
   }
 
   #localEvents(violin: ViolinView): HostEvents {
-    const latest = this.#parts.eventLog.ofViolin(violin.id).slice(-maxRows)
+    const all = this.#parts.eventLog.ofViolin(violin.id)
+    const ofPrograms = all.filter(isProgramEvent)
+    const room = Math.max(programRows, maxRows - (all.length - ofPrograms.length))
+    const omitted = new Set(ofPrograms.slice(0, -room))
+    const latest = all.filter((row) => !omitted.has(row)).slice(-maxRows)
     return latest.map(({ at, kind, text }) => ({ at, kind, text: text.slice(0, maxText) }))
   }
 }

@@ -16,6 +16,7 @@ import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
 import { KernelChecks } from './kernel-checks.ts'
 import { SettingsChecks } from './settings-checks.ts'
+import { readLogs } from './logs.ts'
 import { show, wait } from './lookup.ts'
 import { healMachines, machineFault } from './machine-faults.ts'
 import { capture, session } from './open-session.ts'
@@ -29,7 +30,7 @@ interface Needs
   extends
     HostParts<'host' | 'records' | 'store' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting' | 'pointers'>,
-    Pick<Files, 'keptFiles' | 'trashForecast' | 'trashRequests'> {
+    Pick<Files, 'keptFiles' | 'logs' | 'trashForecast' | 'trashRequests'> {
   readonly doors: Doors
   readonly images: Images
   readonly loads: Loads
@@ -48,6 +49,7 @@ type EntityMethod =
   | 'heal'
   | 'jetway'
   | 'session'
+  | 'logs'
 
 export interface Editing {
   readonly changes: ViolinEditor
@@ -60,7 +62,7 @@ export interface Editing {
 
 /** Creates the parts; `cleanup` closes them. */
 export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Editing {
-  const { host, records, mesh, peers, slices, settings, eventLog, violins, statuses } = needs
+  const { host, records, mesh, peers, settings, eventLog, violins, statuses } = needs
   const self = host.identity.id
   const changes = new ViolinEditor(needs)
   cleanup.adopt(new OrderedStarts({ self, records, statuses, changes, eventLog }), (one) => one.close())
@@ -74,7 +76,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const entityChanges = new EntityChanges({ ...needs, changes, displacements })
   const trash = new TrashCommands({ ...needs, self, changes, entityChanges })
   const jetways = new Jetways({ changes, statuses, peers })
-  const sessions = new Sessions(host, records, slices, mesh, () => settings.limits)
+  const sessions = new Sessions(needs, () => settings.limits)
   const sessionParts = { host, records, peers, violins, statuses, sessions }
   const pathFaults = new PathFaults({ changes, statuses, peers })
   const api: Editing['api'] = {
@@ -99,6 +101,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     jetway: ({ violin, jetway, open, timeoutMs }) => jetways.set(violin, jetway, open, timeoutMs),
     session: (request) =>
       'capture' in request ? capture(sessionParts, request) : session(sessionParts, request),
+    logs: (request) => readLogs({ ...sessionParts, logs: needs.logs }, request),
     trash: (request) => trash.onAllHosts({ ...request, action: 'list' }),
     forecastTrash: (request) => trash.forecast(request),
     emptyTrash: (request) => trash.onAllHosts({ ...request, action: 'delete' }),

@@ -4,6 +4,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -19,6 +20,14 @@ export type SessionParts = Parameters<typeof findRunningHost>[0] & {
   readonly sessions: Sessions
 }
 
+/** Throws ViolinError `unknown-entity`. */
+export function entityNamed(violin: ViolinView, machine: string): SpecEntity {
+  const entity = violin.spec?.entities.find(({ name }) => name === machine)
+  if (entity !== undefined) return entity
+  const entityNames = violin.spec?.entities.map(({ name }) => name).join(', ') ?? ''
+  throw new ViolinError('unknown-entity', `${violin.name} has no machine ${machine}`, `it has ${entityNames}`)
+}
+
 /** Returns the host on which a session reaches a machine. `named`: the host that the caller demands. Throws ViolinError. */
 export async function sessionHost(
   parts: SessionParts,
@@ -26,15 +35,7 @@ export async function sessionHost(
   machine: string,
   named?: string
 ): Promise<HostId> {
-  const entity = violin.spec?.entities.find(({ name }) => name === machine)
-  if (entity === undefined) {
-    const entityNames = violin.spec?.entities.map(({ name }) => name).join(', ') ?? ''
-    throw new ViolinError(
-      'unknown-entity',
-      `${violin.name} has no machine ${machine}`,
-      `it has ${entityNames}`
-    )
-  }
+  const entity = entityNamed(violin, machine)
   if (entity.stopped === true && entity.waitsFor === undefined)
     throw new ViolinError(
       'not-running-here',

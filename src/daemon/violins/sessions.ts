@@ -1,8 +1,8 @@
 /**
- * Opens `exec`, `console` and `capture` sessions in the slice of this host, or over a mesh stream to another host. The
+ * Opens `exec`, `console`, `capture` and `logs` sessions on this host, or over a mesh stream to another host. The
  * first line of a mesh stream is a request that the owner signed. Session frames then pass through unchanged.
  */
-import type { Duplex } from 'node:stream'
+import { type Duplex, finished } from 'node:stream'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
@@ -10,40 +10,58 @@ import { type Limits, ownerRefusal } from '#core/layout/limits.ts'
 import { hostAsOwner } from '#core/records/sharing/access.ts'
 import { type Actor, isCreatorKey, may } from '#core/records/sharing/rights.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { SliceSessionRequest } from '#core/base/session.ts'
+import type { LogsRequest, SliceSessionRequest } from '#core/base/session.ts'
 import { sessionRequest } from '#api/requests.ts'
 import { splice } from '#api/splice.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
+import type { StoredLogs } from '../files/stored-logs.ts'
 import { firstLine } from '../local/first-line.ts'
 import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
+import { sendLogs } from './log-stream.ts'
 
 const openTimeoutMs = 5_000
 /** Time for a host that has lost its right to read the reason. */
 const closeTimeoutMs = 1_000
 
-const peerRequest: z.ZodType<SliceSessionRequest> = z.union([
+const peerRequest: z.ZodType<SliceSessionRequest | LogsRequest> = z.union([
   sessionRequest,
   z.strictObject({
     violin: z.string().max(256),
     probeMark: z.union([z.int().min(1).max(255), z.literal('tcp')])
+  }),
+  z.strictObject({
+    violin: z.string().max(256),
+    logs: z.strictObject({
+      machine: z.string().max(256).exactOptional(),
+      tail: z.int().nonnegative().exactOptional(),
+      afterUs: z.int().nonnegative().exactOptional(),
+      follow: z.boolean()
+    })
   })
 ])
+
+interface SessionsParts extends HostParts<'host' | 'records' | 'slices' | 'mesh'> {
+  readonly logs: StoredLogs
+}
 
 export class Sessions {
   readonly #host: Host
   readonly #records: Records
   readonly #slices: Slices
+  readonly #logs: StoredLogs
   readonly #mesh: Mesh
   readonly #verifier: RequestVerifier
   readonly #limits: () => Limits
 
-  constructor(host: Host, records: Records, slices: Slices, mesh: Mesh, limits: () => Limits) {
+  constructor({ host, records, slices, mesh, logs }: SessionsParts, limits: () => Limits) {
+    this.#logs = logs
     this.#limits = limits
     this.#host = host
     this.#records = records
@@ -55,7 +73,16 @@ export class Sessions {
 
   /** Opens a session on `host`; requests to other hosts are signed with this host's owner key. Throws ViolinError. */
   async open(violin: ViolinId, host: HostId, request: SliceSessionRequest): Promise<Duplex> {
-    if (host === this.#host.identity.id) return this.#openLocal(violin, request)
+    return host === this.#host.identity.id
+      ? this.#openLocal(violin, request)
+      : this.openRemote(violin, host, request)
+  }
+
+  async openRemote(
+    violin: ViolinId,
+    host: HostId,
+    request: SliceSessionRequest | LogsRequest
+  ): Promise<Duplex> {
     const stream = await this.#mesh.openStream(host, 'session', answerTimeout(openTimeoutMs))
     const { identity, ownerKeys } = this.#host
     const { signer } = signingKeyFor(ownerKeys, this.#records.view.violins.get(violin))
@@ -85,6 +112,10 @@ export class Sessions {
       const current = this.#records.view.violins.get(violin) as ViolinView
       const key = signed.owner as PublicKey
       this.#assertPermitted(current, from, key)
+      if ('logs' in request) {
+        this.#watchRight(stream, current, { host: from, keys: [key] }, () => stream.destroy())
+        return await this.#sendLogs(stream, violin, request)
+      }
       const session = await this.#openLocal(violin, request)
       splice(stream, session)
       this.#watchRight(stream, current, { host: from, keys: [key] }, () => {
@@ -95,6 +126,12 @@ export class Sessions {
     } catch (error: unknown) {
       failSession(stream, error)
     }
+  }
+
+  #sendLogs(stream: Duplex, violin: ViolinId, request: LogsRequest): Promise<void> {
+    const closed = new AbortController()
+    finished(stream.resume(), { writable: false }, () => closed.abort())
+    return sendLogs(stream, this.#logs.read(violin, request, closed.signal))
   }
 
   /** Throws ViolinError if this host's settings exclude a host. */

@@ -1,6 +1,5 @@
 /** Runs the start command of a container in the image of VIOLIN that replaces the container's own. */
 import { posix } from 'node:path'
-import { programLogPath } from '#core/routing/config-paths.ts'
 import type { ForeignCommand, LabTool } from '../foreign.ts'
 import type { Node } from '../node.ts'
 import { asWord, codeOf, programOf } from '../startup/commands.ts'
@@ -57,16 +56,14 @@ export function withStartCommand(node: Node, tool: LabTool | null): Node {
   return words === null ? node : withCommands(node, [lineOf(node, words), ...node.commands.lines])
 }
 
-/** Returns the lines of a node's script that start the command, and report its early failure. */
+/** Returns the lines of a node's script that start the command, and wait shortly for its end. */
 export function startCommandLines(node: Node, tool: LabTool): string[] {
   const words = runnableCommand(node, tool)
   if (words === null) return []
   return [
     '# The start command of the container.',
-    `mkdir -p /var/log; : >${programLogPath}`,
-    `(cd /; run ${words.map(asWord).join(' ')}) >>${programLogPath} 2>&1 &`,
-    `for _i in $(seq ${maxWaitMs / pollMs}); do [ -e /proc/$!/exe ] || break; sleep ${pollMs / 1_000}; done`,
-    `[ -e /proc/$!/exe ] || sed -n '/^violin: /p' ${programLogPath}`
+    `(cd /; run ${words.map(asWord).join(' ')}) &`,
+    `for _i in $(seq ${maxWaitMs / pollMs}); do [ -e /proc/$!/exe ] || break; sleep ${pollMs / 1_000}; done`
   ]
 }
 

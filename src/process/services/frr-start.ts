@@ -1,14 +1,13 @@
 /** Generates the commands that start FRR's daemons in a machine, and load their configuration. */
+import { quote } from '#core/base/shell.ts'
 import { latin1Text } from '#core/base/text-file.ts'
-import { frrDaemonsPath, frrLogPath, frrPath, vtyshPath } from '#core/routing/config-paths.ts'
+import { frrDaemonsPath, frrPath, vtyshPath } from '#core/routing/config-paths.ts'
 import { enabledDaemons, frrDaemons } from '#core/routing/frr.ts'
 import { vtyshConf } from '#core/routing/services.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
+import { outputPipe } from '#core/run/machine-output.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { readShellFile } from '../shell-file.ts'
-
-/** Size of FRR's log, above which it is shortened. */
-const logKiB = 256
 
 /** Checks the kernel, because pimd does not report that it cannot forward. */
 const multicastCheck =
@@ -49,13 +48,18 @@ export function loggedFrrStart({ files, generated, users }: MachineSpec, conf: E
     ...frrStart(daemons, isOwn, users === true, options),
     ...(/^mpls lsp /m.test(text) ? reloadLabels : [])
   ]
-  if (/^ *log file /m.test(text)) return start('')
-  // The file is in memory, and FRR logs each hello of a misconfigured neighbour.
-  const trim = `[ $(wc -c <${frrLogPath}) -lt ${logKiB * 1024} ] || echo "$(tail -n 500 ${frrLogPath})" >${frrLogPath}`
-  return [
-    `(set +e; while sleep 600; do ${trim}; done) </dev/null >/dev/null 2>&1 &`,
-    ...start(` --log file:${frrLogPath} --log-level informational`)
-  ]
+  const hasOwnLog = /^ *log file /m.test(text)
+  return start(hasOwnLog ? '' : ` --log file:${outputPipe('service')} --log-level informational`)
+}
+
+/** Returns the command that adds the log files which the configurations of FRR name to the machine's log. */
+export function followFrrLogs({ files }: MachineSpec): string[] {
+  const logs = files
+    .filter(({ path }) => /^\/etc\/frr\/[^/]+\.conf$/.test(path))
+    .flatMap(({ data }) => latin1Text(data).match(/(?<=^ *log file )\/(?!dev\/)\S+/gm) ?? [])
+  if (logs.length === 0) return []
+  const paths = [...new Set(logs)].map(quote).join(' ')
+  return [`tail -q -n 0 -F ${paths} </dev/null >>${outputPipe('service')} 2>/dev/null &`]
 }
 
 /** Starts FRR's daemons, then configures them. */

@@ -14,19 +14,16 @@ import {
   rulesPath
 } from '#core/routing/config-paths.ts'
 import { natCommands } from '#core/routing/nat.ts'
-import {
-  failMachine,
-  maxFailures,
-  programFailures,
-  provenSeconds,
-  stableSeconds
-} from '#core/routing/program-failure.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
+import { outputPipe } from '#core/run/machine-output.ts'
+import { provenSeconds } from '#core/status/program.ts'
 import { readShellFile } from '../shell-file.ts'
-import { loggedFrrStart } from './frr-start.ts'
+import { followFrrLogs, loggedFrrStart } from './frr-start.ts'
 
 /** Size of the machine's log, for `logread`. */
 const logKiB = 256
+/** Click cannot start if it fails this often. */
+const maxClickFailures = 3
 
 /**
  * Stops the entity if its firewall does not load: otherwise the router would forward without a firewall. Prints only
@@ -59,6 +56,7 @@ export function startScript(machine: MachineSpec): string {
     ...natCommands(machine),
     ...(hasFile(rulesPath) ? [`sh -e ${rulesPath}`] : []),
     ...(hasFile(multicast6Path) ? [`sh -e ${multicast6Path}`] : []),
+    ...followFrrLogs(machine),
     ...(conf === undefined ? [] : nowOrFromRun(machine, loggedFrrStart(machine, conf))),
     ...(hasFile(dnsmasqPath) ? [dnsmasqStart] : []),
     ...(machine.click === undefined ? [] : clickStart(machine.click))
@@ -75,10 +73,9 @@ function clickStart(program: string): string[] {
     program,
     configuration: clickPath,
     log_kib: logKiB,
-    reason: programFailures.click.reason,
+    output: outputPipe('service'),
     proven_seconds: provenSeconds,
-    stable_seconds: stableSeconds,
-    max_failures: maxFailures
+    max_failures: maxClickFailures
   })
-  return [`fail_machine() { ${failMachine(programFailures.click)}; }`, script]
+  return [script]
 }

@@ -10,6 +10,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SessionRequest } from '#core/base/session.ts'
+import type { OutputSource } from '#core/run/machine-output.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
 import { type ImageProgram, parseProgram, programPath, withSettings } from '#images/container/program.ts'
 import { findDisk, type StoredDisk } from '#images/disk/find.ts'
@@ -127,6 +128,10 @@ export interface MachineEvents {
   /** Replaces `running` if `run:` or the start of the services has failed. The machine stays up, and serves sessions. */
   scriptFailed(reason: string): void
   program(report: ProgramReport): void
+  /** Its `command:` keeps failing. The start of the machine continues when that program stays up. */
+  programFails(): void
+  /** Output precedes the reports of all that happened after it was written. */
+  output(source: OutputSource, bytes: Uint8Array): void
   /** Reports whether it has run out of space for its files (full-disk.ts). */
   diskFull(isFull: boolean): void
   /** The kernel has killed this many of its programs for lack of memory. `limitMiB` is its own limit; null: none. */
@@ -184,7 +189,7 @@ export function warningsFrom(output: string, separator = '\n'): string[] {
   const all = lines.filter((line) => line !== '')
   if (all.length <= maxWarnings) return all
   const shown = all.slice(0, maxWarnings - 1)
-  return [...shown, `and ${all.length - shown.length} more warnings; see /var/log/run.log in the machine`]
+  return [...shown, `and ${all.length - shown.length} more warnings; see \`violin logs\``]
 }
 
 export type StartMachine = (setup: MachineSetup) => Machine

@@ -5,12 +5,6 @@ import type { ImageProgram } from '#images/container/program.ts'
 /** A disk is full if less is free than both of these. */
 export const leastFree = { bytes: 1_048_576, percent: 2 } as const
 
-/**
- * A program that reserves more than the disk has, as etcd does, ends and leaves the disk empty. So this text at the end of a
- * log counts, too.
- */
-export const lastWords = { text: 'no space left on device', bytes: 4_096 } as const
-
 /** Only the user's sessions write files in other machines, and these show their errors. */
 export function needsDiskWatch({ run }: SpecEntity, program: ImageProgram | null): boolean {
   return run !== '' || program !== null

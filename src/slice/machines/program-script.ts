@@ -1,17 +1,11 @@
 /** Generates the scripts that start, check and stop the watched program of a machine, for all drivers. */
 import { quote, withVariables } from '#core/base/shell.ts'
-import { programLogPath as logPath, programStatePath as statePath } from '#core/routing/config-paths.ts'
-import {
-  failMachine,
-  maxFailures,
-  programFailures,
-  provenSeconds,
-  reportsPath,
-  stableSeconds
-} from '#core/routing/program-failure.ts'
+import { programStatePath as statePath, reportsPath } from '#core/routing/config-paths.ts'
+import { outputPipe } from '#core/run/machine-output.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import { namesProgram, programOnlyVariables } from '#core/spec/programs.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { provenSeconds } from '#core/status/program.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsOf } from '#images/layout.ts'
 import { readShellFile } from '#process/shell-file.ts'
@@ -22,8 +16,11 @@ export const programStopMs = 10_000
 const readyLimitMs = 120_000
 const readyCheckSeconds = 30
 const readyPollMs = 300
-/** With `respawn:`, the pause before a restart doubles from one second up to this. */
+/** The pause before a restart doubles from one second up to this, and is reset by a run of {@link stableSeconds}. */
 const maxPauseSeconds = 30
+const stableSeconds = 10
+/** A program that keeps failing for this time after `run:` cannot start. Until then it may be waiting for another machine. */
+const patienceSeconds = 15
 /** A program that ends within this time after its start has failed. */
 const earlyEndMs = 300
 const pollMs = 100
@@ -32,7 +29,7 @@ export const pidPath = '/run/violin/program.pid'
 /** Exists while the program is to stay paused. */
 export const pausedPath = '/run/violin/program.paused'
 const healthPath = '/run/violin/health'
-/** Empty during the start, then perhaps `proven` or `failed`, and at last `stopped`. */
+/** Empty during the start, then perhaps `judged`, and at last `stopped`. */
 const phasePath = '/run/violin/program.phase'
 
 /** Returns the path of {@link programScript} in a machine. */
@@ -40,22 +37,20 @@ export function programScriptPath(entity: Pick<SpecEntity, 'driver'>): string {
   return isNamespace(entity) ? '/run/violin/program' : '/violin/program'
 }
 
-/** `fail-machine`: the rule of core/routing/program-failure.ts. */
-function respawnOf({ container }: SpecEntity): 'always' | 'on-failure' | 'never' | 'fail-machine' {
-  return container?.respawn ?? (namesProgram(container) ? 'fail-machine' : 'never')
+/** `unless-ended`: as `on-failure`, but not after SIGINT or SIGTERM. */
+function respawnOf({ container }: SpecEntity): 'always' | 'on-failure' | 'never' | 'unless-ended' {
+  return container?.respawn ?? (namesProgram(container) ? 'unless-ended' : 'never')
 }
 
 /** Returns the script that follows `run:`, and fails if a program without `respawn:` keeps failing; empty: it needs none. */
 export function commandCheck(entity: SpecEntity, program: ImageProgram | null): string {
-  if (program === null || respawnOf(entity) !== 'fail-machine' || entity.container?.boot === 'init') return ''
+  if (program === null || respawnOf(entity) !== 'unless-ended' || entity.container?.boot === 'init') return ''
   const script = withVariables(readShellFile('prove-program.sh', import.meta.url), {
     tools: toolsOf(entity),
     state_file: statePath,
     phase_file: phasePath,
-    log: logPath,
     proven_seconds: provenSeconds,
-    max_failures: maxFailures,
-    reason: programFailures.command.reason
+    patience_seconds: patienceSeconds
   })
   return `${script}\n`
 }
@@ -72,28 +67,25 @@ export function readyScript(entity: SpecEntity): string {
     violin_poll_us: readyPollMs * 1_000,
     violin_state_file: statePath,
     violin_output_file: healthPath,
-    violin_log: logPath,
     violin_reports: reportsPath
   })
   return `${script}\n`
 }
 
 /**
- * Returns a shell script: without an argument it starts the program, and prints a warning if the program fails at once
- * or its health check does. With `stop` it stops the program. `reports`: the slice understands the reports of the watcher.
+ * Returns a shell script: without an argument it starts the program, and prints a warning if its health check
+ * fails. With `stop` it stops the program. `reports`: the slice understands the reports of the watcher.
  */
 export function programScript(entity: SpecEntity, program: ImageProgram, reports = true): string {
   const tools = toolsOf(entity)
-  const respawn = respawnOf(entity)
   const hasUsers = !isNamespace(entity) || entity.users === true
   const script = withVariables(readShellFile('program.sh', import.meta.url), {
     violin_tools: tools,
     violin_folder: program.folder,
     violin_name: program.argv[0] || '""',
-    violin_title: namesProgram(entity.container) ? 'its program' : 'the program of its image',
     violin_stop_signal: program.stopSignal,
-    violin_respawn: respawn,
-    violin_log: logPath,
+    violin_respawn: respawnOf(entity),
+    violin_output: outputPipe('program'),
     violin_pid_file: pidPath,
     violin_state_file: statePath,
     violin_phase_file: phasePath,
@@ -101,8 +93,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram, reports
     violin_killed_file: '/run/violin/program.killed',
     violin_reports: reports ? reportsPath : '',
     violin_stable_seconds: stableSeconds,
-    violin_max_failures: maxFailures,
-    violin_max_pause_seconds: respawn === 'fail-machine' ? 1 : maxPauseSeconds,
+    violin_max_pause_seconds: maxPauseSeconds,
     violin_stop_polls: programStopMs / pollMs,
     violin_poll_us: pollMs * 1_000,
     violin_early_end_us: earlyEndMs * 1_000
@@ -110,7 +101,6 @@ export function programScript(entity: SpecEntity, program: ImageProgram, reports
   const lines = [
     `#!${tools}/sh`,
     `exec_program() { ${execCommand(entity, program)}; }`,
-    `fail_machine() { ${failMachine(programFailures.command)}; }`,
     'select_user() {',
     ...(hasUsers && program.user !== '' ? userLines(tools, program.user) : [':']),
     '}',

@@ -1,12 +1,11 @@
-# Without an argument, starts the program of a machine and its watcher, and prints a warning if the program fails at once.
-# With `stop`, stops it. `pause`, `kill` and `resume` are the actions of `violin fault`.
-# program-script.ts defines the functions `exec_program`, `select_user` and `fail_machine`.
+# Without an argument, starts the program of a machine and its watcher. With `stop`, stops it. `pause`, `kill` and `resume` are the
+# actions of `violin fault`. program-script.ts defines the functions `exec_program` and `select_user`.
 #
 # The program inherits each variable that its image exports. The prefix `violin_` keeps this script from changing one.
 # shellcheck shell=dash
-: "${violin_tools:?}" "${violin_folder?}" "${violin_name:?}" "${violin_title:?}" "${violin_stop_signal:?}" "${violin_respawn:?}"
-: "${violin_log:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports?}"
-: "${violin_stable_seconds:?}" "${violin_max_failures:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
+: "${violin_tools:?}" "${violin_folder?}" "${violin_name:?}" "${violin_stop_signal:?}" "${violin_respawn:?}"
+: "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports?}"
+: "${violin_stable_seconds:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
 : "${violin_stop_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
 
 # Prints the path of the program. Without a path, busybox would prefer its own commands to those of the image.
@@ -122,21 +121,14 @@ try_resume() {
 starts_again() {
   case $violin_respawn:$violin_status in
     never:* | on-failure:0) return 1 ;;
-    always:* | on-failure:*) return 0 ;;
-    # A user who ends the program by SIGINT or SIGTERM keeps the machine. SIGKILL may be the kernel's, for lack of memory.
-    *:0 | *:130 | *:143) return 1 ;;
+    # A user can end the program by SIGINT or SIGTERM. SIGKILL may be the kernel's, for lack of memory.
+    unless-ended:0 | unless-ended:130 | unless-ended:143) return 1 ;;
   esac
-  [ "$violin_phase" != failed ] || return 1
-  # Failures count only after the start, because the program may need what `run:` prepares.
-  [ "$violin_phase" = proven ] && [ $((violin_failures += 1)) -ge "$violin_max_failures" ] || return 0
-  fail_machine
-  return 1
 }
 
 watch_program() {
   violin_status=-
   violin_restarts=0
-  violin_failures=0
   violin_pause=1
   until wait_for_resume; is_stopped; do
     report running
@@ -150,10 +142,7 @@ watch_program() {
     : >"$violin_pid_file"
     [ ! -e "$violin_killed_file" ] || continue
     read_clock
-    if [ $((violin_now - violin_began)) -ge "$violin_stable_seconds" ]; then
-      violin_failures=0
-      violin_pause=1
-    fi
+    [ $((violin_now - violin_began)) -lt "$violin_stable_seconds" ] || violin_pause=1
     if ! starts_again; then
       report exited
       return
@@ -163,14 +152,16 @@ watch_program() {
     [ -z "$violin_id" ] || kill -KILL "-$violin_id"
     violin_slept=0
     while [ $((violin_slept += 1)) -le "$violin_pause" ] && ! has_fault; do "$violin_tools/sleep" 1; done
-    violin_pause=$((violin_pause * 2 < violin_max_pause_seconds ? violin_pause * 2 : violin_max_pause_seconds))
+    # Until its start is judged, the program may only lack what `run:` or another machine prepares.
+    [ "$violin_respawn:$violin_phase" = unless-ended: ] ||
+      violin_pause=$((violin_pause * 2 < violin_max_pause_seconds ? violin_pause * 2 : violin_max_pause_seconds))
     violin_restarts=$((violin_restarts + 1))
   done
 }
 
 case $1 in
   launch)
-    umask 022 && exec >>"$violin_log" 2>&1 </dev/null && cd "$violin_folder" || exit
+    umask 022 && exec >>"$violin_output" 2>&1 </dev/null && cd "$violin_folder" || exit
     # Tini ends zombie processes only as the first process, or if this variable is set.
     export TINI_SUBREAPER=
     violin_path=$(find_program)
@@ -213,9 +204,7 @@ has_ended() {
 }
 
 umask 022
-"$violin_tools/mkdir" -p "$violin_folder" /run/violin /var/log
-# Programs of other users open the log again as /dev/stdout.
-: >"$violin_log" && "$violin_tools/chmod" 666 "$violin_log"
+"$violin_tools/mkdir" -p "$violin_folder" /run/violin
 # As in Docker, every user can listen on every port.
 echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
 select_user
@@ -226,10 +215,5 @@ select_user
 "$violin_tools/start-stop-daemon" -S -b -p "$violin_pid_file" -x "$0" -- watch "$VIOLIN_USER" || exit
 until read -r id <"$violin_pid_file" || has_ended; do "$violin_tools/usleep" 10000; done
 "$violin_tools/usleep" "$violin_early_end_us"
-# A program that starts again may only lack what `run:` prepares.
-if has_ended && [ "$violin_respawn" = never ]; then
-  output=$("$violin_tools/tail" -n 3 "$violin_log")
-  # shellcheck disable=SC2086 # Joins the lines of the output.
-  [ "$status" = 0 ] || echo "$violin_title ended with status $status${output:+: }"$output
-  exit 0
-fi
+# The slice reports this end, and a health check cannot succeed.
+if has_ended && [ "$violin_respawn" = never ]; then exit 0; fi

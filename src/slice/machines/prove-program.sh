@@ -1,23 +1,27 @@
-# Waits until a program without `respawn:` has stopped failing, and fails with its status if it goes on. Later failures then count.
+# Waits until a program without `respawn:` has run for $proven_seconds, or has ended for good. Fails with the program's status if
+# that takes longer than $patience_seconds. The driver then repeats this script.
 # shellcheck shell=dash
-: "${tools:?}" "${state_file:?}" "${phase_file:?}" "${log:?}" "${proven_seconds:?}" "${max_failures:?}" "${reason:?}"
+: "${tools:?}" "${state_file:?}" "${phase_file:?}" "${proven_seconds:?}" "${patience_seconds:?}"
 
-count_failures() {
-  read -r state status failures <"$state_file"
-  [ "$state" != restarting ] || failures=$((failures + 1))
+# Unlike the date, this time never jumps.
+read_clock() { IFS=. read -r now _ </proc/uptime; }
+
+stays_up() {
+  read -r first_state _ first_restarts <"$state_file"
+  "$tools/sleep" "$proven_seconds"
+  read -r state status restarts <"$state_file"
+  [ "$first_state" != restarting ] && [ "$state" != restarting ] && [ "$restarts" = "$first_restarts" ]
 }
 
-tries=0
-while [ $((tries += 1)) -le "$max_failures" ]; do
-  count_failures
-  before=$failures
-  "$tools/sleep" $((proven_seconds + (before > 0)))
-  count_failures
-  [ "$failures" = "$before" ] || continue
-  echo proven >"$phase_file"
-  exit 0
+# Keeps the phase `stopped`.
+end_start() { [ -s "$phase_file" ] || echo judged >"$phase_file"; }
+
+read_clock
+end=$((now + patience_seconds))
+until stays_up; do
+  read_clock
+  [ "$now" -ge "$end" ] || continue
+  end_start
+  exit $((status > 0 ? status : 1))
 done
-echo failed >"$phase_file"
-echo "$reason"
-"$tools/tail" -n 2 "$log"
-exit "$status"
+end_start

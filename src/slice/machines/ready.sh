@@ -1,10 +1,10 @@
-# Waits until the check of `ready:` succeeds. Fails with the check's last output after $violin_limit_seconds, and with the
-# program's last output as soon as the program has failed for good.
+# Waits until the check of `ready:` succeeds. Fails with the check's last output after $violin_limit_seconds, or as soon as
+# the program has failed for good.
 #
 # The check inherits each variable of the machine. The prefix `violin_` keeps this script from changing one.
 # shellcheck shell=dash
 : "${violin_tools:?}" "${violin_check:?}" "${violin_check_seconds:?}" "${violin_limit_seconds:?}" "${violin_poll_us:?}"
-: "${violin_state_file:?}" "${violin_output_file:?}" "${violin_log:?}" "${violin_reports:?}"
+: "${violin_state_file:?}" "${violin_output_file:?}" "${violin_reports:?}"
 
 # Unlike the date, this time never jumps.
 read_clock() { IFS=. read -r violin_now _ </proc/uptime; }
@@ -16,7 +16,6 @@ until "$violin_tools/timeout" -s KILL "$violin_check_seconds" /bin/sh -c "$violi
   [ ! -e "$violin_state_file" ] || read -r violin_state violin_status _ <"$violin_state_file"
   if [ "${violin_state-}" = exited ] && [ "$violin_status" != 0 ]; then
     echo "its program ended with status $violin_status"
-    "$violin_tools/tail" -n 2 "$violin_log"
     exit 1
   fi
   read_clock

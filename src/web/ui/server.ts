@@ -28,7 +28,7 @@ import { power, move } from './machines.ts'
 import { invite, revoke } from './members.ts'
 import type { EditedFile } from './edited-file.ts'
 import { sendCapture } from './capture.ts'
-import { MachineLogs } from './logs.ts'
+import { sendLog } from './logs.ts'
 import { denySocket, maxMessageBytes, serveConsole, serveSocket } from '../base/socket.ts'
 import { type Editor, maxRequestBytes, type Route, topologyRoutes } from './topology.ts'
 
@@ -156,14 +156,13 @@ async function serveRoute(
 
 function serveSockets(server: Server, access: Access, service: Service): WebSocketServer {
   const sockets = new WebSocketServer({ noServer: true, maxPayload: maxMessageBytes })
-  const logs = new MachineLogs(service)
   server.on('upgrade', (request, socket, head) => {
     if (!isLocalHost(request.headers) || !isOwnOrigin(request.headers, 'http')) return refuseUpgrade(socket)
     sockets.handleUpgrade(request, socket, head, (client) =>
       serveSocket(client, async (opening) => {
         if (!access.isKey(opening.key)) return denySocket(client)
         if (opening.kind === 'capture') return sendCapture(client, service, opening)
-        if (opening.kind === 'log') return logs.send(client, opening)
+        if (opening.kind === 'log') return sendLog(service, client, opening)
         const { violin, entity, rows, columns } = opening
         return serveConsole(client, () =>
           service.session({ violin, entity, argv: [], terminal: { rows, columns } })

@@ -91,3 +91,18 @@ test('the log of a detached daemon is rotated, and that of a service has priorit
   assert.match(readFileSync(join(dir, 'daemon.log'), 'utf8'), /^\S+Z warn {2}text\n<4>text\n$/)
   assert.equal(statSync(join(dir, 'daemon.log.1')).size, 8 * 1024 * 1024)
 })
+
+test('the events of programs displace no others, also after a restart', (t) => {
+  const dir = createFolder(t)
+  const eventLog = start(dir)
+  eventLog.add('created', net, 'first')
+  for (let count = 0; count < 3_000; count++) eventLog.add('program-ended', net, String(count))
+  eventLog.add('deleted', net, 'last')
+  for (const one of [eventLog, start(dir)]) {
+    const texts = one.ofViolin(net.id).map(({ text }) => text)
+    assert.deepEqual(
+      [texts.length, texts[0], texts[1], ...texts.slice(-2)],
+      [1_002, 'first', '2000', '2999', 'last']
+    )
+  }
+})

@@ -17,7 +17,6 @@ const commands = [
   'sh',
   'usleep',
   'mkdir',
-  'chmod',
   'awk',
   'start-stop-daemon',
   'tail',
@@ -39,7 +38,7 @@ function machine(
   const program = programOf({ os: 'linux', architecture: 'amd64', rootfs: { diff_ids: [] }, config })
   const script = programScript({ driver: 'uml', image: { hash: '0' }, env: {} } as SpecEntity, program)
     .replaceAll('/usr/lib/violin/bin', join(folder, 'bin'))
-    .replaceAll(/\/run\/violin|\/var\/log/g, folder)
+    .replaceAll('/run/violin', folder)
     .replace('/proc/sys/net/ipv4/ip_unprivileged_port_start', '/dev/null')
   writeFileSync(join(folder, 'program'), script, { mode: 0o755 })
   const run = (...verb: string[]): string[] => {
@@ -48,7 +47,7 @@ function machine(
       encoding: 'utf8'
     })
     assert.deepEqual([status, stderr], [0, ''])
-    return [stdout.trim(), readFileSync(join(folder, 'program.log'), 'utf8').trim()]
+    return [stdout.trim(), readFileSync(join(folder, 'output.program'), 'utf8').trim()]
   }
   return { start: () => run(), stop: () => run('stop') }
 }
@@ -61,19 +60,9 @@ test('a program runs in its folder with its variables until it gets its stop sig
   assert.equal(stop()[1], '/usr/lib b  c\nend')
 })
 
-test(
-  'a program that fails at once is reported, also without output, and one that succeeds is not',
-  options,
-  (t) => {
-    const [warning] = machine(t, { Cmd: ['/no/such'] }).start()
-    assert.match(warning ?? '', /^the program of its image ended with status 127: \/no\/such: not found$/)
-    assert.equal(
-      machine(t, { Cmd: ['/bin/false'] }).start()[0],
-      'the program of its image ended with status 1'
-    )
-    assert.deepEqual(machine(t, { Cmd: ['/bin/sh'] }).start(), ['', ''])
-  }
-)
+test('a missing program is named in its output', options, (t) => {
+  assert.deepEqual(machine(t, { Cmd: ['/no/such'] }).start(), ['', '/no/such: not found'])
+})
 
 test('a failing health check is reported, and a good one is not', options, (t) => {
   const health = (line: string): string | undefined => {

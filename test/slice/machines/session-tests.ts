@@ -14,7 +14,7 @@ export const testedEntity: Partial<SpecEntity> = {
     { path: '/etc/deep/er/file', mode: 0o600, data: Buffer.from([0, 255, 10, 13]) },
     { path: '/usr/bin/hello', mode: 0o755, data: Buffer.from('#!/bin/sh\necho "$GREETING"\n') }
   ],
-  run: 'hello >/tmp/from-run; echo ran as $USER in $PWD'
+  run: 'hello >/tmp/from-run; echo ran as $USER in $PWD >>/tmp/from-run'
 }
 
 /** Declares the tests. `machine` returns the running machine. */
@@ -99,8 +99,7 @@ export function testSessions(machine: () => Machine, patience: { readonly timeou
   })
 
   test('files exist before the `run` script starts with its environment', patience, async () => {
-    const script =
-      'cat /tmp/from-run /var/log/run.log; stat -c %a /etc/deep/er/file; xxd -p /etc/deep/er/file'
+    const script = 'cat /tmp/from-run; stat -c %a /etc/deep/er/file; xxd -p /etc/deep/er/file'
     const { stdout } = await run(machine(), ['sh', '-c', script])
     assert.equal(stdout.toString(), `it's "a" $test\nran as root in /root\n600\n00ff0a0d\n`)
   })
@@ -210,5 +209,41 @@ export function testSessions(machine: () => Machine, patience: { readonly timeou
   test('a session ends while its background programs continue', patience, async () => {
     const { stdout, status } = await run(machine(), ['sh', '-c', 'sleep 30 & echo left'])
     assert.deepEqual([stdout.toString(), status], ['left\n', 0])
+  })
+
+  test(
+    'background programs that keep all streams use up no session, and can still write',
+    patience,
+    async () => {
+      const script =
+        'exec 3<&0; (until [ -e /tmp/go ]; do sleep 0.5; done; echo late && echo >>/tmp/wrote) <&3 &'
+      for (let count = 0; count < 12; count++)
+        assert.equal((await run(machine(), ['sh', '-c', script])).status, 0)
+      const wait = ': >>/tmp/wrote; : >/tmp/go; until [ $(wc -l </tmp/wrote) = 12 ]; do sleep 0.1; done'
+      assert.equal((await run(machine(), ['sh', '-c', wait])).status, 0)
+    }
+  )
+
+  test('a session ends although a background program keeps writing to it', patience, async () => {
+    const script =
+      'trap "" HUP; (until [ -e /tmp/enough ]; do echo more; sleep 0.05; done) & echo left; exit 3'
+    for (const terminal of [undefined, { rows: 24, columns: 80 }]) {
+      const { stdout, status } = await call(machine(), ['sh', '-c', script], terminal).done
+      assert.deepEqual(
+        [
+          stdout
+            .toString()
+            .replaceAll(/more\s*/g, '')
+            .trim(),
+          status
+        ],
+        ['left', 3]
+      )
+    }
+    await run(machine(), ['touch', '/tmp/enough'])
+  })
+
+  test('a program that closes its outputs keeps its session', patience, async () => {
+    assert.equal((await run(machine(), ['sh', '-c', 'exec >&- 2>&-; sleep 3; exit 5'])).status, 5)
   })
 }

@@ -15,6 +15,7 @@ import { kernelProgram } from '#images/find-kernel.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import type { SliceEntity } from '#slice/contract.ts'
+import type { OutputSource } from '#core/run/machine-output.ts'
 import type { PortSource } from '#slice/forwarder/base/contract.ts'
 import type { Machine, MachineSetup, StartMachine } from '#slice/machines/contract.ts'
 import { startQemu } from '#slice/machines/qemu/qemu.ts'
@@ -33,6 +34,8 @@ export interface Guest extends AsyncDisposable {
   readonly states: readonly (readonly [string, string])[]
   /** All reported warnings. */
   readonly warnings: readonly string[]
+  /** All that the machine has printed. */
+  readonly output: Readonly<Record<OutputSource, string>>
   /** Resolves with the reason once the machine is in the state. */
   until(state: string): Promise<string>
 }
@@ -89,6 +92,7 @@ function startGuest(
   )
   const states: [string, string][] = []
   const warnings: string[] = []
+  const output = { program: '', script: '', service: '' }
   const waiting = new Set<() => void>()
   const machine = start({
     violin,
@@ -106,6 +110,8 @@ function startGuest(
       up: () => undefined,
       failed: () => undefined,
       program: () => undefined,
+      programFails: () => undefined,
+      output: (source, bytes) => void (output[source] += Buffer.from(bytes).toString()),
       diskFull: () => undefined,
       scriptFailed: (reason) => {
         states.push(['failed', reason])
@@ -132,7 +138,7 @@ function startGuest(
       waiting.add(check)
       check()
     })
-  return { machine, folder, states, warnings, until, [Symbol.asyncDispose]: () => machine.stop() }
+  return { machine, folder, states, warnings, output, until, [Symbol.asyncDispose]: () => machine.stop() }
 }
 
 /** The caller's side of a session. */

@@ -78,8 +78,6 @@ test('`logs` follows a machine on another host, and escapes its output', async (
   succeeded(await host.runViolin(['up', '-'], { input }))
   assert.equal(await host.violin('logs', 'c'), 'first\\x1b\n')
   const following = interrupt(['logs', 'far/c', '--follow'], /second\n/)
-  const isFollowed = (processes: string): boolean => processes.includes('tail -q')
-  await until('logs follows', () => inside(host, 'far/c', 'ps'), isFollowed)
   await inside(host, 'far/c', 'touch', '/tmp/go')
   assert.equal(await following, 'first\\x1b\nsecond\n')
   await host.violin('down', 'far')

@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core'
 import type { Show } from '#api/results.ts'
 import type { ProgramStatus } from '#core/status/program.ts'
 import { maxLogLength } from '#web/ui/logs.ts'
-import { apply, clientOf, inside, sharedMesh, until } from '../../support/world.ts'
+import { apply, clientOf, inside, sharedMesh } from '../../support/world.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import { scriptedDaemon } from './network.ts'
 import { ring } from './shapes.ts'
@@ -89,7 +89,7 @@ test('the page opens no log in a VIOLIN of another owner', async () => {
   assert.equal(await page.locator('.log').count(), 0)
 })
 
-test('the log of a virtual machine is live text from one session, which ends with the last panel', async () => {
+test('the log of a virtual machine is live text, and continues after a restart', async () => {
   const topology = `name: app
 lans: { lan: { subnet: 10.0.0.0/24 } }
 hosts:
@@ -97,22 +97,18 @@ hosts:
 `
   await apply(home, topology)
   const sh = (script: string): Promise<string> => inside(home, 'app/a', 'sh', '-c', script)
-  const countReaders = (): Promise<string> => sh('pidof tail | wc -w')
   const dashboard = await openDashboard(clientOf(home).api, stack)
   const first = await openPanel(dashboard.address, 'a')
   await first.waitForSelector('.log >> text=started')
   assert.equal(await first.textContent('.log'), '<img src=x>\\x1b[2J started\n')
   const second = await openPanel(dashboard.address, 'a')
   await second.waitForSelector('.log >> text=started')
-  assert.equal(await countReaders(), '1')
 
   await first.click('.panel .close')
-  await sh('seq 50000 >>/var/log/run.log')
+  await sh('seq 50000 >/run/violin/output.script')
   await second.waitForSelector('.log >> text=50000')
   assert.equal((await second.textContent('.log'))?.length, maxLogLength)
 
   await home.violin('restart', 'app/a', '--yes')
   await second.waitForSelector('.log >> text=started')
-  await second.click('.panel .close')
-  await until('the end of the session', countReaders, (count) => count === '0')
 })

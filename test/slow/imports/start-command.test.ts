@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { writeFiles } from '../../daemon/up.ts'
 import { giveRouterImage } from '../../images/router-image.ts'
-import { exec, inside, meshOf, remove, succeeded, until } from '../../support/world.ts'
+import { exec, meshOf, remove, succeeded, until } from '../../support/world.ts'
 
 const mesh = await meshOf('p1')
 after(() => mesh[Symbol.asyncDispose]())
@@ -31,6 +31,6 @@ for (const driver of ['netns', 'uml'])
     assert.match(stderr, /broken.*a command ended with status 3/)
     const transfer = () => exec(home, 'net/client', 'iperf3', '-c', '10.0.0.2', '-n', '1K')
     await until('a transfer', transfer, ({ status }) => status === 0)
-    assert.equal(await inside(home, 'net/client', 'cat', '/var/log/program.log'), 'configuring')
+    assert.equal((await home.violin('logs', 'net/client')).trim(), 'configuring')
     await remove(home, 'net')
   })

@@ -56,10 +56,11 @@ for (const driver of testedDrivers)
       /a did not start: run ended with status 3: typo.*violin console net\/a/
     )
     // The session outlasts the pause before the next start.
-    const long = inside(home, 'net/a', 'sh', '-c', 'sleep 10; cat /var/log/run.log')
+    const long = inside(home, 'net/a', 'sh', '-c', 'sleep 10; echo open')
     assert.equal((await until('a has failed', machine, ({ canEnter }) => canEnter === true)).state, 'failed')
     assert.equal(await pings(), false)
-    assert.equal(await long, 'typo')
+    assert.equal(await long, 'open')
+    assert.match(await home.violin('logs', 'net/a'), /^(typo\n){2,}$/)
     const terminal = home.spawn([
       'script',
       '-qefc',

@@ -16,6 +16,7 @@ import {
   sessionFrameType,
   type SessionRequest
 } from '#core/base/session.ts'
+import type { OutputSource } from '#core/run/machine-output.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { environmentOf } from '#slice/machines/guest-setup.ts'
 import { MachineMemory, type MachineMemoryParts } from '#daemon/files/machine-memory.ts'
@@ -45,6 +46,8 @@ interface Started {
   readonly settled: Promise<{ readonly state: EntityState; readonly reason: string }>
   /** Reported events in order: `up`, states, and warnings. */
   readonly reported: readonly string[]
+  /** All that the machine has printed. */
+  readonly output: Readonly<Record<OutputSource, string>>
 }
 
 async function start(
@@ -60,6 +63,7 @@ async function start(
   const { promise, resolve } = Promise.withResolvers<{ state: EntityState; reason: string }>()
   const fds: number[] = []
   const reported: string[] = []
+  const output = { program: '', script: '', service: '' }
   const entity = specEntity(name, { memoryMiB: 32, ...more })
   const machine = startNetns({
     violin,
@@ -87,6 +91,8 @@ async function start(
       killed: () => undefined,
       failed: () => undefined,
       program: () => undefined,
+      programFails: () => undefined,
+      output: (source, bytes) => void (output[source] += Buffer.from(bytes).toString()),
       diskFull: () => undefined,
       scriptFailed: (reason) => {
         reported.push('failed')
@@ -103,7 +109,7 @@ async function start(
     for (const fd of fds) close(fd)
     await rm(root, { recursive: true, force: true })
   })
-  return { machine, settled: promise, reported }
+  return { machine, settled: promise, reported, output }
 }
 
 /** Returns two connected sockets, as daemons and slices use them. */
@@ -294,11 +300,14 @@ test(
     const { machine, settled } = await start(context)
     await settled
     const script =
-      'until [ /proc/1/fd/2 -ef /proc/1/fd/1 ] && [ -c /proc/1/fd/0 ] && [ ! -e /proc/1/fd/10 ]; do :; done; ls /proc/1/fd; grep SigIgn /proc/1/status'
+      'until [ /proc/1/fd/2 -ef /proc/1/fd/1 ] && [ -c /proc/1/fd/0 ] && [ ! -e /proc/1/fd/10 ]; do :; done; for fd in /proc/1/fd/*; do readlink $fd; done; grep SigIgn /proc/1/status'
     const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
     await caller.end()
     // The shell itself ignores SIGQUIT.
-    assert.match(caller.stdout.toString(), /^0\n1\n2\nSigIgn:\s+0+[04]\n$/)
+    assert.match(
+      caller.stdout.toString(),
+      /^\/dev\/null\n(.*\.program\n){2}pipe:.*\n(\/run\/violin\/output.*\n){3}SigIgn:\s+0+[04]\n$/
+    )
   }
 )
 
@@ -591,37 +600,36 @@ test(
   options,
   async (context) => {
     const run = '(until [ -e /tmp/go ]; do usleep 10000; done; /bin/echo later; touch /tmp/done) &'
-    const { machine, settled } = await start(context, { run })
+    const { machine, settled, output } = await start(context, { run })
     await settled
-    const script = 'touch /tmp/go; until [ -e /tmp/done ]; do usleep 10000; done; cat /var/log/run.log'
+    const script = 'touch /tmp/go; until [ -e /tmp/done ]; do usleep 10000; done'
     const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
     await caller.end()
-    assert.equal(caller.stdout.toString(), 'later\n')
+    assert.equal(output.script, 'later\n')
   }
 )
 
-test('an entity fails with the last output of its failed `run` script', options, async (context) => {
-  const { machine, settled } = await start(context, { run: 'echo the reason >&2\nexit 3' })
+test('the output of a failed `run` script precedes the failure', options, async (context) => {
+  const { machine, settled, output } = await start(context, { run: 'echo the reason >&2\nexit 3' })
   const { state, reason } = await settled
   assert.equal(state, 'failed')
-  assert.match(reason, /status 3: the reason/)
+  assert.deepEqual([reason, output.script], ['run ended with status 3', 'the reason\n'])
   const caller = await Caller.open(machine, { argv: ['id'] })
   await caller.end()
   assert.equal(caller.status, 0, 'it still serves sessions')
 })
 
 test(
-  'output of the start script becomes warnings, and that of the `run` script a log with warnings',
+  'output of the start script becomes warnings, and both scripts write to the log',
   options,
   async (context) => {
     const lines = "echo one; printf 'two\\033\\n\\n' >&2"
     const run = 'echo for the log; echo violin: three; nonesuch; true'
-    const { machine, settled, reported } = await start(context, { start: lines, run })
+    const { settled, reported, output } = await start(context, { start: lines, run })
     await settled
-    assert.deepEqual(reported, ['booting', 'up', 'running', 'one', 'two\\x1b', 'three'])
-    const caller = await Caller.open(machine, { argv: ['cat', '/var/log/run.log'] })
-    assert.equal(await caller.end(), 0)
-    assert.match(caller.stdout.toString(), /^for the log\nviolin: three\n.*nonesuch: not found\n$/)
+    assert.deepEqual(reported, ['booting', 'up', 'running', 'one', 'two\\x1b'])
+    assert.match(output.service, /^one\ntwo/)
+    assert.match(output.script, /^for the log\nviolin: three\n.*nonesuch: not found\n$/)
   }
 )
 

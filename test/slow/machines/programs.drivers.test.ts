@@ -63,7 +63,7 @@ for (const driver of testedDrivers) {
     )
   })
 
-  test(`a click program that keeps failing fails its machine, at the start and later: ${driver}`, async (t) => {
+  test(`a click program that keeps failing fails the start, and later only restarts: ${driver}`, async (t) => {
     removeAfter(t)
     const words = `driver: ${driver}, image: tiny, files: { /click: click }, click: { program: /click, config: click }`
     writeFileSync(join(work, 'click'), '#!/bin/sh\nsleep 0.5; echo no such element; exit 1', { mode: 0o755 })
@@ -71,21 +71,22 @@ for (const driver of testedDrivers) {
     writeFileSync(join(work, 'click'), '#!/bin/sh\nuntil [ -e /crash ]; do sleep 0.2; done; exit 1')
     succeeded(await apply(words, 'routers'))
     await sh(': >/crash')
-    const failed = await until('it fails', machine, (one) => one?.state === 'failed')
-    assert.match(failed?.reason ?? '', /`click:` keeps failing/)
+    const read = () => home.violin('logs', 'net/a')
+    await until('five ends', read, (text) => /(it ended with status 1.*\n){5}$/.test(text))
+    await sh('test -e /crash; logread | grep -q "click: it ended"')
   })
 
-  test(`a command that keeps failing fails its machine, and one that needs its run script does not: ${driver}`, async (t) => {
+  test(`a command that keeps failing fails \`apply\`, and one that needs its run script does not: ${driver}`, async (t) => {
     removeAfter(t)
     const run = (script: string) =>
       apply(
         `driver: ${driver}, image: "web:1", run: sleep 5; touch /conf, command: [/bin/busybox, sh, -c, "${script}"]`
       )
-    refused(await run('sleep 0.5; echo no such option; exit 1'), /`command:`.* keeps failing.*no such option/)
-    succeeded(await run(`[ -e /conf ] && until [ -e /crash ]; do sleep 0.2; done; exec sh -c 'kill -9 0'`))
-    await sh(': >/crash')
-    const failed = await until('it fails', machine, (one) => one?.state === 'failed')
-    assert.match(failed?.reason ?? '', /`command:`.* keeps failing/)
+    refused(
+      await run('sleep 0.5; echo no such option; exit 1'),
+      /its program keeps failing, last with status 1: .*no such option/
+    )
+    succeeded(await run('[ -e /conf ] && sleep 600'))
   })
 
   test(`"not found" comes with its cause and a remedy: ${driver}`, async (t) => {
@@ -109,7 +110,8 @@ test('a container that runs with root alone does not restart to get users', asyn
   succeeded(await apply('driver: netns, image: "web:1", users: false'))
   await sh(': >/tmp/mark')
   succeeded(await apply('driver: netns, image: "web:1"'))
-  assert.equal(await sh('cat /tmp/mark /var/log/program.log'), 'user 0')
+  await sh('test -e /tmp/mark')
+  assert.equal(await home.violin('logs', 'net/a'), 'user 0\n')
 })
 
 test("a machine has its host's programs only while the operator shares them, and changes none", async (t) => {

@@ -194,10 +194,9 @@ test('a program that moves with its memory keeps its user and its output', async
   const before = await sh('net/x', ids)
   assert.match(before, /Uid:\s+1000/)
   await migrate('x')
-  await sh(
-    'net/x',
-    'log=/var/log/program.log; : >$log; for _ in $(seq 30); do [ ! -s $log ] || exit 0; sleep 1; done; false'
-  )
+  const logs = () => home.violin('logs', 'net/x', '--timestamps', '--tail', '1')
+  const moved = await logs()
+  await until('a further line', logs, (line) => line !== moved && line.endsWith('tick\n'))
   assert.equal(await sh('net/x', ids), before)
   await remove(home, 'net')
 })

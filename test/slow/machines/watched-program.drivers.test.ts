@@ -123,7 +123,7 @@ for (const driver of testedDrivers) {
     assert.equal(await logs('a'), 'bad option')
   })
 
-  test(`${driver}: \`wait --for exit\` ignores failures that the start forgives, and has the status of a failed machine`, async (t) => {
+  test(`${driver}: \`wait --for exit\` ignores failures that the start forgives, and has the status of a program that cannot start`, async (t) => {
     const late = { command: ['sh', '-c', 'test -e /tmp/prepared'], run: 'sleep 3; : >/tmp/prepared' }
     const failing = { command: ['sh', '-c', 'echo boom; exit 3'], restart: 'never' }
     succeeded(await up(t, { late, failing }, '--no-wait'))
@@ -131,11 +131,48 @@ for (const driver of testedDrivers) {
     const { reason } = await until(
       'the failure',
       () => machine('failing'),
-      ({ state }) => state === 'failed'
+      ({ program }) => program?.cannotStart === true
     )
-    assert.match(reason, /^command ended with status 3: .*keeps failing/)
+    assert.match(reason, /^its program keeps failing, last with status 3: boom/)
     assert.equal((await home.runViolin(['wait', 'net/failing', '--for', 'exit'])).status, 3)
     assert.match(await logs('failing'), /boom/)
+  })
+
+  test(`${driver}: a program that keeps failing keeps its machine, its files and its log, and floods no events`, async (t) => {
+    const script = 'if [ -e /etc/bad ]; then echo bad config >&2; exit 1; fi; exec sleep 600'
+    succeeded(await up(t, { a: { command: ['sh', '-c', script] } }))
+    await sh('a', 'echo work >/root/data; : >/etc/bad')
+    await kill('a')
+    const { state, program } = await until(
+      'four restarts',
+      () => machine('a'),
+      (one) => one.program?.restarts === 4
+    )
+    assert.deepEqual([state, program?.exitStatus], ['running', 1])
+    assert.equal(await sh('a', 'cat /root/data'), 'work')
+    assert.match(await logs('a'), /^(bad config\n){2,}bad config$/)
+    const events = await clientOf(home).violin('net').events()
+    const latest = events.slice(events.findLastIndex(({ kind }) => kind === 'entity-booting'))
+    const kinds = latest.flatMap(({ kind }) => /(?<=^program-).*/.exec(kind) ?? [])
+    assert.equal(kinds.join(), 'started,ended,started,ended,started,ended,looping')
+  })
+
+  test(`${driver}: a program that cannot start fails \`up\`, and its machine continues its start when it is mended`, async (t) => {
+    const script = 'grep -q good /root/conf && grep -qw db /etc/hosts && exec httpd -f'
+    const machines = { a: { command: ['sh', '-c', script], ready: 'pidof httpd' }, client: { after: ['a'] } }
+    refused(
+      await up(t, machines),
+      /a did not start: its program keeps failing, last with status 2: .*conf.*violin logs net\/a/
+    )
+    assert.match(await problems(), /^program-looping: /m)
+    await sh('a', 'echo good >/root/conf')
+    succeeded(await change({ ...machines, db: {} }, '--no-wait'))
+    await until(
+      'the client runs',
+      () => machine('client'),
+      ({ state }) => state === 'running'
+    )
+    assert.equal(await sh('a', 'cat /root/conf'), 'good')
   })
 
   test(`${driver}: \`wait --for exit\` never returns the status of the former version`, async (t) => {

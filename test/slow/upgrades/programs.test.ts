@@ -46,10 +46,10 @@ test('a machine of release 0.5.0 ignores its command until `--update`, and new w
     await home.violin('up', folder)
   }
   assert.deepEqual(jails(home), running)
-  assert.equal(await home.violin('logs', 'net/a'), '')
+  refused(await home.runViolin(['logs', 'net/a']), /code of an earlier release.*violin stop net/)
 
   await home.violin('up', folder, '--update')
-  for (const name of ['a', 'b']) assert.equal((await home.violin('logs', `net/${name}`)).trim(), 'started')
+  for (const name of ['a', 'b']) await inside(home, `net/${name}`, 'pidof', 'sleep')
   await inside(home, 'net/other', 'ls', '/run/mark')
 
   for (const name of ['a', 'b'])

@@ -52,6 +52,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
     'session of a machine': ({ api }) => open(api, { violin, entity: 'a', argv: ['true'] }),
     'session of a capture': ({ api, adminId }) =>
       open(api, { violin, host: adminId, capture: { entity: 'a', nic: 'eth0' } }),
+    logs: ({ api }) => all(api.logs({ violin, machine: 'a' })),
     machineFault: ({ api }) => api.machineFault({ violin, entity: 'b', action: 'resume' }),
     trace: ({ api }) => api.trace({ violin, from: 'a', to: 'b' }),
     async check({ api }) {

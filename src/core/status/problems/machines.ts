@@ -31,7 +31,8 @@ function findingOf({ state, exitStatus, restarts, recentRestarts = 0 }: ProgramS
 
 function programProblems({ name: violin, entities }: ViolinFacts): Problem[] {
   const findings = entities.flatMap(({ name, state, program }) => {
-    const finding = state === 'running' && program !== undefined ? findingOf(program) : null
+    const hasStarted = state === 'running' || program?.cannotStart === true
+    const finding = hasStarted && program !== undefined ? findingOf(program) : null
     return finding === null ? [] : [{ machine: name, ...finding }]
   })
   return Array.from(

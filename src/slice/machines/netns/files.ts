@@ -45,15 +45,21 @@ export function hasContent(jail: Jail, path: string, content: Buffer): boolean {
   }
 }
 
-/** Returns the last bytes of a plain file on the jail's own root file system, or in its /run; empty: there is no such file. */
+/** Opens a file on the jail's own root file system, or in its /run, for reading. Throws the system's errors. */
+export function openInside(jail: Jail, path: string): number {
+  using open = new DisposableStack()
+  // With `keep:`, /run is another file system.
+  const base = path.startsWith('/run/') ? '/run' : ''
+  const flags = constants.O_RDONLY | constants.O_DIRECTORY | (base === '' ? 0 : constants.O_NOFOLLOW)
+  const folder = open.adopt(openSync(`/proc/${jail.pid}/root${base}`, flags), closeSync)
+  return openFileIn(folder, path.slice(base.length))
+}
+
+/** Returns the last bytes of a plain file that {@link openInside} finds; empty: there is no such file. */
 export function readEnd(jail: Jail, path: string, maxBytes: number): string {
   using open = new DisposableStack()
   try {
-    // With `keep:`, /run is another file system.
-    const base = path.startsWith('/run/') ? '/run' : ''
-    const flags = constants.O_RDONLY | constants.O_DIRECTORY | (base === '' ? 0 : constants.O_NOFOLLOW)
-    const folder = open.adopt(openSync(`/proc/${jail.pid}/root${base}`, flags), closeSync)
-    const file = open.adopt(openFileIn(folder, path.slice(base.length)), closeSync)
+    const file = open.adopt(openInside(jail, path), closeSync)
     const stats = fstatSync(file)
     if (!stats.isFile()) return ''
     const end = Buffer.alloc(Math.min(stats.size, maxBytes))

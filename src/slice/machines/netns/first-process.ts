@@ -1,31 +1,28 @@
 /** The script of the first process of a `netns` machine. */
-import { quote } from '#core/base/shell.ts'
-import { programLogPath } from '#core/routing/config-paths.ts'
-import { programFailures } from '#core/routing/program-failure.ts'
+import { outputPipe, outputSources } from '#core/run/machine-output.ts'
 import { unownedVariable } from './accounts.ts'
 import { keptRootScript } from './kept-root.ts'
 
-/**
- * Replaces the descriptors from outside of the jail, which could not be saved with its memory. Programs of containers log to
- * /proc/1/fd/1. That is the pipe of a here-document, because each of them would truncate a file.
- */
-const openOutput = 'exec <<END\nEND\nexec 1<>/proc/self/fd/0 2>&1 </dev/null'
-
-/** Opens the log for each line, because a copy of the machine replaces the file. */
-const copyOutput = `while IFS= read -r line; do printf '%s\\n' "$line" >>${programLogPath}; done`
+/** Opens descriptor 3 as the pipe of a here-document, from which a read never returns. */
+const openIdlePipe = 'exec <<END\nEND\nexec 3<>/proc/self/fd/0'
 
 /**
  * Returns the script for a root that is ready. The shell reaps all processes while it waits. The signals of busybox's
  * `halt`, `poweroff` and `reboot` end the machine.
  */
 export function firstProcessScript(tools: string, isKept: boolean): string {
-  const reader = `${tools}/sh -c ${quote(copyOutput)} <&1 >/dev/null 2>&1`
+  // Programs of other users open their output again as /dev/stdout.
+  const createPipes = `${tools}/mkdir -p /run/violin && ${tools}/mkfifo -m 666 ${outputSources.map(outputPipe).join(' ')}`
+  // While this process reads and writes the pipes, no program gets SIGPIPE, and the slice no end of file.
+  const holdPipes = outputSources.map((source, index) => `${4 + index}<>${outputPipe(source)}`).join(' ')
   return [
     ...(isKept ? [`(${keptRootScript(tools)}) && cd / || exit`] : []),
+    `${createPipes} && exec ${holdPipes} || exit`,
     `echo "up $${unownedVariable}"`,
-    openOutput,
+    openIdlePipe,
+    // Descriptors from outside of the jail could not be saved with its memory. Programs of containers log to /proc/1/fd/1.
+    `exec </dev/null >${outputPipe('program')} 2>&1`,
     'trap exit USR1 USR2 TERM',
-    ...Object.values(programFailures).map(({ status, signal }) => `trap 'exit ${status}' ${signal}`),
-    `while :; do ${reader} & wait $!; done`
+    `while :; do ${tools}/sh -c 'read _' <&3 & wait $!; done`
   ].join('\n')
 }

@@ -55,7 +55,7 @@ cd /proc/sys/net && grep -s . ipv4/ip_forward ipv4/tcp_congestion_control ipv4/c
 
 /** Returns a script that packs the run-time files of programs, which a start creates anew. */
 export function packRunScript(tools: string): string {
-  return `PATH=${tools}; set -o pipefail; cd / && find run dev/shm ! -path run/violin/started ! -type s | cpio -o -H newc 2>/dev/null`
+  return `PATH=${tools}; set -o pipefail; cd / && find run dev/shm ! -path run/violin/started ! -path 'run/violin/output.*' ! -type s | cpio -o -H newc 2>/dev/null`
 }
 
 /** The saved programs of a machine. */
@@ -120,8 +120,9 @@ echo ${firstProcess} > /proc/sys/kernel/ns_last_pid`
   const restore = `cd ${mount} &&
   lib/${basename(realpathSync(loader))} --library-path lib ./criu restore --images-dir images \\
   --work-dir /run/violin --unprivileged --restore-detached --tcp-established --cpu-cap=ins && {
-  # Programs can have the output of the former first process open, and would die without a reader.
-  cd / && { setsid cat <&3 3<&- >/proc/1/fd/1 2>/dev/null & } 3</proc/${firstProcess}/fd/1
+  # In a machine of release 0.6.0, the output of the first process is an unnamed pipe. Its writers would die without a reader.
+  cd / && [ /proc/${firstProcess}/fd/1 -ef /proc/1/fd/1 ] ||
+    { setsid cat <&3 3<&- >/proc/1/fd/1 2>/dev/null & } 3</proc/${firstProcess}/fd/1
   # A copy of snapshot: may have frozen them just when they were saved.
   kill -9 -${firstProcess} && { kill -CONT -1; exit 0; }; exit
 }

@@ -7,9 +7,9 @@ import { closeSync, readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ignoring, ViolinError } from '#core/base/errors.ts'
-import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
+import { firewallPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import { programFailures } from '#core/routing/program-failure.ts'
+import { outputPipe, type OutputSource } from '#core/run/machine-output.ts'
 import { listsRawReader } from '#core/run/offload.ts'
 import { isScriptFailure, readyNotice } from '#core/status/reasons.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
@@ -26,7 +26,7 @@ import {
   warningsFrom
 } from '../contract.ts'
 import { writeFile, writeInside } from './files.ts'
-import { type Jail, keptOutputLength, type ProgramContext, runInside, stepTimeoutMs } from './inside.ts'
+import { type Jail, type ProgramContext, runInside, stepTimeoutMs } from './inside.ts'
 import { startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
@@ -34,6 +34,7 @@ import { JailLayer } from './layer.ts'
 import { applyRouteChange, configureNetwork, openNetwork } from './network.ts'
 import { writeNamespaceSettings } from './default-settings.ts'
 import { JailNics } from './nics.ts'
+import { readOutput } from './output.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
 import { linksInRoot, makeTools, userFoldersScript } from './root.ts'
 import { serveSession } from './session.ts'
@@ -86,12 +87,16 @@ class NetnsMachine implements Machine {
   #stopping = false
   #failed = false
   #names: MachineNames | null = null
+  /** Resolves when its names are installed, or never will be. */
+  readonly #namesInstalled = Promise.withResolvers<void>()
+  #flushOutput: () => void = () => undefined
 
   constructor(setup: MachineSetup) {
     this.#setup = setup
     this.#nics = new JailNics(setup)
     this.#entity = setup.entity
     this.#started = this.#start().catch((error: unknown) => this.#fail(errorData(error).message))
+    void this.#started.then(this.#namesInstalled.resolve)
   }
 
   get firstProcess(): number | null {
@@ -120,9 +125,8 @@ class NetnsMachine implements Machine {
   }
 
   async updateNames(names: SliceSpec['names']): Promise<void> {
-    // Until the machine runs, `#start` writes the names.
-    await this.#started
-    if (this.#jail !== null && this.#running) await this.#names?.update(this.#jail, names)
+    await this.#namesInstalled.promise
+    if (this.#jail !== null && this.#hasFiles && !this.#failed) await this.#names?.update(this.#jail, names)
   }
 
   async change(entity: SpecEntity): Promise<void> {
@@ -208,12 +212,8 @@ class NetnsMachine implements Machine {
     })
     this.#jail = jail
     if (this.#stopping) return jail.kill()
-    void jail.ended.then((status) =>
-      this.#fail(
-        Object.values(programFailures).find((failure) => failure.status === status)?.reason ??
-          'all its processes ended'
-      )
-    )
+    this.#flushOutput = readOutput(jail, sourcesOf(this.#setup.entity), events)
+    void jail.ended.then(() => this.#fail('all its processes ended'))
     const endWatch = watchMemoryKills(name, (kills) => events.killed(kills, limitOf(this.#entity)))
     void jail.ended.then(endWatch)
     this.layer = new JailLayer(jail)
@@ -226,6 +226,7 @@ class NetnsMachine implements Machine {
     if (this.#stopping || this.#failed) return
     this.#running = true
     if (this.#hasProgram) reportProgram(jail, events)
+    this.#flushOutput()
     events.state('running', '', warnings)
   }
 
@@ -283,6 +284,8 @@ class NetnsMachine implements Machine {
     if (folder !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder], step)
     this.#hasFiles = true
     const earlyWarnings = (await this.#setup.beforePrograms?.()) ?? []
+    // A program may fail until it finds a name that a later version adds.
+    this.#namesInstalled.resolve()
     const { events } = this.#setup
     const program = watchedProgram(entity, this.#program)
     if (program !== null) watchProgram(jail, events)
@@ -296,18 +299,32 @@ class NetnsMachine implements Machine {
       if (problem === '') return [...earlyWarnings]
     }
     const warnings = await this.#runScript(jail, 'start', entity.start ?? '')
+    events.output('service', Buffer.from(warnings))
     if (isFiltered) up()
     const programWarnings =
       program === null ? '' : await this.#runScript(jail, 'program', programScript(entity, program))
     this.#hasProgram = program !== null
-    const output = await this.#runScript(jail, 'run', runScriptOf(entity, folder))
-    await this.#runScript(jail, 'command', commandCheck(entity, program))
+    await this.#runScript(jail, 'run', runScriptOf(entity, folder))
+    await this.#awaitProgram(jail, commandCheck(entity, program))
     if (entity.container?.ready !== undefined) events.state('booting', readyNotice)
     await this.#runScript(jail, 'ready', readyScript(entity))
-    const runWarnings = Array.from(output.matchAll(/^violin: (.*)/gm), ([, text]) => text)
     return warningsFrom(
-      [...earlyWarnings, problem, ownersWarning(jail), warnings, programWarnings, ...runWarnings].join('\n')
+      [...earlyWarnings, problem, ownersWarning(jail), warnings, programWarnings].join('\n')
     )
+  }
+
+  /** Repeats the check of the program until it succeeds, or the machine ends. */
+  async #awaitProgram(jail: Jail, check: string): Promise<void> {
+    for (;;) {
+      try {
+        return void (await this.#runScript(jail, 'command', check))
+      } catch (error: unknown) {
+        if (this.#stopping || this.#failed || !isScriptFailure(errorData(error).message)) throw error
+      }
+      this.checkProgram()
+      this.#flushOutput()
+      this.#setup.events.programFails()
+    }
   }
 
   /** Unpacks the programs of a machine that moved here; null: there are none, or they must start again. */
@@ -384,7 +401,8 @@ class NetnsMachine implements Machine {
     this.#setup.programStarts?.()
     const script = { path: `/run/violin/${name}`, mode: 0o755, data: Buffer.from(text) }
     await writeFile(jail, script)
-    const command = name === 'run' ? ['-c', withRunLog(script.path, jail.tools)] : [script.path]
+    const command =
+      name === 'run' ? ['-c', `exec /bin/sh ${script.path} >${outputPipe('script')} 2>&1`] : [script.path]
     const argv = [`${jail.tools}/setsid`, '/bin/sh', ...command]
     const context = name === 'run' || name === 'ready' ? this.#context : { env: this.#env }
     return runInside(jail, argv, { ...context, name, timeoutMs: runTimeoutMs })
@@ -395,6 +413,7 @@ class NetnsMachine implements Machine {
     if (isScriptFailure(reason)) {
       this.#running = true
       this.checkProgram()
+      this.#flushOutput()
       return this.#setup.events.scriptFailed(reason)
     }
     this.#failed = true
@@ -404,20 +423,12 @@ class NetnsMachine implements Machine {
   }
 }
 
-/**
- * Returns commands that run a script with its output in the run log, and then print that. With a pipe as their output,
- * background programs would die of SIGPIPE after the end of the script.
- */
-function withRunLog(script: string, tools: string): string {
-  // The files below /run move together with the memory of programs, which have this one open.
-  const log = `${script}.log`
-  return [
-    `{ ${tools}/mkdir -p ${dirname(runLogPath)} && ${tools}/ln -sf ${log} ${runLogPath}; } 2>/dev/null`,
-    `/bin/sh ${script} >${log} 2>&1`,
-    'set -- $?',
-    `[ ! -s ${log} ] || ${tools}/tail -c ${keptOutputLength} ${log}`,
-    'exit $1'
-  ].join('\n')
+/** Leaves out the pipes without a writer, because each start of a program copies the descriptors of the slice. */
+function sourcesOf({ run, start }: MachineSetup['entity']): OutputSource[] {
+  const sources: OutputSource[] = ['program']
+  if (run !== '') sources.push('script')
+  if (start !== undefined) sources.push('service')
+  return sources
 }
 
 function ownersWarning({ unowned }: Jail): string {

@@ -1,21 +1,16 @@
-/**
- * Reads the state of a machine's program and disk from outside. A pipe from the watcher would be faster, but a program with a
- * pipe out of its jail cannot move with its memory.
- */
+/** Reads the state of a machine's program and disk from outside. */
 import { statfsSync } from 'node:fs'
 import { ignoring } from '#core/base/errors.ts'
-import { programLogPath, programStatePath } from '#core/routing/config-paths.ts'
+import { programStatePath } from '#core/routing/config-paths.ts'
 import { parseProgramReport } from '#core/status/program.ts'
 import type { MachineEvents } from '../contract.ts'
-import { lastWords, leastFree } from '../full-disk.ts'
+import { leastFree } from '../full-disk.ts'
 import { readEnd } from './files.ts'
 import type { Jail } from './inside.ts'
 
 const programEveryMs = 500
 const diskEveryMs = 5_000
 const maxReportBytes = 64
-/** The target of the link `runLogPath`. */
-const runLog = '/run/violin/run.log'
 
 export function reportProgram(jail: Jail, events: MachineEvents): void {
   const report = parseProgramReport(readEnd(jail, programStatePath, maxReportBytes))
@@ -27,19 +22,13 @@ export function watchProgram(jail: Jail, events: MachineEvents): void {
 }
 
 export function watchDisk(jail: Jail, events: MachineEvents): void {
-  repeatUntilEnd(jail, diskEveryMs, () => events.diskFull(hasNoRoom(jail) || hasLastWords(jail)))
+  repeatUntilEnd(jail, diskEveryMs, () => events.diskFull(hasNoRoom(jail)))
 }
 
 function hasNoRoom({ pid }: Jail): boolean {
   const disk = ignoring(['ENOENT', 'ESRCH', 'EACCES', 'EPERM'], () => statfsSync(`/proc/${pid}/root`))
   if (disk == null) return false
   return disk.bavail * disk.bsize < leastFree.bytes && disk.bavail * 100 < disk.blocks * leastFree.percent
-}
-
-function hasLastWords(jail: Jail): boolean {
-  return [runLog, programLogPath].some((path) =>
-    readEnd(jail, path, lastWords.bytes).toLowerCase().includes(lastWords.text)
-  )
 }
 
 function repeatUntilEnd({ ended }: Jail, everyMs: number, check: () => void): void {

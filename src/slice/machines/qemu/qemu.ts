@@ -146,7 +146,7 @@ class QemuMachine implements Machine {
 
   updateNames(names: SliceSpec['names']): Promise<void> {
     return this.#requests.run(async () => {
-      if (!this.#lifecycle.isRunning || names === this.#state.names) return
+      if (!this.#lifecycle.isUp || names === this.#state.names) return
       const state = { ...this.#state, names }
       const script = hostsChange(state.entity, this.#state.names, names)
       if (script !== null) await this.#running?.guest.change(script, state)

@@ -241,7 +241,7 @@ class UmlMachine implements Machine {
   }
 
   async #changeHosts(names: SliceSpec['names']): Promise<void> {
-    if (this.#agent === null || !this.#lifecycle.isRunning || names === this.#names) return
+    if (this.#agent === null || !this.#lifecycle.isUp || names === this.#names) return
     const script = hostsChange(this.#entity, this.#names, names)
     if (script !== null) await this.#agent.change(script)
     this.#names = names

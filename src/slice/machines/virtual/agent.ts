@@ -3,12 +3,14 @@
  * message is a line of words. Input from a guest is untrusted: it is bounded and affects only this machine.
  *
  *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ change BYTES │ readers 0|1 │ start │
- *                     halt (after `change` follow the bytes of a script)
+ *                     halt (after `change` follow the bytes of a script; an empty line answers `halting`)
  *     from the guest  up │ waiting │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │
- *                     taken STATUS REASON │ down NICS │ readers 0|1 │ checking │ program REPORT │ full 0|1
+ *                     taken STATUS REASON │ down NICS │ readers 0|1 │ checking │ program REPORT │ full 0|1 │
+ *                     failing │ halting │ output SOURCE BYTES (then follow these bytes)
  */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
+import { type OutputSource, outputSources } from '#core/run/machine-output.ts'
 import { readerCheckMs } from '#core/run/offload.ts'
 import { parseProgramReport, type ProgramReport } from '#core/status/program.ts'
 import { warningsFrom } from '../contract.ts'
@@ -30,6 +32,9 @@ export interface AgentEvents {
   /** The check of `ready:` has begun. */
   checking?(): void
   program?(report: ProgramReport): void
+  /** The program keeps failing, so the start of the machine waits. */
+  programFails?(): void
+  output?(source: OutputSource, bytes: Uint8Array): void
   diskFull?(isFull: boolean): void
   /** The control port was closed, or the guest violated the protocol. */
   disconnected(reason: string): void
@@ -44,10 +49,17 @@ const maxQueuedLines = 64
 /** Time for a change script. It usually takes a second, but much longer on a busy host. */
 const changeTimeoutMs = 60_000
 
+interface OutputPiece {
+  readonly source: OutputSource
+  missingBytes: number
+}
+
 export class Agent {
   readonly #port: Duplex
   readonly #events: AgentEvents
   #partialLine = ''
+  /** The piece of output that is arriving; null: lines are. */
+  #piece: OutputPiece | null = null
   #hasFailed = false
   #awaitsReaders = false
   #askedAtMs = -Infinity
@@ -99,6 +111,7 @@ export class Agent {
   /** Forgets the exchange with a guest that has rebooted, and rejects its upload. */
   reset(reason: string): void {
     this.#partialLine = ''
+    this.#piece = null
     this.#awaitsReaders = false
     this.#hasFailed = !this.#port.readable
     this.#queued?.splice(0)
@@ -144,12 +157,31 @@ export class Agent {
   }
 
   #receive(chunk: Buffer): void {
-    if (this.#hasFailed) return
-    const lines = (this.#partialLine + chunk.toString('latin1')).split('\n')
-    this.#partialLine = lines.pop() ?? ''
-    for (const line of lines) if (!this.#hasFailed) this.#handleLine(line)
-    if (this.#partialLine.length > maxLineBytes)
+    let rest = chunk
+    while (rest.length > 0 && !this.#hasFailed) {
+      const piece = this.#piece
+      rest = rest.subarray(piece === null ? this.#readLine(rest) : this.#readPiece(piece, rest))
+    }
+  }
+
+  /** Reads up to the end of a line, and returns the number of these bytes. */
+  #readLine(bytes: Buffer): number {
+    const end = bytes.indexOf('\n')
+    const line = this.#partialLine + bytes.toString('latin1', 0, end === -1 ? bytes.length : end)
+    this.#partialLine = end === -1 ? line : ''
+    if (end !== -1) this.#handleLine(line)
+    else if (line.length > maxLineBytes)
       this.#fail(`the guest sent a line of more than ${maxLineBytes} bytes`)
+    return end === -1 ? bytes.length : end + 1
+  }
+
+  /** Reads up to the end of a piece of output, and returns the number of these bytes. */
+  #readPiece(piece: OutputPiece, bytes: Buffer): number {
+    const part = bytes.subarray(0, piece.missingBytes)
+    piece.missingBytes -= part.length
+    if (piece.missingBytes === 0) this.#piece = null
+    this.#events.output?.(piece.source, part)
+    return part.length
   }
 
   #handleLine(line: string): void {
@@ -178,6 +210,12 @@ export class Agent {
         const report = parseProgramReport(line.slice('program '.length))
         return report === null ? undefined : this.#events.program?.(report)
       }
+      case 'failing':
+        return this.#events.programFails?.()
+      case 'output':
+        return this.#beginPiece(first, second)
+      case 'halting':
+        return this.#send('\n')
       case 'full':
         return this.#events.diskFull?.(first === '1')
       case 'taken':
@@ -189,6 +227,12 @@ export class Agent {
       default:
         return this.#fail(`the guest sent an unknown message: "${printable(line).slice(0, 40)}"`)
     }
+  }
+
+  #beginPiece(name: string, size: string): void {
+    const source = outputSources.find((one) => one === name)
+    if (source === undefined || !/^[1-9]\d{0,5}$/.test(size)) this.#fail('the guest sent invalid output')
+    else this.#piece = { source, missingBytes: Number(size) }
   }
 
   #fail(reason: string): void {

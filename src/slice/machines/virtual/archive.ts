@@ -17,14 +17,14 @@ import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import { readShellFile } from '#process/shell-file.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
-import { hasOwnHostsFile, programLogPath, runLogPath } from '#core/routing/config-paths.ts'
+import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
 import { environmentOf, networkScript, runScriptOf, settingsScript } from '../guest-setup.ts'
 import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { commandCheck, programScript, programStopMs, readyScript } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
-import { lastWords, leastFree, needsDiskWatch } from '../full-disk.ts'
+import { leastFree, needsDiskWatch } from '../full-disk.ts'
 import { installScripts } from '../unpack-scripts.ts'
 import { installScript } from '../install-script.ts'
 import type { IncomingCopy, MachineSetup } from '../contract.ts'
@@ -214,11 +214,8 @@ if [ -e /run/violin/cables.pid ]; then kill $(cat /run/violin/cables.pid) || :; 
 
 function diskScript(): string {
   const script = withVariables(readShellFile('watch-disk.sh', import.meta.url), {
-    logs: `${runLogPath} ${programLogPath}`,
     least_bytes: leastFree.bytes,
     least_percent: leastFree.percent,
-    last_words: lastWords.text,
-    last_bytes: lastWords.bytes,
     interval_seconds: diskCheckSeconds
   })
   return `${script}\n`

@@ -1,6 +1,6 @@
 /** Generates the script that starts and stops the init of a container image (src/guest/system). */
 import { quote, withVariables } from '#core/base/shell.ts'
-import { programLogPath } from '#core/routing/config-paths.ts'
+import { outputPipe } from '#core/run/machine-output.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { readShellFile } from '#process/shell-file.ts'
@@ -31,7 +31,7 @@ const masks = [
 export function bootScript(program: ImageProgram): string {
   const script = withVariables(readShellFile('boot.sh', import.meta.url), {
     violin_tools: tools,
-    violin_log: programLogPath,
+    violin_output: outputPipe('program'),
     violin_masks: masks.join(' '),
     violin_stop_signal: program.stopSignal,
     violin_poweroff_signal: systemdPoweroff,

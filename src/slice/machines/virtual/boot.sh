@@ -3,7 +3,7 @@
 #
 # The init inherits each variable that its image exports. The prefix `violin_` keeps this script from changing one.
 # shellcheck shell=dash
-: "${violin_tools:?}" "${violin_log:?}" "${violin_masks:?}" "${violin_stop_signal:?}" "${violin_poweroff_signal:?}"
+: "${violin_tools:?}" "${violin_output:?}" "${violin_masks:?}" "${violin_stop_signal:?}" "${violin_poweroff_signal:?}"
 : "${violin_stop_seconds:?}" "${violin_exec_seconds:?}" "${violin_start_seconds:?}"
 
 has_systemd() { [ -e /lib/systemd/systemd ]; }
@@ -11,7 +11,7 @@ runs_systemd() { [ /proc/1/exe -ef /lib/systemd/systemd ]; }
 
 case $1 in
   launch)
-    umask 022 && exec >"$violin_log" 2>&1 </dev/null
+    umask 022 && exec >"$violin_output" 2>&1 </dev/null
     # Inits leave the hardware alone in a container. OpenRC knows only a few values.
     export container="${container:-lxc}"
     exec_init

@@ -53,8 +53,13 @@ export class Lifecycle {
     return this.#phase === 'running'
   }
 
+  /** Returns whether its network is set up, and its scripts have begun or ended. */
+  get isUp(): boolean {
+    return this.#phase === 'up' || this.isRunning
+  }
+
   get servesSessions(): boolean {
-    return this.#phase === 'up' || this.#phase === 'waiting' || this.isRunning
+    return this.isUp || this.#phase === 'waiting'
   }
 
   get reports(): Reports {
@@ -78,6 +83,8 @@ export class Lifecycle {
       rawReader: (isPresent) => this.#setup.rawReader?.(isPresent),
       checking: () => this.#checking(),
       program: (report) => this.#program(report),
+      programFails: () => this.#programFails(),
+      output: (source, bytes) => this.#setup.events.output(source, bytes),
       diskFull: (isFull) => this.#diskFull(isFull),
       disconnected: (reason) => this.failSoon(reason)
     }
@@ -144,6 +151,12 @@ export class Lifecycle {
     // The check has its own time, however long `run:` took.
     this.#watchScripts()
     this.#setup.events.state('booting', readyNotice)
+  }
+
+  #programFails(): void {
+    if (this.#phase !== 'up') return
+    this.#watchScripts()
+    this.#setup.events.programFails()
   }
 
   #program(program: ProgramReport): void {

@@ -1,7 +1,7 @@
 # Starts the process that reports when the machine has run out of space for files (../full-disk.ts; `sh -e`, with busybox).
 # It forks rarely, because that takes about 10 ms in User-Mode Linux.
 # shellcheck shell=dash
-: "${logs:?}" "${least_bytes:?}" "${least_percent:?}" "${last_words:?}" "${last_bytes:?}" "${interval_seconds:?}"
+: "${least_bytes:?}" "${least_percent:?}" "${interval_seconds:?}"
 
 has_no_room() {
   # shellcheck disable=SC2046 # Splits the three numbers.
@@ -10,29 +10,16 @@ has_no_room() {
   [ $((free * block_bytes)) -lt "$least_bytes" ] && [ $((free * 100)) -lt $((total * least_percent)) ]
 }
 
-has_new_log() {
-  # shellcheck disable=SC3013 # busybox has this test.
-  for log in $logs; do [ ! -s "$log" ] || [ logs.read -nt "$log" ] || return 0; done
-  return 1
-}
-
 mkfifo /run/violin/disk.idle
 (
   set +e
   # An init may mount its own /run.
   cd /run/violin || exit
   reported=0
-  has_last_words=0
   while :; do
     # shellcheck disable=SC3045 # busybox has this option.
     read -r -t "$interval_seconds" _
-    if has_new_log; then
-      : >logs.read
-      has_last_words=0
-      # shellcheck disable=SC2086 # Splits the paths.
-      ! tail -q -c "$last_bytes" $logs | grep -qi "$last_words" || has_last_words=1
-    fi
-    is_full=$has_last_words
+    is_full=0
     ! has_no_room || is_full=1
     [ $is_full = $reported ] || echo "full $is_full" >out
     reported=$is_full

@@ -70,27 +70,26 @@ test('a machine and its programs survive SIGSTOP and SIGCONT of all its processe
   assert.equal((await busy.done).status, 0)
 })
 
-test('an entity fails with the last output of its failed `run` script', patience, async () => {
+test('the output of a failed `run` script precedes the failure', patience, async () => {
   await using failing = await world.start({
     name: 'failing',
     run: 'echo first; echo the last words >&2; exit 4'
   })
-  assert.match(await failing.until('failed'), /run ended with status 4: first \| the last words/)
+  assert.equal(await failing.until('failed'), 'run ended with status 4')
+  assert.equal(failing.output.script, 'first\nthe last words\n')
 })
 
-test(
-  'output of the start script and marked lines of `run` become warnings of the running entity',
-  patience,
-  async () => {
-    await using warned = await world.start({
-      name: 'warned',
-      start: "echo 'one | two'; printf 'a\\tb\\033\\n\\n' >&2",
-      run: 'echo of no interest; echo violin: three'
-    })
-    await warned.until('running')
-    assert.deepEqual(warned.warnings, ['one | two', 'a b\\x1b', 'three'])
-  }
-)
+test('output of the start script becomes warnings, and both scripts write to the log', patience, async () => {
+  await using warned = await world.start({
+    name: 'warned',
+    start: "echo 'one | two'; printf 'a\\tb\\033\\n\\n' >&2",
+    run: 'echo of no interest; echo violin: three'
+  })
+  await warned.until('running')
+  assert.deepEqual(warned.warnings, ['one | two', 'a b\\x1b'])
+  assert.match(warned.output.service, /^one \| two\n/)
+  assert.equal(warned.output.script, 'of no interest\nviolin: three\n')
+})
 
 test('an entity with a missing vNIC fails and says so', patience, async () => {
   const nics = [{ name: 'eth0', lan: 'lan', ips: ['10.0.0.1/24'] }]
@@ -185,14 +184,4 @@ test('machines boot on a processor with AMX', { ...patience, ...needs(program('g
 test('the default kernel keeps the users of a guest apart', patience, async (t) => {
   if (process.env['UML_KERNEL'] !== undefined) return t.skip('UML_KERNEL names another kernel')
   assert.doesNotMatch((await run(guest.machine, ['cat', '/proc/cmdline'])).stdout.toString(), /seccomp|^$/)
-})
-
-test('background programs use up the sessions only if they keep their outputs', patience, async () => {
-  await using busy = await world.start({ name: 'busy' })
-  await busy.until('running')
-  const start = (redirection: string) => run(busy.machine, ['sh', '-c', `sleep 1000 ${redirection} &`])
-  for (let count = 0; count < 12; count++) assert.equal((await start('>/dev/null 2>&1')).status, 0)
-  await Promise.all(Array.from({ length: 5 }, () => start('')))
-  await Promise.all(Array.from({ length: 5 }, () => start('')))
-  assert.match((await run(busy.machine, ['true'])).failed ?? '', /background programs/)
 })
