@@ -6,12 +6,14 @@ import csv
 import os
 import re
 import warnings
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Callable, Mapping, Optional, Sequence, Union
 
+from .arguments import checked
 from .bridge import Bridge, ViolinError, bridge_of
-from .handles import Capture, Process, Subscription, encode, run_to_end, timeout_option
+from .handles import Capture, Handle, Process, Subscription, encode, run_to_end, timeout_option
 
 Command = Union[str, Sequence[str]]
 Group = Union[str, Sequence[str]]
@@ -30,31 +32,70 @@ class Completed:
     stderr: str
 
 
+@checked
 class Client:
     """A client of the daemon of a host. ``dir`` is its folder (default: ``$VIOLIN_DIR``, else that of this user)."""
 
     def __init__(self, dir: Optional[LocalPath] = None) -> None:
         self.dir = None if dir is None else os.path.abspath(dir)
+        # The ids of the VIOLINs that this client created.
+        self._created: set[str] = set()
 
     @property
     def _bridge(self) -> Bridge:
         return bridge_of(self.dir)
 
-    def apply(self, topology: Any, timeout: float = 120, **options: Any) -> Violin:
+    def apply(
+        self,
+        topology: Any,
+        timeout: float = 120,
+        *,
+        folder: Optional[LocalPath] = None,
+        name: Optional[str] = None,
+        variables: Optional[Mapping[str, Any]] = None,
+        driver: Optional[str] = None,
+        lab_root: Optional[LocalPath] = None,
+        local: bool = False,
+        update: bool = False,
+        wait: bool = True,
+        pull: Optional[str] = None,
+        replace: bool = False,
+        allow_outside: bool = False,
+    ) -> Violin:
         """Creates or changes a VIOLIN, and waits until it runs. ``topology`` is a ``Topology``, a dict or a path.
 
-        ``options`` are those of the library, such as ``name``, ``variables``, ``driver`` and ``allow_outside``.
+        docs/reference/library.md describes the options.
         """
-        options = {**_options(options), **timeout_option(timeout)}
+        options = {
+            **_options(folder=folder, name=name, variables=variables, driver=driver, labRoot=lab_root),
+            **_options(local=local, update=update, wait=wait, pull=pull, replace=replace, allowOutside=allow_outside),
+            **timeout_option(timeout),
+        }
         applied = self._bridge.call("apply", source=_source(topology), options=options)
         violin = self.violin(applied["name"])
         violin.warnings = applied["warnings"]
-        violin._id = applied["id"]
+        if applied["isCreated"]:
+            self._created.add(applied["id"])
         return violin
 
-    def plan(self, topology: Any, **options: Any) -> dict[str, Any]:
+    def plan(
+        self,
+        topology: Any,
+        *,
+        folder: Optional[LocalPath] = None,
+        name: Optional[str] = None,
+        variables: Optional[Mapping[str, Any]] = None,
+        driver: Optional[str] = None,
+        lab_root: Optional[LocalPath] = None,
+        local: bool = False,
+        update: bool = False,
+    ) -> dict[str, Any]:
         """Returns what ``apply`` would change, as ``violin plan --json``."""
-        return self._bridge.call("plan", source=_source(topology), options=_options(options))
+        options = {
+            **_options(folder=folder, name=name, variables=variables, driver=driver, labRoot=lab_root),
+            **_options(local=local, update=update),
+        }
+        return self._bridge.call("plan", source=_source(topology), options=options)
 
     def violin(self, name: str) -> Violin:
         """Returns an existing VIOLIN."""
@@ -83,16 +124,21 @@ class Client:
         return _run(self, scenario, output, variables)
 
 
+@checked
 class Violin:
-    """A running VIOLIN. In a ``with`` block, it is deleted at the end."""
+    """A running VIOLIN.
+
+    The end of a ``with`` block ends the programs, captures and subscriptions of this object. If its client created the
+    VIOLIN, it also deletes the VIOLIN.
+    """
 
     def __init__(self, name: str, client: Optional[Client] = None) -> None:
         self.name = name
         self.client = client or Client()
         # The warnings of the `apply` that returned it.
         self.warnings: list[str] = []
-        self._is_deleted = False
-        self._id: Optional[str] = None
+        # What this object started and nobody has closed.
+        self._handles: set[Handle] = set()
 
     def exec(
         self,
@@ -123,7 +169,8 @@ class Violin:
     def spawn(self, entity: str, command: Command) -> Process:
         """Starts a program in the background. It ends at the latest with this Python process."""
         bridge = self.client._bridge
-        return Process(bridge, *bridge.start("spawn", violin=self.name, target=entity, command=_command(command)))
+        id, pid = bridge.start("spawn", violin=self.name, target=entity, command=_command(command))
+        return Process(bridge, id, pid)._owned_by(self._handles)
 
     def copy_to(self, entity: str, local: LocalPath, path: str) -> None:
         """Copies a local file or folder into a machine."""
@@ -136,7 +183,8 @@ class Violin:
     def capture(self, target: str, file: LocalPath) -> Capture:
         """Starts to capture ``MACHINE:NIC`` or a vLAN into a pcapng file."""
         bridge = self.client._bridge
-        return Capture(bridge, bridge.start("capture", violin=self.name, target=target, path=file)[0])
+        id, _ = bridge.start("capture", violin=self.name, target=target, path=file)
+        return Capture(bridge, id)._owned_by(self._handles)
 
     def show(self) -> dict[str, Any]:
         """Returns the state of the VIOLIN, as ``violin show --json``."""
@@ -172,9 +220,18 @@ class Violin:
         """Drops the packets between two groups of machines, until ``heal``."""
         self._call("partition", _names(first), _names(second), {"oneWay": one_way})
 
-    def delay(self, first: Group, second: Group, by: str, **options: Any) -> None:
-        """Adds a delay such as ``"40ms"`` between two groups. ``options`` are ``one_way``, ``jitter`` and ``loss``."""
-        self._call("delay", _names(first), _names(second), by, _options(options))
+    def delay(
+        self,
+        first: Group,
+        second: Group,
+        by: str,
+        *,
+        one_way: bool = False,
+        jitter: Optional[str] = None,
+        loss: Optional[str] = None,
+    ) -> None:
+        """Adds a delay such as ``"40ms"`` between two groups of machines, until ``heal``."""
+        self._call("delay", _names(first), _names(second), by, _options(oneWay=one_way, jitter=jitter, loss=loss))
 
     def heal(self) -> None:
         """Ends all partitions and delays of these calls, resumes all programs, and resets all clocks."""
@@ -240,9 +297,18 @@ class Violin:
         options = {} if deadline is None else {"maxDeadlineMs": round(deadline * 1000)}
         return self.client._bridge.call("check", violin=self.name, options=options, **given)
 
-    def trace(self, sender: str, to: str, **options: Any) -> dict[str, Any]:
+    def trace(
+        self,
+        sender: str,
+        to: str,
+        *,
+        ipv6: Optional[bool] = None,
+        tcp: Optional[int] = None,
+        bytes: Optional[int] = None,
+        timeout_ms: Optional[int] = None,
+    ) -> dict[str, Any]:
         """Follows one probe, as ``violin trace --json``."""
-        return self._call("trace", sender, to, _options(options))
+        return self._call("trace", sender, to, _options(ipv6=ipv6, tcp=tcp, bytes=bytes, timeoutMs=timeout_ms))
 
     def events(self) -> list[dict[str, Any]]:
         """Returns its stored events from all hosts, sorted by time."""
@@ -251,27 +317,37 @@ class Violin:
     def watch(self) -> Subscription:
         """Subscribes to its changes from now on, until it is deleted."""
         bridge = self.client._bridge
-        return Subscription(bridge, bridge.start("watch", violin=self.name)[0])
+        return Subscription(bridge, bridge.start("watch", violin=self.name)[0])._owned_by(self._handles)
 
     def delete(self) -> None:
         """Ends its programs and captures, and deletes the VIOLIN from all hosts."""
         self._call("delete")
-        self._is_deleted = True
-        self._id = None
+        self._handles.clear()
 
     def __enter__(self) -> Violin:
-        self._is_deleted = False
         return self
 
     def __exit__(self, *_: object) -> None:
-        # The name may belong to another VIOLIN by now.
-        if not self._is_deleted and (self._id is None or self._id == self.show()["id"]):
-            self.delete()
+        with ExitStack() as ending:
+            ending.callback(self._delete_if_created)
+            while self._handles:
+                ending.callback(self._handles.pop()._call, "stop")
+
+    def _delete_if_created(self) -> None:
+        created = self.client._created
+        try:
+            # The name may belong to another VIOLIN by now.
+            if created and self.show()["id"] in created:
+                self.delete()
+        except ViolinError as error:
+            if error.code != "unknown-violin":
+                raise
 
     def _call(self, method: str, *args: Any) -> Any:
         return self.client._bridge.call(method, violin=self.name, args=args)
 
 
+@checked
 def connect(dir: Optional[LocalPath] = None) -> Client:
     """Returns a client of the host with the folder ``dir``. Raises ViolinError if its daemon does not run."""
     client = Client(dir)
@@ -279,6 +355,7 @@ def connect(dir: Optional[LocalPath] = None) -> Client:
     return client
 
 
+@checked
 def violins() -> Any:
     """Returns a row for each VIOLIN: a pandas frame if pandas is installed, else a list."""
     return Client().violins()
@@ -291,6 +368,7 @@ def apply(name: str, yaml: str, timeout: float) -> Violin:
     return violin
 
 
+@checked
 def run(scenario: LocalPath, output: LocalPath, **variables: Union[str, int, float]) -> Any:
     """Runs an experiment into the folder ``output``, which it replaces, and returns its values.
 
@@ -340,11 +418,9 @@ def _names(group: Group) -> list[str]:
     return [group] if isinstance(group, str) else list(group)
 
 
-def _options(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns options with the names of the library: ``lab_root`` is ``labRoot``."""
-    camel = re.compile(r"_([a-z])")
-    given = ((name, value) for name, value in options.items() if value is not None)
-    return {camel.sub(lambda match: match[1].upper(), name): value for name, value in given}
+def _options(**options: Any) -> dict[str, Any]:
+    """Returns the options that have a value."""
+    return {name: value for name, value in options.items() if value is not None}
 
 
 def _command(command: Command) -> Any:

@@ -6,20 +6,24 @@ import base64
 from queue import SimpleQueue
 from typing import Any, Iterator, Optional, TypeVar, Union
 
+from .arguments import checked
 from .bridge import Bridge, ViolinError
 
-Self = TypeVar("Self")
+Self = TypeVar("Self", bound="Handle")
 
 
+@checked
 class Handle:
     """Something that runs in the bridge. In a ``with`` block, it is closed at the end."""
 
     def __init__(self, bridge: Bridge, id: int) -> None:
         self._bridge = bridge
         self._id = id
+        self._siblings: set[Handle] = set()
 
     def close(self) -> None:
         """Ends it, and discards what was not read."""
+        self._siblings.discard(self)
         self._call("close")
 
     def __enter__(self: Self) -> Self:
@@ -28,10 +32,17 @@ class Handle:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _owned_by(self: Self, handles: set[Handle]) -> Self:
+        """Stays in the set of its owner until it is closed."""
+        self._siblings = handles
+        handles.add(self)
+        return self
+
     def _call(self, call: str, **args: Any) -> Any:
         return self._bridge.call(call, handle=self._id, **args)
 
 
+@checked
 class Process(Handle):
     """A program that runs in a machine. Iteration returns the lines of its standard output."""
 
@@ -75,6 +86,7 @@ class Process(Handle):
         return iter(self.read_line, None)
 
 
+@checked
 class Capture(Handle):
     """A running capture."""
 
@@ -84,6 +96,7 @@ class Capture(Handle):
         return self._call("wait")
 
 
+@checked
 class Subscription(Handle):
     """An iterator over rows that arrive over time."""
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import Any, Mapping, Optional
 
+from .arguments import checked
 from .bridge import Bridge, close_bridge, own_bridge
 from .client import Client
 
 
+@checked
 class TemporaryHost(Client):
     """The client of a temporary host. The end of a ``with`` block removes the host, as does the end of Python."""
 
@@ -42,6 +44,7 @@ class TemporaryHost(Client):
         self.close()
 
 
+@checked
 def temporary_host(settings: Optional[Mapping[str, Any]] = None) -> TemporaryHost:
     """Starts a new host, and returns its client. It publishes ports on free ones of 127.0.0.1: see ``Violin.port``."""
     return TemporaryHost(settings)

@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from .arguments import checked
 from .client import Violin, apply
 
 
+@checked
 class Entity:
     """A host or router of a topology."""
 
@@ -21,6 +23,7 @@ class Entity:
         return self
 
 
+@checked
 class Topology:
     """A topology. Keyword arguments are words of the topology file (docs/reference/topology.md)."""
 
@@ -50,9 +53,9 @@ class Topology:
         return {
             "name": self.name,
             **self.settings,
-            "lans": self.lans,
+            "lans": {**self.settings.get("lans", {}), **self.lans},
             **{
-                section: {name: entity.settings for name, entity in entities.items()}
+                section: {**self.settings.get(section, {}), **{name: one.settings for name, one in entities.items()}}
                 for section, entities in sections.items()
                 if entities
             },

@@ -9,12 +9,12 @@ import { createConnection } from 'node:net'
 import { lstat, rm } from 'node:fs/promises'
 import { Readable, type Duplex } from 'node:stream'
 import fastify, { type FastifyError, type FastifyInstance, type FastifyReply } from 'fastify'
-import type { ZodError } from 'zod'
 import { type ErrorData, ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { parseJson } from '#core/base/json.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import type { Service } from './contract.ts'
+import { invalidRequest, releaseRemedy } from './invalid-request.ts'
 import {
   type Method,
   encodeBody,
@@ -104,15 +104,7 @@ async function removeStaleSocket(path: string): Promise<void> {
 }
 
 function usage(what: string): ErrorData {
-  return { code: 'usage', message: what, remedy: 'use the same release of violin as the daemon' }
-}
-
-function invalidRequest(method: Method, { issues: [issue] }: ZodError): ErrorData {
-  const field = `${method}: ${issue?.path.join('.') ?? ''}`
-  if (issue?.code !== 'too_big') return usage(`${field} ${issue?.message ?? 'is not valid'}`)
-  const unit = issue.origin === 'array' ? ' entries' : issue.origin === 'string' ? ' characters' : ''
-  const message = `${field} exceeds the limit of ${issue.maximum}${unit}`
-  return { code: 'usage', message, remedy: 'reduce it (docs/reference/limits.md)' }
+  return { code: 'usage', message: what, remedy: releaseRemedy }
 }
 
 /** Answers requests that fastify rejects before a method is called: too large, or invalid JSON. */
@@ -190,11 +182,7 @@ async function openSession(socket: Duplex, service: Service): Promise<void> {
   const opening = await firstFrame(socket, AbortSignal.timeout(openTimeoutMs))
   const parsed = sessionRequest.safeParse(parseJson(opening))
   if (!parsed.success) {
-    throw new ViolinError(
-      'usage',
-      'the session started without a valid request',
-      'use the same release of violin as the daemon'
-    )
+    throw new ViolinError('usage', 'the session started without a valid request', releaseRemedy)
   }
   splice(socket, await service.session(parsed.data))
 }

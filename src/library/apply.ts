@@ -16,6 +16,7 @@ import { reportLine } from '#terminal/print.ts'
 import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
 import type { Host } from '#client/base/host.ts'
 import type { PullPolicy } from '#client/input/lab-images.ts'
+import { checkOptions, type OptionTypes } from './arguments.ts'
 import { readObject, type Variables, variablesOf } from './objects.ts'
 
 type EntityObject = Omit<FileEntity, 'nics'> & { readonly nics?: readonly (string | FileNic)[] }
@@ -62,6 +63,26 @@ export interface ApplyOptions extends PlanOptions {
   readonly onProgress?: (row: Progress) => void
 }
 
+export const planOptions: OptionTypes<PlanOptions> = {
+  folder: 'string',
+  name: 'string',
+  variables: 'object',
+  driver: 'string',
+  labRoot: 'string',
+  local: 'boolean',
+  update: 'boolean'
+}
+
+export const applyOptions: OptionTypes<ApplyOptions> = {
+  ...planOptions,
+  wait: 'boolean',
+  timeoutMs: 'number',
+  pull: 'string',
+  replace: 'boolean',
+  allowOutside: 'boolean',
+  onProgress: 'function'
+}
+
 /** Name of a topology object in messages. */
 const objectName = 'topology'
 const maxNamedPaths = 5
@@ -74,15 +95,19 @@ export async function planSource(
   return service.plan(await readSource(source, options, (file, read) => readRequest(service, file, read)))
 }
 
-/** Returns the name of the VIOLIN. */
+/** Returns the name of the VIOLIN, and whether the daemon has created it for this request. */
 export async function applySource(
   host: Host,
   source: TopologySource,
   options: ApplyOptions
-): Promise<string> {
+): Promise<{ readonly name: string; readonly isCreated: boolean }> {
   const { wait = true, timeoutMs = 120_000, pull = 'missing', replace = false, onProgress } = options
+  let isCreated = false
   const follow = async (rows: AsyncIterable<Progress>): Promise<void> => {
-    for await (const row of rows) onProgress?.(row)
+    for await (const row of rows) {
+      isCreated ||= createsViolin(row)
+      onProgress?.(row)
+    }
   }
   const prepared = await readSource(source, options, (file, read) =>
     prepareApply(host, file, {
@@ -103,7 +128,12 @@ export async function applySource(
     )
   const lifecycle = new Lifecycle({ ...host, notify: reportLine })
   await follow(await prepared.apply(lifecycle, wait, timeoutMs))
-  return request.topology.name
+  return { name: request.topology.name, isCreated }
+}
+
+/** Returns whether a row of `apply` is the plan of a VIOLIN that did not exist before. */
+export function createsViolin(row: Progress): boolean {
+  return row.kind === 'plan' && row.plan.steps.some(({ what, kind }) => what === 'violin' && kind === 'add')
 }
 
 function refuseOutside(name: string, paths: readonly string[]): never {
@@ -134,6 +164,8 @@ async function readSource<T>(
       `${String(source)} is not a topology`,
       'pass an object, or the path of a file'
     )
-  if ('yaml' in source) return read({ text: source.yaml, file: source.file ?? objectName, folder })
-  return readObject(source, objectName, (text) => read({ text, file: objectName, folder }))
+  if (!('yaml' in source))
+    return readObject(source, objectName, (text) => read({ text, file: objectName, folder }))
+  checkOptions('a topology with `yaml`', source, { yaml: 'string', file: 'string' })
+  return read({ text: source.yaml, file: source.file ?? objectName, folder })
 }

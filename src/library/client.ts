@@ -1,11 +1,21 @@
 /** The client of one host's daemon. */
 import type { Service } from '#api/contract.ts'
+import { methods } from '#api/methods.ts'
 import type { EventRow, ListRow, Plan } from '#api/results.ts'
 import { hostDir, serviceOf } from '#client/base/host.ts'
 import { readProblems } from '#client/base/problems.ts'
 import type { Problem } from '#core/status/problems/problem.ts'
 import { type ExperimentOptions, type ExperimentResult, runScenarioFile } from '#experiment/scenario-file.ts'
-import { type ApplyOptions, applySource, type PlanOptions, planSource, type TopologySource } from './apply.ts'
+import {
+  type ApplyOptions,
+  applyOptions,
+  applySource,
+  type PlanOptions,
+  planOptions,
+  planSource,
+  type TopologySource
+} from './apply.ts'
+import { checkArguments, checkMethods, type OptionTypes, type Signatures } from './arguments.ts'
 import { variablesOf } from './objects.ts'
 import { Resources, type Subscription } from './resources.ts'
 import { Violin } from './violin.ts'
@@ -16,8 +26,9 @@ export interface ConnectOptions {
 }
 
 /** Connects to the daemon of a host. Throws ViolinError `not-running` or `needs-root`. */
-export async function connect({ dir }: ConnectOptions = {}): Promise<Client> {
-  const folder = hostDir(dir ?? process.env['VIOLIN_DIR'])
+export async function connect(...args: [options?: ConnectOptions]): Promise<Client> {
+  checkArguments('connect', args, [{ dir: 'string' } satisfies OptionTypes<ConnectOptions>])
+  const folder = hostDir(args[0]?.dir ?? process.env['VIOLIN_DIR'])
   const client = new Client(serviceOf(folder), folder)
   await client.api.about({})
   return client
@@ -30,17 +41,20 @@ export class Client implements AsyncDisposable {
   /** Folder of the host. */
   readonly dir: string
   readonly #resources = new Resources()
+  /** Ids of the VIOLINs that this client created. */
+  readonly #created = new Set<string>()
 
   constructor(api: Service, dir: string) {
-    this.api = api
+    this.api = checkedApi(api)
     this.dir = dir
   }
 
   /** Creates or changes a VIOLIN, and waits until it runs. One that fails to start remains, for its logs. */
   async apply(source: TopologySource, options: ApplyOptions = {}): Promise<Violin> {
-    const name = await applySource({ service: this.api, dir: this.dir }, source, options)
+    const { name, isCreated } = await applySource({ service: this.api, dir: this.dir }, source, options)
     const { id } = await this.api.show({ name, here: true })
-    return new Violin(this.api, name, this.#resources, id, this.dir)
+    if (isCreated) this.#created.add(id)
+    return this.#violin(name, id)
   }
 
   /** Returns what `apply` would change. */
@@ -60,7 +74,7 @@ export class Client implements AsyncDisposable {
 
   /** Returns an existing VIOLIN, by name, id or name@owner. */
   violin(name: string): Violin {
-    return new Violin(this.api, name, this.#resources, name, this.dir)
+    return this.#violin(name, name)
   }
 
   /** Lists the VIOLINs that this host knows. */
@@ -86,4 +100,45 @@ export class Client implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
+
+  #violin(name: string, id: string): Violin {
+    return new Violin(this.api, name, this.#resources, id, this.dir, this.#created)
+  }
+}
+
+checkMethods(
+  Client.prototype,
+  {
+    apply: ['topology', applyOptions],
+    plan: ['topology', planOptions],
+    run: [
+      'file',
+      {
+        output: 'string',
+        junit: 'string',
+        keep: 'boolean',
+        force: 'boolean',
+        timeoutMs: 'number',
+        signal: 'object',
+        variables: 'object',
+        driver: 'string'
+      }
+    ],
+    violin: ['name'],
+    list: [],
+    problems: [],
+    events: [{ follow: 'boolean' }],
+    close: []
+  },
+  ['violin', 'events']
+)
+
+/** Returns a service whose methods reject extra arguments. The daemon checks the fields of a request. */
+function checkedApi(api: Service): Service {
+  const streams = Object.entries(methods).flatMap(([name, kind]) => (kind === 'stream' ? [name] : []))
+  const signatures = [...Object.keys(methods), 'session'].map((name) => [
+    name,
+    streams.includes(name) || name === 'session' ? ['request'] : ['request', 'signal']
+  ])
+  return checkMethods({ ...api }, Object.fromEntries(signatures) as Signatures<Service>, streams)
 }

@@ -1,5 +1,6 @@
 /** Reads the settings of a link in the words of a topology file. */
 import { ViolinError } from '#core/base/errors.ts'
+import { unknownKey } from '#core/base/suggest.ts'
 import { type LinkChange, linkDirections, linkParameterHint, parseLinkParameter } from '#core/spec/link.ts'
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
@@ -29,12 +30,10 @@ export function readLinkWord(word: ConditionName | 'seed', text: string): LinkCh
 }
 
 function readWords(words: object, known: readonly string[]): LinkChange {
-  const remedy = `use one of ${known.join(', ')}`
   const given = Object.entries(words).filter(([, value]) => value !== undefined)
-  if (given.length === 0) throw new ViolinError('usage', 'no setting given', remedy)
+  if (given.length === 0) throw new ViolinError('usage', 'no setting given', `use one of ${known.join(', ')}`)
   const changes = given.map(([word, value]: [string, unknown]) => {
-    if (!known.includes(word))
-      throw new ViolinError('usage', `a link has no setting ${JSON.stringify(word)}`, remedy)
+    if (!known.includes(word)) throw unknownKey('a link has no setting', word, known)
     return linkDirections.some((direction) => direction === word)
       ? { [word]: readWords(Object(value) as object, Object.keys(conditionWords)) }
       : readLinkWord(word as ConditionName | 'seed', String(value))

@@ -2,6 +2,7 @@
 import { PassThrough, type Readable, Writable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { runSession } from '#client/streams/session.ts'
+import { checkMethods } from './arguments.ts'
 import { argvOf, type Command, describeCommand, execIn, type Machine, quoteErrors } from './exec.ts'
 import { readLine, UnreadOutput } from './output.ts'
 
@@ -41,10 +42,8 @@ const awaitExit = 'n=0; while [ -e /proc/$1/exe ] && [ $((n += 1)) -le 100 ]; do
 const controlTimeoutMs = 30_000
 
 /** Starts a program, and returns when it has a process. Throws ViolinError. */
-export async function spawnIn(machine: Machine, command: Command): Promise<EntityProcess> {
-  const running = new RunningProcess(machine, command)
-  await running.started()
-  return running
+export function spawnIn(machine: Machine, command: Command): Promise<EntityProcess> {
+  return RunningProcess.start(machine, command)
 }
 
 class RunningProcess implements EntityProcess {
@@ -79,7 +78,13 @@ class RunningProcess implements EntityProcess {
     this.#status.catch(() => undefined)
   }
 
-  async started(): Promise<void> {
+  static async start(machine: Machine, command: Command): Promise<EntityProcess> {
+    const running = new RunningProcess(machine, command)
+    await running.#readPid()
+    return running
+  }
+
+  async #readPid(): Promise<void> {
     const line = await readLine(this.stdout)
     if (line === null) throw await this.#endedError('did not start')
     this.pid = Number(line)
@@ -152,3 +157,10 @@ class RunningProcess implements EntityProcess {
     )
   }
 }
+
+checkMethods<EntityProcess>(RunningProcess.prototype, {
+  waitForLine: ['pattern', { timeoutMs: 'number', signal: 'object' }],
+  wait: [],
+  kill: ['signal'],
+  stop: []
+})

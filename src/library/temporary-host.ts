@@ -9,6 +9,7 @@ import { compileCacheFlags } from '#process/compile-cache.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { ReservedPorts } from '#test-mesh/loopback-ports.ts'
+import { checkArguments, checkMethods, type OptionTypes } from './arguments.ts'
 import { Client } from './client.ts'
 import { moveToLoopback } from './ports.ts'
 
@@ -22,7 +23,9 @@ const hostName = 'test'
 const maxFolderBytes = 66
 
 /** Starts a new host, and returns its client. Closing the client removes the host. Throws ViolinError. */
-export async function temporaryHost({ settings = {} }: TemporaryHostOptions = {}): Promise<Client> {
+export async function temporaryHost(...args: [options?: TemporaryHostOptions]): Promise<Client> {
+  checkArguments('temporaryHost', args, [{ settings: 'object' } satisfies OptionTypes<TemporaryHostOptions>])
+  const [{ settings = {} } = {}] = args
   await using cleanup = new AsyncDisposableStack()
   const ports = cleanup.use(new ReservedPorts())
   const port = await ports.reserve()
@@ -69,3 +72,5 @@ class TemporaryClient extends Client {
     await super.close()
   }
 }
+
+checkMethods<Pick<Client, 'close'>>(TemporaryClient.prototype, { close: [] })

@@ -10,6 +10,7 @@ import type { Trace } from '#core/trace/result.ts'
 import { resolveNic } from '#client/input/names.ts'
 import { copyIn, type CopyOptions, copyOut } from '#client/streams/copy.ts'
 import { reportLine } from '#terminal/print.ts'
+import { checkMethods } from './arguments.ts'
 import { type Capture, type CaptureOptions, type CaptureOutput, startCapture } from './capture.ts'
 import type { CheckOptions, ChecksSource } from './checks.ts'
 import { type Command, type Completed, execIn, type ExecOptions } from './exec.ts'
@@ -36,8 +37,9 @@ const defaultTimeoutMs = 120_000
 const checkpointTimeoutMs = 600_000
 
 /**
- * A VIOLIN. Disposal deletes it, with the files of its entities. A vNIC is written `MACHINE:NIC`, or `MACHINE` if that has
- * only one. Methods throw ViolinError.
+ * A VIOLIN. Disposal ends the programs, captures and subscriptions of this object. If its client created the VIOLIN, disposal
+ * also deletes it, with the files of its entities. A vNIC is written `MACHINE:NIC`, or `MACHINE` if that has only one.
+ * Methods throw ViolinError.
  */
 export class Violin implements AsyncDisposable {
   readonly name: string
@@ -46,14 +48,24 @@ export class Violin implements AsyncDisposable {
   readonly #service: Service
   readonly #lifecycle: Lifecycle
   readonly #resources: Resources
+  /** Ids of the VIOLINs that its client created. */
+  readonly #created: ReadonlySet<string>
   #isDeleted = false
 
-  constructor(service: Service, name: string, owner?: Resources, id: string = name, dir?: string) {
+  constructor(
+    service: Service,
+    name: string,
+    owner?: Resources,
+    id: string = name,
+    dir?: string,
+    created: ReadonlySet<string> = new Set()
+  ) {
     this.name = name
     this.#id = id
     this.#service = service
     this.#lifecycle = new Lifecycle({ service, dir, notify: reportLine })
     this.#resources = new Resources(owner)
+    this.#created = created
   }
 
   /** Returns its state, as `violin show --json`. */
@@ -110,7 +122,7 @@ export class Violin implements AsyncDisposable {
       [Symbol.asyncDispose]: async () => void (await watched.stop())
     }
     this.#resources.add(watched, reported.promise)
-    return watched
+    return checkMethods(watched, { wait: [], stop: [] })
   }
 
   /** Drops the packets between two groups of machines, until `heal`. */
@@ -252,17 +264,31 @@ export class Violin implements AsyncDisposable {
     try {
       await this.#resources.close()
     } finally {
-      await collect(await this.#lifecycle.delete({ name: this.#id, timeoutMs }))
-      this.#isDeleted = true
+      await this.#delete(this.#id, timeoutMs)
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     // After a deletion, the name may belong to another VIOLIN.
     if (this.#isDeleted) return
-    await this.delete().catch((error: unknown) => {
-      if (errorData(error).code !== 'unknown-violin') throw error
-    })
+    try {
+      await this.#resources.close()
+    } finally {
+      await this.#deleteIfCreated().catch((error: unknown) => {
+        if (errorData(error).code !== 'unknown-violin') throw error
+      })
+    }
+  }
+
+  async #deleteIfCreated(): Promise<void> {
+    if (this.#created.size === 0) return
+    const { id } = await this.#service.show({ name: this.#id, here: true })
+    if (this.#created.has(id)) await this.#delete(id, defaultTimeoutMs)
+  }
+
+  async #delete(name: string, timeoutMs: number): Promise<void> {
+    await collect(await this.#lifecycle.delete({ name, timeoutMs }))
+    this.#isDeleted = true
   }
 
   async #machineFault(entity: string, fault: MachineFault): Promise<void> {
@@ -278,6 +304,47 @@ export class Violin implements AsyncDisposable {
     return (await this.#service.link({ ...target, ...change, timeoutMs })).link
   }
 }
+
+const timeout = { timeoutMs: 'number' } as const
+const copyOptions = { onTransfer: 'function', onWarning: 'function', errors: 'object' } as const
+
+checkMethods(Violin.prototype, {
+  show: [],
+  stats: [],
+  port: ['entity', 'port', 'protocol'],
+  wait: [timeout],
+  exec: [
+    'entity',
+    'command',
+    { input: 'any', stdout: 'object', stderr: 'object', check: 'boolean', signal: 'object', ...timeout }
+  ],
+  spawn: ['entity', 'command'],
+  copyTo: ['entity', 'local', 'path', copyOptions],
+  copyFrom: ['entity', 'path', 'local', copyOptions],
+  capture: ['target', 'output', { onWarning: 'function', finish: 'object', signal: 'object' }],
+  partition: ['from', 'to', { oneWay: 'boolean', ...timeout }],
+  delay: ['from', 'to', 'by', { oneWay: 'boolean', jitter: 'any', loss: 'any', ...timeout }],
+  heal: [timeout],
+  setLink: ['nic', 'settings', timeout],
+  resetLink: ['nic', timeout],
+  linkDown: ['nic', { carrier: 'boolean', ...timeout }],
+  linkUp: ['nic', timeout],
+  pause: ['entity'],
+  kill: ['entity'],
+  resume: ['entity'],
+  clock: ['entity', 'offset'],
+  stop: ['entity', timeout],
+  start: ['entity', timeout],
+  checkpoint: ['name', { replace: 'boolean', ...timeout }],
+  checkpoints: [],
+  deleteCheckpoint: ['name'],
+  rollback: ['name', timeout],
+  check: ['checks', { maxDeadlineMs: 'number', variables: 'object', signal: 'object' }],
+  trace: ['from', 'to', { ipv6: 'boolean', tcp: 'number', bytes: 'number', ...timeout }],
+  events: [],
+  watch: [],
+  delete: [timeout]
+})
 
 async function collect<Row>(rows: AsyncIterable<Row>): Promise<Row[]> {
   const all: Row[] = []

@@ -210,7 +210,9 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
     plan: ({ topology }) => Promise.resolve(planOf(topology, violins.get(topology.name))),
     topology: async ({ name }) => find(name),
     async *apply({ topology, wait }) {
-      yield { kind: 'plan', plan: planOf(topology, violins.get(topology.name)) }
+      const { name, steps } = planOf(topology, violins.get(topology.name))
+      const creation = { kind: 'add', what: 'violin', name, hosts: [], why: 'new' } as const
+      yield { kind: 'plan', plan: { name, steps: violins.has(name) ? steps : [creation, ...steps] } }
       violins.set(topology.name, topology)
       yield { kind: 'warning', text: 'purdue did not get the version' }
       if (topology.entities.some(({ name }) => name === 'slow')) {

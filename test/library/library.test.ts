@@ -61,6 +61,25 @@ describe('apply', () => {
     assert.deepEqual(await names(), ['net', 'pair'])
   })
 
+  it('keeps a VIOLIN of another client at disposal, ends its own programs there, and deletes it on request', async () => {
+    await using other = await connect({ dir: bench.dir })
+    await using _own = await other.apply({ ...pair, name: 'own' })
+    await host.apply(pair)
+    for (const found of [other.violin('pair'), await other.apply(pair)]) {
+      const child = await found.spawn('a', ['cat'])
+      await found[Symbol.asyncDispose]()
+      assert.deepEqual([await names(), await child.wait()], [['net', 'own', 'pair'], 129])
+    }
+    await other.violin('pair').delete()
+    assert.deepEqual(await names(), ['net', 'own'])
+  })
+
+  it('deletes a VIOLIN of its client at the disposal of any object for it', async () => {
+    await host.apply(pair)
+    await host.violin('pair')[Symbol.asyncDispose]()
+    assert.deepEqual(await names(), ['net'])
+  })
+
   it('reads files from `folder`, and replaces variables and the name', async () => {
     writeFileSync(join(bench.dir, 'motd'), 'welcome')
     const hosts = { a: { lan: 'lan1', env: { N: '${n}' }, files: { '/etc/motd': 'motd' } } }

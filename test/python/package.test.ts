@@ -61,6 +61,59 @@ test('a topology of objects is applied, runs programs, and is deleted', withPyth
   assert.match(await runPython(script), /^standard input:1:\d+: "Bad name" is not a valid name/)
 })
 
+test('`with` deletes only what its client created, and `delete` deletes any', withPython, async () => {
+  const code = `
+from violin import Topology, connect
+pair = Topology("pair", lans={"l": {"subnet": "10.0.0.0/24"}}, hosts={"a": {"lan": "l"}})
+pair.host("b", "l")
+first, other = connect(), connect()
+names = lambda: [row["name"] for row in first.api("list")]
+assert len(first.apply(pair).entities()) == 2
+for found in (other.violin("pair"), other.apply(pair), pair.apply()):
+    with found:
+        cat = found.spawn("a", ["cat"])
+        found.spawn("a", ["cat"]).close()
+    assert (names(), cat.wait()) == (["net", "pair"], 129)
+with first.violin("pair"): pass
+assert names() == ["net"]
+with first.apply(pair): other.violin("pair").delete()
+print(names())`
+  assert.equal(await runPython(code), "['net']\n")
+})
+
+test('every call rejects an unknown option, and names the nearest one', withPython, async () => {
+  const code = `
+import inspect, violin
+def error_of(call, *args, **options):
+    try: call(*args, **options)
+    except (TypeError, violin.ViolinError) as error: return str(error)
+
+exported = [getattr(violin, name) for name in violin.__all__]
+classes = [one for one in exported if inspect.isclass(one)]
+methods = [one for each in classes for name, one in inspect.getmembers(each, inspect.isfunction) if name[0] != "_"]
+open_ended = []
+for call in methods + [one for one in exported if inspect.isfunction(one)]:
+    if inspect.getfullargspec(inspect.unwrap(call)).varkw: open_ended.append(call.__qualname__)
+    else: assert 'has no option "unknown"' in error_of(call, unknown=1), call
+print(*sorted(set(open_ended)))
+host = violin.connect()
+net = host.violin("net")
+print(error_of(net.partition, "a", "b", oneway=True))
+print(error_of(host.apply, {}, timeout_ms=5))
+print(error_of(net.link, "a", dealy="1ms"))
+print(error_of(host.api, "show", nmae="net").split(" (")[0])
+print(error_of(net.kill, "a", "b").split("() ")[1])`
+  assert.deepEqual((await runPython(code)).trimEnd().split('\n'), [
+    // These pass their keywords to a parser that rejects unknown ones.
+    'Client.api Client.run Entity.connect Topology.host Topology.lan Topology.router Violin.link run',
+    'Violin.partition() has no option "oneway"; did you mean `one_way`?',
+    'Client.apply() has no option "timeout_ms"; did you mean `timeout`?',
+    'a link has no setting "dealy"; did you mean `delay`?',
+    'show has no field "nmae"; did you mean `name`?',
+    'takes 2 positional arguments but 3 were given'
+  ])
+})
+
 test('run() warns of a failed step, and returns texts as they were', withPython, async () => {
   const experiment = `name: e
 topology: t.violin.yaml

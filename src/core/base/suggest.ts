@@ -1,4 +1,6 @@
 /** Suggests the word that a user probably meant. */
+import { ViolinError } from './errors.ts'
+import { printable } from './printable.ts'
 
 /** Returns the name that differs from `word` by a typing mistake, or null if none does. */
 export function closestMatch(word: string, names: Iterable<string>): string | null {
@@ -13,6 +15,14 @@ export function closestKeyword(word: string, keywords: readonly string[]): strin
   const maxEdits = word.length < 3 ? 0 : word.length < 7 ? 1 : 2
   const begun = keywords.filter((keyword) => maxEdits > 0 && keyword.startsWith(word))
   return nearest(word, keywords, maxEdits) ?? (begun.length === 1 ? (begun[0] as string) : null)
+}
+
+/** Returns the error for an unknown option or field. `problem` is its text before the key, such as `a link has no setting`. */
+export function unknownKey(problem: string, key: string, known: readonly string[]): ViolinError {
+  const meant = closestKeyword(key, known)
+  const others = known.length === 0 ? 'remove it' : `use one of ${known.join(', ')}`
+  const remedy = meant === null ? others : `did you mean \`${meant}\`?`
+  return new ViolinError('usage', `${problem} "${printable(key)}"`, remedy)
 }
 
 function nearest(word: string, words: Iterable<string>, maxEdits: number): string | null {

@@ -3,12 +3,13 @@
  * calls name. The caller pulls all output, so a slow reader pauses a program instead of filling the memory.
  */
 import type { Readable, Writable } from 'node:stream'
+import { invalidRequest } from '#api/invalid-request.ts'
 import { type Method, methods } from '#api/methods.ts'
 import { requests } from '#api/requests.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorFrom, ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { resolveViolin } from '#client/input/names.ts'
-import type { ApplyOptions, TopologySource } from '../apply.ts'
+import { type ApplyOptions, createsViolin, type TopologySource } from '../apply.ts'
 import type { CheckOptions, ChecksSource } from '../checks.ts'
 import type { Client } from '../client.ts'
 import type { Command } from '../exec.ts'
@@ -123,11 +124,15 @@ export class Calls {
     switch (name) {
       case 'apply': {
         const warnings: string[] = []
+        let isCreated = false
         const { name } = await client.apply(args.source, {
           ...args.options,
-          onProgress: (row) => void (row.kind === 'warning' && warnings.push(row.text))
+          onProgress: (row) => {
+            if (row.kind === 'warning') warnings.push(row.text)
+            isCreated ||= createsViolin(row)
+          }
         })
-        return { name, id: (await client.api.show({ name, here: true })).id, warnings }
+        return { name, id: (await client.api.show({ name, here: true })).id, isCreated, warnings }
       }
       case 'temporaryHost':
         this.#client = await temporaryHost(args.options)
@@ -162,13 +167,7 @@ export class Calls {
         'see docs/reference/openapi.yaml'
       )
     const { data, error } = requests[method as Method].safeParse(request)
-    const [issue] = error?.issues ?? []
-    if (issue !== undefined)
-      throw new ViolinError(
-        'usage',
-        `${[method, ...issue.path].join('.')}: ${issue.message}`,
-        'see docs/reference/openapi.yaml'
-      )
+    if (error !== undefined) throw errorFrom(invalidRequest(method as Method, error))
     const answer = this.#client.api[method as Method](data as never)
     if (answer instanceof Promise) return { value: await answer }
     keep(new Resources().subscribe<unknown, unknown>(answer[Symbol.asyncIterator](), (row) => [row]))

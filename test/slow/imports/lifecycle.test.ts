@@ -166,7 +166,8 @@ const copies: Record<string, (folder: string) => Promise<string>> = {
 for (const [name, restart] of Object.entries(copies))
   test(`the ${name} runs no shutdown script, and leaves the folder of its lab alone`, async () => {
     const folder = writeLab(name)
-    await using violin = client.violin(await restart(folder))
+    const violin = client.violin(await restart(folder))
+    await using _deleted = { [Symbol.asyncDispose]: () => violin.delete() }
     const count = 'sh /etc/violin/shutdown; cat /shared/shutdowns'
     assert.equal(await inside(home, `${violin.name}/a`, 'sh', '-c', count), 'x')
     assert.deepEqual(await syncProcesses(folder), [])
