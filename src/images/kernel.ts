@@ -26,6 +26,7 @@ import { kernelSuites } from './debian/archive/suites.ts'
 import { filesOf } from './debian/archive/unpack.ts'
 import { progressText } from './download/resume.ts'
 import { kernelProgram } from './find-kernel.ts'
+import { jailedKernelCommand, type KernelBoot } from './kernel-command.ts'
 import { tinyNames } from './layout.ts'
 import { stagingPrefix } from './partial.ts'
 import type { ImageStore } from './store.ts'
@@ -69,7 +70,9 @@ export async function buildKernel(store: ImageStore, reporter: Reporter): Promis
   })
   report('booting the kernel')
   const { initrd } = await buildTiny(join(store.folder, 'tiny'))
-  await checkBoot(join(folder, 'build/linux'), initrd).catch(async (error: unknown) => {
+  const preload = join(dirname(initrd), tinyNames.preload)
+  const kernel = { ...debianKernel, kernel: join(folder, 'build/linux'), preload, isChosen: true }
+  await checkBoot(kernel, initrd).catch(async (error: unknown) => {
     // The next call downloads the source again, which may be newer.
     await rm(folder, { recursive: true, force: true })
     throw error
@@ -94,31 +97,11 @@ export async function buildKernel(store: ImageStore, reporter: Reporter): Promis
 }
 
 /** Boots a kernel with the initrd of the image `tiny`, and halts it at once. Throws ViolinError `boot-failed`. */
-export async function checkBoot(program: string, initrd: string): Promise<void> {
-  const limit = ['--signal=KILL', String(bootTimeoutSeconds), programPath('setarch'), '-R']
-  // The kernel needs a tmpfs with executable files, which /dev/shm is not on every host.
-  const mounts = ['--ro-bind', '/', '/', '--proc', '/proc', '--dev', '/dev', '--tmpfs', '/dev/shm']
-  const preload = ['--setenv', 'LD_PRELOAD', join(dirname(initrd), tinyNames.preload)]
-  const jail = [
-    programPath('bwrap'),
-    '--unshare-all',
-    '--die-with-parent',
-    ...mounts,
-    ...preload,
-    '--',
-    program
-  ]
-  const machine = [
-    'mem=64M',
-    `initrd=${initrd}`,
-    'uml_dir=/dev/shm',
-    'con=null',
-    'con0=null,fd:1',
-    'ssl=null'
-  ]
-  const halt = ['quiet', 'panic=-1', 'seccomp=auto', 'root=', 'rdinit=/bin/busybox', '--', 'poweroff', '-f']
+export async function checkBoot(kernel: KernelBoot['kernel'], initrd: string): Promise<void> {
+  const words = ['initrd=/initrd', 'rdinit=/bin/busybox', '--', 'poweroff', '-f']
+  const command = jailedKernelCommand({ kernel, memoryMiB: 64, words }, ['--ro-bind', initrd, '/initrd'])
   try {
-    await run(programPath('timeout'), [...limit, ...jail, ...machine, ...halt])
+    await run(programPath('timeout'), ['--signal=KILL', String(bootTimeoutSeconds), ...command])
   } catch (error: unknown) {
     throw new ViolinError(
       'boot-failed',

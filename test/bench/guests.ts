@@ -19,7 +19,7 @@ export function createBridge(namespace: string): void {
   ip('link', 'add', 'br0', 'type', 'bridge')
   ip('link', 'set', 'br0', 'up')
   for (const name of ['tap1', 'tap2']) {
-    ip('tuntap', 'add', name, 'mode', 'tap', 'vnet_hdr')
+    ip('tuntap', 'add', name, 'mode', 'tap', 'user', '0', 'vnet_hdr')
     ip('link', 'set', name, 'master', 'br0', 'up')
   }
 }

@@ -36,7 +36,7 @@ export class TwoHosts implements AsyncDisposable {
     const device = await this.#wireGuard.start(hosts)
     for (const { host, number } of hosts) {
       const ip = (...args: string[]): string => inNamespace(host, 'ip', ...args)
-      ip('tuntap', 'add', 'tap0', 'mode', 'tap', 'vnet_hdr')
+      ip('tuntap', 'add', 'tap0', 'mode', 'tap', 'user', '0', 'vnet_hdr')
       ip('addr', 'add', `${gatewayOf(number)}/24`, 'dev', 'tap0')
       ip('link', 'set', 'tap0', 'up')
       ip('route', 'add', `${networkOf(3 - number)}.0/24`, 'dev', device(number))

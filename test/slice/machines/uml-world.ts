@@ -19,7 +19,7 @@ import type { OutputSource } from '#core/run/machine-output.ts'
 import type { PortSource } from '#slice/forwarder/base/contract.ts'
 import type { Machine, MachineSetup, StartMachine } from '#slice/machines/contract.ts'
 import { startQemu } from '#slice/machines/qemu/qemu.ts'
-import { startUml } from '#slice/machines/uml/uml.ts'
+import { startUml, startUmlWithoutJail } from '#slice/machines/uml/uml.ts'
 import { specEntity } from '../../core/topologies.ts'
 
 /** Time limit for the output of a guest. */
@@ -49,8 +49,15 @@ export interface World extends Disposable {
   ): Promise<Guest>
 }
 
+const starters: Readonly<Record<'uml' | 'uml-without-jail' | 'qemu', StartMachine>> = {
+  uml: startUml,
+  'uml-without-jail': startUmlWithoutJail,
+  qemu: startQemu
+}
+
 /** Creates a folder with the image `tiny`, in which machines can start. */
-export async function makeWorld(driver: 'uml' | 'qemu' = 'uml'): Promise<World> {
+export async function makeWorld(way: keyof typeof starters = 'uml'): Promise<World> {
+  const driver = way === 'qemu' ? way : 'uml'
   const folder = mkdtempSync(join(tmpdir(), 'violin-uml-'))
   const images = join(folder, 'images')
   await buildTiny(join(images, 'tiny'))
@@ -62,8 +69,7 @@ export async function makeWorld(driver: 'uml' | 'qemu' = 'uml'): Promise<World> 
       const entity = specEntity('h1', { driver, ...change })
       const own = more?.folder ?? join(folder, entity.name)
       await mkdir(own, { mode: 0o700 })
-      const start = driver === 'uml' ? startUml : startQemu
-      return startGuest((setup) => start({ ...setup, ...more }), entity, own, images, attach)
+      return startGuest((setup) => starters[way]({ ...setup, ...more }), entity, own, images, attach)
     },
     [Symbol.dispose]: () => rmSync(folder, { recursive: true, force: true })
   }

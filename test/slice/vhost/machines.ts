@@ -3,16 +3,26 @@
  * devices that connect to sockets in a folder of the test's own. To use another kernel, set UML_KERNEL to its path.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parentFolders } from '#core/spec/stored-files.ts'
+import { jailedKernelCommand } from '#images/kernel-command.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import { debianKernel, findGuestSystem } from '#images/system.ts'
-import { leanBootArguments } from '#slice/machines/uml/kernel.ts'
+import { preloadPath } from '../../support/kernel.ts'
 
 const system = findGuestSystem()
 const kernelFiles = system.kernel ?? debianKernel
+const chosen = process.env['UML_KERNEL']
+const kernel = {
+  ...kernelFiles,
+  kernel: chosen ?? kernelFiles.kernel,
+  preload: preloadPath,
+  isChosen: chosen !== undefined
+}
+/** Lets a jail use the TAP devices of the network namespace in which it starts. */
+const withTaps = ['--share-net', '--dev-bind', '/dev/net/tun', '/dev/net/tun']
 /** A machine boots within a second; a busy host takes longer. */
 const bootMs = 60_000
 
@@ -28,7 +38,7 @@ for module in failover net_failover virtio_net virtio_console; do insmod /$modul
 
 export interface MachineOptions {
   readonly script: string
-  /** virtio_uml.device= of each device: path and number of the kind. */
+  /** virtio_uml.device= of each device: path in {@link Machines.folder}, and number of the kind. */
   readonly devices?: readonly string[]
   /** Other arguments of the kernel. */
   readonly kernelArguments?: readonly string[]
@@ -58,46 +68,16 @@ export class Machines implements AsyncDisposable {
     const number = this.#children.length
     const initrd = join(this.folder, `initrd${number}`)
     writeFileSync(initrd, initialFiles(options))
-    const libraries = (['loader', 'libc'] as const).flatMap((part) => [
-      '--ro-bind',
-      kernelFiles[part],
-      realpathSync(debianKernel[part])
-    ])
-    const jail = [
-      '--dev-bind',
-      '/',
-      '/',
-      ...libraries,
-      '--proc',
-      '/proc',
-      '--unshare-pid',
-      '--die-with-parent',
-      '--'
-    ]
-    const kernel = [
-      `mem=${options.memoryMiB ?? 64}M`,
+    const { devices = [], kernelArguments = [], memoryMiB = 64, namespace } = options
+    const words = [
       `initrd=${initrd}`,
-      'con=null',
-      'con0=null,fd:1',
-      'quiet',
-      'seccomp=auto',
-      ...leanBootArguments
+      ...devices.map((one) => `virtio_uml.device=${one}`),
+      ...kernelArguments
     ]
-    const names = ['panic=-1', `uml_dir=${this.folder}`, `umid=m${number}`]
-    const devices = options.devices?.map((device) => `virtio_uml.device=${device}`) ?? []
-    const network = options.namespace === undefined ? [] : ['ip', 'netns', 'exec', options.namespace]
-    const machine = [
-      process.env['UML_KERNEL'] ?? kernelFiles.kernel,
-      ...kernel,
-      ...names,
-      ...devices,
-      ...(options.kernelArguments ?? [])
-    ]
-    const [program = 'setarch', ...argv] = [...network, 'setarch', '-R', 'bwrap', ...jail, ...machine]
-    const child = spawn(program, argv, {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { PATH: '/usr/bin:/bin', TMPDIR: '/dev/shm' }
-    })
+    const mounts = ['--ro-bind', this.folder, this.folder, ...(namespace === undefined ? [] : withTaps)]
+    const network = namespace === undefined ? [] : ['ip', 'netns', 'exec', namespace]
+    const [program = '', ...argv] = [...network, ...jailedKernelCommand({ kernel, memoryMiB, words }, mounts)]
+    const child = spawn(program, argv, { stdio: ['ignore', 'pipe', 'pipe'] })
     const ended = new Promise<void>((resolve) => child.once('close', () => resolve()))
     this.#children.push({ child, ended })
     return new Machine(child, ended)
@@ -177,7 +157,7 @@ export class Machine {
 
 function initialFiles({ script, files = [] }: MachineOptions): Uint8Array {
   const version = readdirSync(kernelFiles.modules)[0] ?? ''
-  const kernel = join(kernelFiles.modules, version, 'kernel')
+  const folder = join(kernelFiles.modules, version, 'kernel')
   const modules = [
     'net/core/failover',
     'drivers/net/net_failover',
@@ -192,7 +172,7 @@ function initialFiles({ script, files = [] }: MachineOptions): Uint8Array {
     })),
     { kind: 'character', path: 'dev/console', mode: 0o600, major: 5, minor: 1 },
     file('bin/busybox', readFileSync(system.busybox)),
-    ...modules.map((path) => file(`${path.split('/').at(-1)}.ko`, readFileSync(join(kernel, `${path}.ko`)))),
+    ...modules.map((path) => file(`${path.split('/').at(-1)}.ko`, readFileSync(join(folder, `${path}.ko`)))),
     file('init', Buffer.from(prelude + script)),
     ...files
   ])

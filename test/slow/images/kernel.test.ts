@@ -6,7 +6,9 @@ import { test } from 'node:test'
 import { findKernel, machineKernel } from '#images/find-kernel.ts'
 import { checkBoot, newestSource } from '#images/kernel.ts'
 import { ImageStore } from '#images/store.ts'
+import { debianKernel } from '#images/system.ts'
 import { buildTiny } from '#images/tiny.ts'
+import { preloadPath } from '../../support/kernel.ts'
 
 test('virtual machines use the image with the name of the kernel, while the host has it', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-kernel-'))
@@ -43,6 +45,7 @@ test('only a kernel that boots and halts can replace the present one', { timeout
   const folder = mkdtempSync(join(tmpdir(), 'violin-kernel-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
   const { initrd } = await buildTiny(folder)
-  await checkBoot(process.env['UML_KERNEL'] ?? '/usr/bin/linux.uml', initrd)
-  await assert.rejects(checkBoot('/usr/bin/linux.uml', '/dev/null'), { code: 'boot-failed' })
+  const kernel = { ...debianKernel, preload: preloadPath, isChosen: true }
+  await checkBoot({ ...kernel, kernel: process.env['UML_KERNEL'] ?? kernel.kernel }, initrd)
+  await assert.rejects(checkBoot(kernel, '/dev/null'), { code: 'boot-failed' })
 })

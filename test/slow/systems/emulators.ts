@@ -1,5 +1,7 @@
 /** The commands that boot a system. Neither uses KVM, and neither gives the system a way to this machine's network. */
 import { join } from 'node:path'
+import { jailedKernelCommand } from '#images/kernel-command.ts'
+import { preloadPath } from '../../support/kernel.ts'
 import { umlFolder } from './systems.ts'
 
 export interface Hardware {
@@ -44,43 +46,19 @@ export function qemuCommand({
   ].flat()
 }
 
-/** UML runs with the libraries of its own release, in namespaces whose end kills all its processes at once. */
+/** UML runs with the libraries of its own release, in the jail of VIOLIN's machines. */
 export async function umlCommand({ folder, kernelWords }: Hardware): Promise<readonly string[]> {
-  return [
-    [
-      'bwrap',
-      '--unshare-pid',
-      '--unshare-net',
-      '--die-with-parent',
-      '--ro-bind',
-      join(await umlFolder(), 'usr'),
-      '/usr'
-    ],
-    ['--symlink', 'usr/lib', '/lib', '--symlink', 'usr/lib64', '/lib64'],
-    [
-      '--proc',
-      '/proc',
-      '--dev',
-      '/dev',
-      '--tmpfs',
-      '/dev/shm',
-      '--tmpfs',
-      '/tmp',
-      '--bind',
-      folder,
-      '/tmp/vm'
-    ],
-    ['--setenv', 'GLIBC_TUNABLES', 'glibc.pthread.rseq=0', '--setenv', 'TMPDIR', '/dev/shm'],
-    [
-      '/usr/bin/linux.uml',
-      'mem=3G',
-      'seccomp=on',
-      'uml_dir=/tmp',
-      'ubd0=/tmp/vm/disk.img',
-      'hostfs=/tmp/vm/share'
-    ],
-    ['root=/dev/ubda', 'rw', 'con=null', 'con0=null,fd:1', 'ssl=null', 'quiet', 'panic=-1'],
-    // With io_uring this kernel panics when Node starts programs.
-    ['sysctl.kernel.io_uring_disabled=2', ...kernelWords]
-  ].flat()
+  const usr = join(await umlFolder(), 'usr')
+  const kernel = {
+    kernel: join(usr, 'bin/linux.uml'),
+    loader: join(usr, 'lib/x86_64-linux-gnu/ld-linux-x86-64.so.2'),
+    libc: join(usr, 'lib/x86_64-linux-gnu/libc.so.6'),
+    preload: preloadPath,
+    isChosen: true
+  }
+  const words = ['ubd0=/vm/disk.img', 'hostfs=/vm/share', 'root=/dev/ubda', 'rw', ...kernelWords]
+  // The C library loads it when the kernel ends the thread of its disk.
+  const libgcc = 'lib/x86_64-linux-gnu/libgcc_s.so.1'
+  const mounts = ['--bind', folder, '/vm', '--ro-bind', join(usr, libgcc), `/${libgcc}`]
+  return jailedKernelCommand({ kernel, memoryMiB: 3072, words }, mounts)
 }

@@ -19,7 +19,7 @@ const cacheFolder = process.env['VIOLIN_TEST_CACHE'] ?? '/var/cache/violin-machi
 const maxCacheAgeMs = 7 * 24 * 3600_000
 const archive = 'http://deb.debian.org/debian'
 const mirrorSettings = ['Acquire::http', 'Acquire::Check-Valid-Until', 'Acquire::Check-Date']
-/** The UML of Debian 12 and 13 panics on processors with AMX. */
+/** Its UML runs programs with seccomp(2), which is faster than the ptrace(2) of Debian 12 and 13. */
 const umlSuite = 'forky'
 const basePackages = [
   'systemd-sysv',

@@ -7,13 +7,14 @@ import { setPriority } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import type { Readable } from 'node:stream'
 import { ignoring } from '#core/base/errors.ts'
+import { bootArguments, kernelEnvironment } from '#images/kernel-command.ts'
 import { tinyNames, unjailedModules } from '#images/layout.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { loadLibc } from '#process/libc.ts'
 import { spawn } from '#process/spawn.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { machineNiceness, untilEnded, watchConsole } from '../virtual/process.ts'
-import { kernelArguments, kernelEnvironment, type KernelOptions, type KernelProcess } from './kernel.ts'
+import { bootOf, type KernelOptions, type KernelProcess } from './kernel.ts'
 import { commandKernelIn } from './mconsole.ts'
 
 type LinkedFolder = Pick<HostFolder, 'source' | 'target'>
@@ -49,7 +50,7 @@ export function startWithoutJail(options: KernelOptions): KernelProcess {
   const command = [
     [at(kernel.loader), '--library-path', at(dirname(kernel.libc)), '--preload', preload.map(at).join(':')],
     [at(kernel.kernel), `hostfs=/proc/self/cwd/${hostfsRoot}`],
-    kernelArguments(options, { initrd: at(initrd), sockets: '.', runtime: '.' })
+    bootArguments(bootOf(options, { initrd: at(initrd), sockets: '.' }), '.')
   ].flat()
   const child = spawn(busyboxPath, ['sh', '-c', runWithGuard, 'sh', sockets, ...command], {
     stdio: 'pipe',

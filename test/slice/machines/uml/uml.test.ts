@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test'
 import { findProcess, kill } from '#process/process-id.ts'
 import { childrenOf } from '#process/children.ts'
 import { commandKernel } from '#slice/machines/uml/mconsole.ts'
-import { fileNeeds, forMachines, needs, program } from '../../../support/abilities.ts'
+import { fileNeeds, forMachines } from '../../../support/abilities.ts'
 import { testedEntity, testSessions } from '../session-tests.ts'
 import { call, type Guest, makeWorld, processIdsOf, run, type World } from '../uml-world.ts'
 
@@ -170,15 +170,6 @@ test('an unprivileged user can run machines, even inside a bubblewrap', patience
     })
     assert.equal(out.toString(), 'uid=0(root) gid=0(root)\nstopped\n')
   }
-})
-
-test('machines boot on a processor with AMX', { ...patience, ...needs(program('gcc')) }, () => {
-  const source = fileURLToPath(new URL('./amx-host.c', import.meta.url))
-  const program = fileURLToPath(new URL('./uml-one.ts', import.meta.url))
-  const amxHost = join(world.folder, 'amx-host')
-  execFileSync('gcc', ['-o', amxHost, source])
-  const out = execFileSync(amxHost, [process.execPath, program]).toString()
-  assert.match(out, /^uid=0\(root\) gid=0\(root\)\nstopped\nrejected [01]\n$/)
 })
 
 test('the default kernel keeps the users of a guest apart', patience, async (t) => {
