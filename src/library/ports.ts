@@ -2,6 +2,7 @@
 import type { AdaptTopology } from '#api/client.ts'
 import type { Show } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { printable } from '#core/base/printable.ts'
 import { parsePublishedPort, type PublishedPort } from '#core/spec/published-port.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
@@ -15,7 +16,10 @@ export function findPort({ name, jetways }: Show, wanted: Target): number {
   )
   const found = published.find((port) => formatTarget(port) === formatTarget(wanted))
   if (found !== undefined) return found.port
-  const others = published.length === 0 ? '' : `, or choose one of ${published.map(formatTarget).join(', ')}`
+  const others =
+    published.length === 0
+      ? ''
+      : `, or choose one of ${nearestNames(formatTarget(wanted), published.map(formatTarget))}`
   throw new ViolinError(
     'usage',
     `${name} does not publish ${printable(formatTarget(wanted))}`,

@@ -3,6 +3,7 @@ import { existsSync, lstatSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { isName } from '#core/base/name.ts'
 import { linkParameters, type LinkSettings } from '#core/spec/link.ts'
 import { entries, readJson } from './files.ts'
@@ -104,7 +105,10 @@ export function isOnLoopback({ hosts }: LabPlan): boolean {
 export function hostNamed(lab: LabPlan, name: string): HostPlan {
   const found = lab.hosts.find((host) => host.name === name)
   if (found !== undefined) return found
-  const names = lab.hosts.map((host) => host.name).join(', ')
+  const names = nearestNames(
+    name,
+    lab.hosts.map((host) => host.name)
+  )
   throw new ViolinError('usage', `the test mesh ${lab.name} has no host ${name}`, `choose one of ${names}`)
 }
 

@@ -7,7 +7,7 @@ import { entitiesOn } from '#core/spec/lan-index.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
 import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
-import { closestMatch } from '#core/base/suggest.ts'
+import { closestMatch, nearestNames } from '#core/base/suggest.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { noAddress, noGateway, type TopologyLan } from '#core/spec/spec.ts'
 import type { PlacedEntity } from './entities.ts'
@@ -122,7 +122,9 @@ export function checkGateways(
       throw source.errorAt(
         [...path, 'gateway'],
         `${lan.gateway} is not a router on ${lan.name}`,
-        suggestion === null ? `routers there: ${names.join(', ') || 'none'}` : `did you mean ${suggestion}?`
+        suggestion === null
+          ? `routers there: ${nearestNames(lan.gateway, names)}`
+          : `did you mean ${suggestion}?`
       )
     }
     const hasHosts = onLan.some(({ kind }) => kind === 'host')

@@ -5,7 +5,7 @@ import { isIpv6 } from '#core/layout/addresses.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
 import { isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
-import { closestMatch } from '#core/base/suggest.ts'
+import { closestMatch, nearestNames } from '#core/base/suggest.ts'
 import { type Network, overlaps, parseNetwork, unusableReason } from '#core/ip/networks.ts'
 import { lanWithoutIpv6 } from '#core/layout/resolve.ts'
 import { firewallPath } from '#core/routing/config-paths.ts'
@@ -202,7 +202,7 @@ function checkServices(source: Source, topology: Topology, lan: TopologyLan): vo
       throw source.errorAt(
         path,
         `${provider} is not on ${lan.name}`,
-        suggestion === null ? `available: ${names.join(', ') || 'none'}` : `did you mean ${suggestion}?`
+        suggestion === null ? `available: ${nearestNames(provider, names)}` : `did you mean ${suggestion}?`
       )
     }
   }
@@ -223,7 +223,7 @@ function checkRule(
     throw source.errorAt(
       [...path, word],
       `no vLAN ${named}`,
-      suggestion === null ? `available: ${lans.join(', ')}` : `did you mean ${suggestion}?`
+      suggestion === null ? `available: ${nearestNames(named, lans)}` : `did you mean ${suggestion}?`
     )
   }
   if (plainAddress(rule.via) !== null) {
@@ -257,7 +257,7 @@ function checkRule(
   throw source.errorAt(
     [...path, 'via'],
     `${rule.via} is not on a vLAN of ${entity.name}`,
-    suggestion === null ? `available: ${neighbours.join(', ') || 'none'}` : `did you mean ${suggestion}?`
+    suggestion === null ? `available: ${nearestNames(rule.via, neighbours)}` : `did you mean ${suggestion}?`
   )
 }
 

@@ -2,6 +2,7 @@
  * Reads the jetways of a topology file.
  */
 import { noAddress } from '#core/spec/spec.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { hostBridge, interfaceVariable, isHostInterface } from '#core/spec/host-interface.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { isInterface, maxNameLength } from '#core/base/name.ts'
@@ -232,7 +233,7 @@ export function checkPorts(source: Source, entities: readonly PlacedEntity[]): v
         throw source.errorAt(
           at,
           `${port.entity} is not a machine on ${lan}`,
-          `choose one of ${onLan.slice(0, 10).join(', ')}, or another \`lan:\``
+          `choose one of ${nearestNames(port.entity, onLan)}, or another \`lan:\``
         )
       const target = entities.find((one) => one.entity.name === port.entity)?.entity
       if (target?.nics.find((nic) => nic.lan === lan)?.ip === noAddress)

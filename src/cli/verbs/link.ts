@@ -1,5 +1,6 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import {
   joinLinkSettings,
   type LinkChange,
@@ -145,7 +146,10 @@ const show: Command<Context> = buildCommand<JsonFlag, [target: string], Context>
       throw new ViolinError(
         'unknown-entity',
         `${name} has no ${entity === undefined ? 'vNIC' : target.split('/').at(-1)}`,
-        `see \`violin show ${name}\``
+        `choose one of ${nearestNames(
+          `${entity}:${nic ?? ''}`,
+          show.entities.flatMap((one) => one.nics.map((port) => `${one.name}:${port.name}`))
+        )}`
       )
     if (json === true) return printJson(rows)
     print(

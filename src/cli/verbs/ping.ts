@@ -1,6 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { FramePing, HostPing } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { milliseconds } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
@@ -75,7 +76,10 @@ async function pingEntity(
     throw new ViolinError(
       'unknown-entity',
       `${show.name} has no machine ${name}`,
-      `choose one of ${show.entities.map((one) => one.name).join(', ')}`
+      `choose one of ${nearestNames(
+        name,
+        show.entities.map((one) => one.name)
+      )}`
     )
   const isHere = (await service.hosts({})).some((host) => host.self && host.id === entity.hostId)
   const host =

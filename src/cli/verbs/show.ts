@@ -7,6 +7,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { describeChange } from '#api/changes.ts'
 import type { DroppedFrames, EntityConfig, Show, ShowLan, Stats, Traffic } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { diagnoseFaults } from '#core/status/machine-faults.ts'
 import { describeDistortedLinks } from '#core/wires/distorted-links.ts'
 import { formatRate } from '#picture/rates.ts'
@@ -113,7 +114,10 @@ async function configOf(context: Context, target: string): Promise<readonly Enti
   if (entity === undefined) return all
   const configs = all.filter((one) => one.entity === entity)
   if (configs.length > 0) return configs
-  const entityNames = all.map((one) => one.entity).join(', ')
+  const entityNames = nearestNames(
+    entity,
+    all.map((one) => one.entity)
+  )
   throw new ViolinError('unknown-entity', `${name} has no machine ${entity}`, `choose one of ${entityNames}`)
 }
 

@@ -8,7 +8,7 @@ import type { Ownership, Show, ShowEntity } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isAlias, isName, toValidName } from '#core/base/name.ts'
-import { closestMatch, someOf } from '#core/base/suggest.ts'
+import { closestMatch, nearestNames, someOf } from '#core/base/suggest.ts'
 import { parseTarget } from '../streams/session.ts'
 import { reportFileNote } from './file-notes.ts'
 import { isMachine } from '#core/spec/drivers.ts'
@@ -131,12 +131,14 @@ export async function resolvePart(
   const inside = parts.filter(({ name }) => name === text)
   if (inside.length > 0)
     throw new ViolinError('usage', `${text} is a whole VIOLIN`, `write ${choices(inside)}`)
-  const meant = closestMatch(text, new Set(parts.map(({ entity }) => entity)))
+  const names = [...new Set(parts.map(({ entity }) => entity))]
+  const meant = closestMatch(text, names)
+  const others = names.length === 0 ? 'see `violin list`' : `choose one of ${nearestNames(text, names)}`
   throw new ViolinError(
     'usage',
     `no VIOLIN of this host has the ${kind} ${text}`,
     meant === null
-      ? 'see `violin list`, and write it with its VIOLIN, such as figure2/vhost1'
+      ? `${others}, or write it with its VIOLIN, such as figure2/vhost1`
       : `did you mean ${choices(parts.filter(({ entity }) => entity === meant))}?`
   )
 }

@@ -4,7 +4,7 @@ import { applyWatchRow } from '#api/changes.ts'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import { someOf } from '#core/base/suggest.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import type { Target } from '../input/names.ts'
 
 /**
@@ -43,7 +43,10 @@ export async function waitForExit(service: Service, target: Target, timeoutMs: n
 function machineIn({ entities }: Show, { violin, entity }: Target): ShowEntity {
   const machine = findByName(entities, entity)
   if (machine !== undefined) return machine
-  const names = someOf(entities.map(({ name }) => name))
+  const names = nearestNames(
+    entity,
+    entities.map(({ name }) => name)
+  )
   throw new ViolinError('unknown-entity', `${violin} has no machine ${entity}`, `choose one of ${names}`)
 }
 

@@ -8,6 +8,7 @@ import type { Service } from '#api/contract.ts'
 import type { Show, CaptureHostsRow } from '#api/results.ts'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import type { CaptureRequest } from '#core/base/session.ts'
 import {
   type Block,
@@ -55,7 +56,10 @@ export function parseCaptureTarget(show: Show, part: string): CaptureRequest['ca
     throw new ViolinError(
       'unknown-entity',
       `${show.name} has no ${nic === undefined ? 'vLAN' : 'machine'} ${name}`,
-      `see \`violin show ${show.name}\``
+      `choose one of ${nearestNames(
+        name,
+        [...show.entities, ...(nic === undefined ? show.lans : [])].map((one) => one.name)
+      )}`
     )
   const [only, ...others] = entity.nics
   if (nic === undefined && only !== undefined && others.length === 0) return { entity: name, nic: only.name }

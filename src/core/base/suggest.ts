@@ -57,6 +57,23 @@ function edits(a: string, b: string): number {
   return row[b.length] as number
 }
 
+/** Number of names up to which a message lists them all, and the number of nearest ones that it lists beyond that. */
+const maxListed = 8
+const maxNearest = 5
+/** Bounds the work for a long word. No name is longer. */
+const maxComparedLength = 64
+
+/** Joins the names that can replace an unknown one: all of a few, or else `n45, n145, … (the nearest of 450)`. */
+export function nearestNames(word: string, names: readonly string[]): string {
+  if (names.length <= maxListed) return names.join(', ') || 'none'
+  const typed = word.slice(0, maxComparedLength).toLowerCase()
+  const nearestFirst = names
+    .map((name) => ({ name, distance: edits(typed, name.toLowerCase()) }))
+    .toSorted((a, b) => a.distance - b.distance)
+  const listed = nearestFirst.slice(0, maxNearest).map(({ name }) => name)
+  return `${listed.join(', ')} (the nearest of ${names.length})`
+}
+
 /** Number of choices that a message names. */
 const maxChoices = 4
 

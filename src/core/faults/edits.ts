@@ -2,7 +2,7 @@
 import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { Mac } from '../base/ids.ts'
-import { closestMatch } from '../base/suggest.ts'
+import { closestMatch, nearestNames } from '../base/suggest.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { isPartition, maxPathRules, type PathRule } from '../spec/path-rules.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
@@ -55,6 +55,9 @@ export function receiversOf(spec: Spec, rules: readonly PathRule[]): SpecEntity[
   return spec.entities.filter(({ name }) => receivers.has(name))
 }
 
+/** Number of a `count:`'s machines up to which a message names each. */
+const maxSpeltOut = 8
+
 function assertGroups(spec: Spec, { from, to }: PathRule): void {
   const known = [...spec.entities, ...spec.lans]
   for (const name of [...from, ...to]) {
@@ -62,8 +65,10 @@ function assertGroups(spec: Spec, { from, to }: PathRule): void {
     const names = known.map((one) => one.name)
     // The record does not say which machines are the copies of one `count:`.
     const numbered = names.filter((one) => one.startsWith(name) && /^\d+$/.test(one.slice(name.length)))
-    const similar = numbered.length > 0 ? numbered.join(',') : closestMatch(name, names)
-    const remedy = similar === null ? `see violin show ${spec.name}` : `did you mean ${similar}?`
+    const group = numbered.length > maxSpeltOut ? [...numbered.slice(0, 2), '…', numbered.at(-1)] : numbered
+    const similar = numbered.length > 0 ? group.join(',') : closestMatch(name, names)
+    const remedy =
+      similar === null ? `choose one of ${nearestNames(name, names)}` : `did you mean ${similar}?`
     throw new ViolinError('unknown-entity', `${spec.name} has no machine or vLAN ${name}`, remedy)
   }
   const empty = [from, to].find((group) => machinesOf(spec, group).length === 0)

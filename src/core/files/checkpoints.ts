@@ -4,6 +4,7 @@
  */
 import { ascii, hex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
+import { nearestNames } from '../base/suggest.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import { listFirst } from '../base/list-first.ts'
@@ -81,7 +82,10 @@ export function findCheckpoint({ name: violin, checkpoints = [] }: Spec, name?: 
     `${violin} has no checkpoint${name === undefined ? '' : ` ${name}`}`,
     checkpoints.length === 0
       ? `save one: violin checkpoint ${violin}`
-      : `choose one of ${checkpoints.map((one) => one.name).join(', ')}`
+      : `choose one of ${nearestNames(
+          name ?? '',
+          checkpoints.map((one) => one.name)
+        )}`
   )
 }
 

@@ -1,6 +1,7 @@
 /** Changes entities of a running VIOLIN: each function returns a new spec. */
 import { isMachine } from '../spec/drivers.ts'
 import { ViolinError } from '../base/errors.ts'
+import { nearestNames } from '../base/suggest.ts'
 import type { HostId } from '../base/ids.ts'
 import {
   cutOf,
@@ -127,7 +128,10 @@ export function entityOf(spec: Spec, name: string): SpecEntity {
   throw new ViolinError(
     'unknown-entity',
     `${spec.name} has no machine ${name}`,
-    `choose one of ${spec.entities.map((other) => other.name).join(', ')}`
+    `choose one of ${nearestNames(
+      name,
+      spec.entities.map((other) => other.name)
+    )}`
   )
 }
 
@@ -138,7 +142,10 @@ export function nicOf(entity: SpecEntity, name: string): SpecNic {
   throw new ViolinError(
     'unknown-entity',
     `${entity.name} has no vNIC ${name}`,
-    `it has ${entity.nics.map((other) => other.name).join(', ') || 'none'}`
+    `it has ${nearestNames(
+      name,
+      entity.nics.map((other) => other.name)
+    )}`
   )
 }
 

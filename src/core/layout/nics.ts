@@ -6,6 +6,7 @@ import { isMachine } from '../spec/drivers.ts'
 import { topologyOfSpec } from './editable-topology.ts'
 import { entityOf } from './edits.ts'
 import { ViolinError } from '../base/errors.ts'
+import { nearestNames } from '../base/suggest.ts'
 import type { ImageHash } from '../spec/image.ts'
 import { type Placement, resolveTopology } from './resolve.ts'
 import {
@@ -35,7 +36,10 @@ export function addNic(spec: Spec, entity: string, newNic: NicSpec): { spec: Spe
     throw new ViolinError(
       'unknown-lan',
       `${spec.name} has no vLAN ${newNic.lan}`,
-      `choose one of ${spec.lans.map(({ name }) => name).join(', ')}`
+      `choose one of ${nearestNames(
+        newNic.lan,
+        spec.lans.map(({ name }) => name)
+      )}`
     )
   if (machine.nics.length >= maxNicsPerEntity)
     throw new ViolinError(
@@ -65,7 +69,10 @@ export function removeNic(spec: Spec, entity: string, nic: string): Spec {
     throw new ViolinError(
       'refused',
       `${entity} has no vNIC ${nic}`,
-      `it has ${machine.nics.map(({ name }) => name).join(', ') || 'none'}`
+      `it has ${nearestNames(
+        nic,
+        machine.nics.map(({ name }) => name)
+      )}`
     )
   return changeNics(spec, machine, (nics) => nics.filter(({ name }) => name !== nic))
 }

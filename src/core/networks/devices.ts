@@ -1,6 +1,7 @@
 /** Adds devices to a VIOLIN and changes them. A device enters a vLAN by WireGuard, through a portal. Pure. */
 import type { Diagnosis } from '../base/diagnosis.ts'
 import { ViolinError } from '../base/errors.ts'
+import { nearestNames } from '../base/suggest.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import { isName, maxNameLength } from '../base/name.ts'
@@ -126,7 +127,12 @@ function chooseLan({ name: violin, lans }: Spec, name: string | undefined): Spec
   throw new ViolinError(
     'unknown-lan',
     name === undefined ? `${violin} has ${lans.length} vLANs` : `${violin} has no vLAN ${name}`,
-    `name one of them, as in ${violin}/${lans[0]?.name ?? 'LAN'}`
+    name === undefined
+      ? `name one of them, as in ${violin}/${lans[0]?.name ?? 'LAN'}`
+      : `choose one of ${nearestNames(
+          name,
+          lans.map((one) => one.name)
+        )}`
   )
 }
 

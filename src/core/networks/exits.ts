@@ -1,5 +1,6 @@
 /** Exits of a private network: members that carry the traffic of others to the Internet. */
 import { ViolinError } from '../base/errors.ts'
+import { nearestNames } from '../base/suggest.ts'
 import type { HostId } from '../base/ids.ts'
 import type { Spec } from '../spec/spec.ts'
 import { addressOf } from '../layout/addresses.ts'
@@ -94,7 +95,10 @@ export function withExit(spec: Spec, member: string, isExit: boolean): Spec {
     throw new ViolinError(
       'unknown-entity',
       `no host of ${spec.name} is named ${member}`,
-      `see \`violin network show ${spec.name}\``
+      `choose one of ${nearestNames(
+        member,
+        spec.entities.filter(isAttached).map((one) => one.name)
+      )}`
     )
   const { exit, ...plain } = entity
   if (isExit && exit === undefined && exitsOf(spec).length >= maxExits)

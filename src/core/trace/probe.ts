@@ -1,5 +1,6 @@
 /** Chooses the address of a probe, and the command that sends it. */
 import { ViolinError } from '../base/errors.ts'
+import { nearestNames } from '../base/suggest.ts'
 import { formatIpv4, parseIpv4 } from '../ip/ipv4.ts'
 import { formatIpv6, parseIpv6 } from '../ip/ipv6.ts'
 import { type Network, portsOf } from './network.ts'
@@ -42,7 +43,7 @@ export function chooseTarget(
     throw new ViolinError(
       'unknown-entity',
       `${network.name} has no ${text === to ? 'connected machine' : 'vNIC'} ${text}`,
-      `name an address, or a machine of violin show ${network.name}`
+      `name an address, or one of ${nearestNames(to, [...new Set(Array.from(network.ports.values(), ({ entity }) => entity))])}`
     )
   const own = portsOf(network, from).flatMap(({ addresses }) => addresses)
   const resolved = rows.filter(({ name }) => name === text).map(({ ip }) => ip)

@@ -6,6 +6,7 @@
 import * as z from 'zod'
 import { withEntity, withOffer, withoutEntity, withoutOffer } from '#core/layout/doors.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { type ImageHash, isImageHash } from '#core/spec/image.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
@@ -224,6 +225,9 @@ function assertLan(spec: Spec, lan: string): void {
   throw new ViolinError(
     'unknown-lan',
     `${spec.name} has no vLAN ${lan}`,
-    `choose one of ${spec.lans.map(({ name }) => name).join(', ')}`
+    `choose one of ${nearestNames(
+      lan,
+      spec.lans.map(({ name }) => name)
+    )}`
   )
 }

@@ -6,6 +6,7 @@ import { mayUseExit } from '#core/access/exit-users.ts'
 import { currentKeys } from '#core/access/ports.ts'
 import { withPermittedRoutes } from '#core/access/routes.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { portalAddress, tunnelledNetworks, tunnelMtu } from '#core/doors/portal-rules.ts'
@@ -294,7 +295,7 @@ function findExit(spec: Spec, name: string): NonNullable<Device['exit']> {
     exits.length === 0 ? `${spec.name} has no exit` : `${name} is no exit of ${spec.name}`,
     exits.length === 0
       ? 'see docs/guides/exit-nodes.md'
-      : `choose one of ${[...exits.map((one) => one.name), anyExit].join(', ')}`
+      : `choose one of ${nearestNames(name, [...exits.map((one) => one.name), anyExit])}`
   )
 }
 

@@ -5,6 +5,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { canBeWire } from '#core/wires/wired-lans.ts'
 import { trustedCandidates } from '#core/access/policy.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findHost } from '#core/layout/placement/find-host.ts'
 import {
@@ -306,7 +307,10 @@ export class Moves {
       throw new ViolinError(
         'unknown-lan',
         `${violin.name} has no vLAN ${lan}`,
-        `it has ${lans.map((one) => one.name).join(', ')}`
+        `it has ${nearestNames(
+          lan,
+          lans.map((one) => one.name)
+        )}`
       )
     }
     const target = to === undefined ? null : findMember(to, records).id

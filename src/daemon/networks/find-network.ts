@@ -1,6 +1,7 @@
 /** Finds a private network by its name: among the records of this host, or by asking the connected members. */
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { entryOf, mayJoin } from '#core/layout/networks.ts'
 import type { Member, ViolinView } from '#core/records/view.ts'
 import type { JoinNetworkRequest } from '#api/contract.ts'
@@ -108,14 +109,17 @@ function noSuchNetwork(
   all: readonly OfferedNetwork[],
   isAnySilent: boolean
 ): ViolinError {
-  const names = all.map((one) => one.name).join(', ')
+  const names = nearestNames(
+    name ?? '',
+    all.map((one) => one.name)
+  )
   return new ViolinError(
     'unknown-violin',
     `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
-    names === ''
+    all.length === 0
       ? 'start a host of its owner or of a member, or create one: violin network create NAME'
       : `choose one of ${names}, or start a host of its owner`,
-    isAnySilent && names === '' ? { cause: silentMember() } : {}
+    isAnySilent && all.length === 0 ? { cause: silentMember() } : {}
   )
 }
 

@@ -6,6 +6,7 @@ import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ownerRefusal } from '#core/layout/limits.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
@@ -141,7 +142,9 @@ export class Violins {
     return new ViolinError(
       'unknown-violin',
       `this host knows no VIOLIN ${nameOrId}`,
-      knownNames.length === 0 ? 'create one: violin up FILE' : `choose one of ${knownNames.join(', ')}`
+      knownNames.length === 0
+        ? 'create one: violin up FILE'
+        : `choose one of ${nearestNames(nameOrId, knownNames)}`
     )
   }
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { TraceRequest } from '#api/contract.ts'
 import { macOf } from '#core/base/derive.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
@@ -156,8 +157,10 @@ interface Sender {
 export function findSender(violin: ViolinView, name: string, statuses: StatusMap, action: string): Sender {
   const entity = findByName(violin.spec?.entities ?? [], name)
   const see = `see violin show ${violin.name}`
-  if (entity === undefined)
-    throw new ViolinError('unknown-entity', `${violin.name} has no machine ${name}`, see)
+  if (entity === undefined) {
+    const names = nearestNames(name, violin.spec?.entities.map((one) => one.name) ?? [])
+    throw new ViolinError('unknown-entity', `${violin.name} has no machine ${name}`, `choose one of ${names}`)
+  }
   if (!isMachine(entity))
     throw new ViolinError(
       'refused',

@@ -1,5 +1,6 @@
 /** Opens and closes jetways: changes the VIOLIN's record, and waits until its hosts have applied the change. */
 import { doctorRemedy, ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { withJetwayEnabled } from '#core/layout/nics.ts'
@@ -123,7 +124,7 @@ function jetwayOf(spec: Spec, violin: string, name: string): SpecEntity {
     `${violin} has no jetway ${name}`,
     jetwayNames.length === 0
       ? 'add one under `jetways:` and run `violin up FILE`'
-      : `it has ${jetwayNames.join(', ')}`
+      : `it has ${nearestNames(name, jetwayNames)}`
   )
 }
 

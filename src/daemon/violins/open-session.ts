@@ -1,6 +1,7 @@
 /** Opens the sessions and captures of the local API on the right host. */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
+import { nearestNames } from '#core/base/suggest.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -24,7 +25,7 @@ export type SessionParts = Parameters<typeof findRunningHost>[0] & {
 export function entityNamed(violin: ViolinView, machine: string): SpecEntity {
   const entity = violin.spec?.entities.find(({ name }) => name === machine)
   if (entity !== undefined) return entity
-  const entityNames = violin.spec?.entities.map(({ name }) => name).join(', ') ?? ''
+  const entityNames = nearestNames(machine, violin.spec?.entities.map(({ name }) => name) ?? [])
   throw new ViolinError('unknown-entity', `${violin.name} has no machine ${machine}`, `it has ${entityNames}`)
 }
 

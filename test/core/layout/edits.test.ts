@@ -2,9 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
 import { withLink, withMove, withPower } from '#core/layout/edits.ts'
+import { addNic } from '#core/layout/nics.ts'
+import { findHost } from '#core/layout/placement/find-host.ts'
 import { planChanges } from '#core/plan/plan.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
-import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import { entity, host, id, lan, rank, settle, topology } from '../topologies.ts'
 
 const hosts = [host('A'), host('B')]
@@ -53,6 +55,22 @@ test('an entity that failed over starts again on the host on which it ran', () =
 test('an error about an unknown entity or vNIC lists the existing ones', () => {
   assert.throws(() => withPower(spec, 'z', true), /net has no machine z/)
   assert.throws(() => withLink(spec, { entity: 'x', nic: 'eth9' }), { remedy: 'it has eth0' })
+})
+
+test('among many machines, vLANs or hosts, an error lists the nearest names and the count', () => {
+  const names = Array.from({ length: 450 }, (_, index) => `web${index + 1}`)
+  const many = {
+    ...spec,
+    entities: names.map((name) => ({ ...(spec.entities[0] as SpecEntity), name }))
+  }
+  const nearest = 'web417, web17, web41, web47, web117 (the nearest of 450)'
+  assert.throws(() => withPower(many, 'wbe417', true), { remedy: `choose one of ${nearest}` })
+  const known = names.map((name) => ({ id: id('A'), name, left: false }))
+  assert.throws(() => findHost('wbe417', known), { remedy: `did you mean web417? known hosts: ${nearest}` })
+  const lans = names.map((name) => ({ ...(spec.lans[0] as SpecLan), name }))
+  assert.throws(() => addNic({ ...spec, lans }, 'x', { lan: 'wbe417' }), {
+    remedy: `choose one of ${nearest}`
+  })
 })
 
 test('moves leave the first candidate of a vSwitch in place', () => {

@@ -1,7 +1,7 @@
 /** Finds the host that a user or a file names. */
 import { ViolinError } from '../../base/errors.ts'
 import type { HostId } from '../../base/ids.ts'
-import { closestMatch } from '../../base/suggest.ts'
+import { closestMatch, nearestNames } from '../../base/suggest.ts'
 import type { Topology } from '../../spec/spec.ts'
 
 export interface NamedHost {
@@ -50,7 +50,10 @@ export function findHost<H extends NamedHost>(nameOrId: string, hosts: readonly 
     )
   const match = matches[0]
   if (match === undefined) {
-    const knownNames = hosts.map(({ name }) => name).join(', ')
+    const knownNames = nearestNames(
+      nameOrId,
+      hosts.map(({ name }) => name)
+    )
     const suggestion = closestMatch(
       nameOrId,
       hosts.map(({ name }) => name)
