@@ -122,6 +122,8 @@ const options: BuildOptions = {
   inject: [join(root, 'tools/older-node.ts')],
   minifySyntax: true,
   minifyWhitespace: true,
+  // Node prints the line that threw an uncaught error, also in a user's program that calls the library.
+  lineLimit: 200,
   // Keeps names, for readable stack traces in bug reports.
   minifyIdentifiers: false,
   keepNames: false,

@@ -1,5 +1,6 @@
 /** Every call of the library rejects the arguments that it would ignore. */
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { after, it } from 'node:test'
 import * as library from '#library/index.ts'
 import { startBench } from '../cli/violin.ts'
@@ -79,4 +80,14 @@ it('a call names its mistake, and the nearest known option', async () => {
 it('a method that returns a promise rejects it, and accepts undefined for an absent argument', async () => {
   await assert.rejects(net.wait({ timeout: 1 } as object), { code: 'usage' })
   await call(net, 'wait', { timeoutMs: undefined }, undefined)
+})
+
+it('a program that does not catch such an error prints it on one screen', () => {
+  const program = "import { connect } from 'violin'; await connect({ dri: '.' })"
+  const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
+    cwd: import.meta.dirname,
+    encoding: 'utf8'
+  })
+  assert.match(stderr, /did you mean `dir`/)
+  assert.ok(stderr.length < 2_000, `${stderr.length} characters`)
 })
