@@ -36,7 +36,7 @@ export const hostImage: DebianImage = {
         filter: (path) => isRuntimeFile(path.slice(source.length))
       })
     }
-    const script = `#!/bin/sh\nexec node /${programFolder}/dist/violin.js "$@"\n`
+    const script = `#!/bin/sh\nexec node -- /${programFolder}/dist/violin.js "$@"\n`
     await writeFile(join(root, 'usr/bin/violin'), script, { mode: 0o755 })
   }
 }

@@ -118,7 +118,7 @@ export class LabHost {
 
   /** Returns the arguments that run a `violin` command. */
   violinArgv(...args: readonly string[]): string[] {
-    return [process.execPath, this.program, ...args]
+    return [process.execPath, '--', this.program, ...args]
   }
 
   /** Runs `violin ARGS` and returns the outcome, also of a failure. */

@@ -28,13 +28,13 @@ export interface ProgramCommand {
   readonly args: readonly string[]
 }
 
-/** Returns the command that runs a program. */
+/** Returns the command that runs a program. Without `--`, Node would obey an `--env-file` among its arguments. */
 export function programCommand(program: Program, args: readonly string[]): ProgramCommand {
   const path = pathOf(program)
   if (!existsSync(path)) {
     throw new ViolinError('tool-missing', `${path} is missing`, 'reinstall violin')
   }
-  return { program: process.execPath, args: [...nodeFlags(program), path, ...args] }
+  return { program: process.execPath, args: [...nodeFlags(program), '--', path, ...args] }
 }
 
 /**
@@ -60,7 +60,8 @@ export async function runDaemonTask<T extends keyof Tasks>(
   options: Tasks[T][0],
   signal?: AbortSignal
 ): Promise<Tasks[T][1]> {
-  const child = spawn(process.execPath, [...compileCacheFlags(), pathOf('daemon'), task, '--dir', dir], {
+  const args = [...compileCacheFlags(), '--', pathOf('daemon'), task, '--dir', dir]
+  const child = spawn(process.execPath, args, {
     // An import can read this standard input as its descriptor 3.
     stdio: ['pipe', 'pipe', 'inherit', ...(task === 'import' ? [0] : [])],
     // Downloads use the proxies and logins of the user.

@@ -47,7 +47,7 @@ const children = new SerialQueue()
 
 function runAsMachines(task: 'measure' | 'remove', folder: string, ...names: string[]): Promise<string> {
   const main = new URL(import.meta.url.endsWith('.ts') ? './main.ts' : './guest-tree.js', import.meta.url)
-  const node = [process.execPath, '--max-semi-space-size=1', '--v8-pool-size=1', fileURLToPath(main)]
+  const node = [process.execPath, '--max-semi-space-size=1', '--v8-pool-size=1', '--', fileURLToPath(main)]
   const child = children.run(async () => {
     const real = await realpath(folder)
     return run(...withRightsOfMachines(real, [...node, task, real, ...names]))
