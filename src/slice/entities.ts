@@ -25,6 +25,7 @@ import {
   waitKind,
   waitsForPrograms
 } from '#core/status/reasons.ts'
+import { redactOutput } from '#core/base/secrets.ts'
 import { ReachableNames } from '#core/routing/reachable-names.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
@@ -625,7 +626,7 @@ export class Entities {
       case 'failed':
         return this.#handleFailure(entry, run, run.output.explain(reason))
       case 'running':
-        run.warnings = warnings
+        run.warnings = warnings.map((text) => redactOutput(text, run.spec.env))
         if (run.runningSince !== null) return this.#options.onChange(this.#status(entry))
         run.runningSince = performance.now()
         run.outputWarnings = run.output.warnings(run.spec, entry.health?.status.program)
@@ -704,7 +705,7 @@ export class Entities {
     // Commands wait for the first retry, so no session may delay it.
     const isFirstRetry = restarts && failures === 1
     entry.canEnter = run.hasFailedScript && !isFirstRetry
-    this.#setState(entry, 'failed', `${reason}${again}`)
+    this.#setState(entry, 'failed', `${redactOutput(reason, run.spec.env)}${again}`)
     if (run.hasFailedScript && isFirstRetry) entry.nextStart ??= Promise.withResolvers()
     void this.#reconcile(entry)
   }

@@ -1,6 +1,7 @@
 /**
  * Reads the hosts and routers of a topology file: their settings, machines and vNICs.
  */
+import { withoutValue } from '#core/base/secrets.ts'
 import { fromFields } from '#core/base/fields.ts'
 import { defaultDriver, type DriverName, driverTraits, isNamespace } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
@@ -399,7 +400,7 @@ function readEnv(source: Source, path: Path, env: NonNullable<FileSettings['env'
       if (!isVariableName(key) || key.length > maxVariableLength) {
         throw source.errorAt(
           [...path, key],
-          `${JSON.stringify(key)} is not a valid variable name`,
+          `${JSON.stringify(withoutValue(key))} is not a valid variable name`,
           `use up to ${maxVariableLength} letters, digits, underscores, dots and hyphens, and begin with a letter`,
           'key'
         )

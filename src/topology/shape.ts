@@ -89,7 +89,10 @@ function keyError(source: Source, file: unknown, path: Path, key: string): Violi
 function misplaced(path: Path, key: string, value: unknown): Message | null {
   const [before = '', after] = key.split(/:(.*)/s)
   if (after !== undefined && keysAt(path).includes(before))
-    return [`a space is missing after \`${before}:\``, `write \`${before}: ${after}\``]
+    return [
+      `a space is missing after \`${before}:\``,
+      `write \`${before}: ${before === 'env' ? '…' : after}\``
+    ]
   const linkKey = foreignKeys.get(key)?.[0] ?? key
   if (keysAt([...path, 'link']).includes(linkKey))
     return [

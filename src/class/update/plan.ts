@@ -2,6 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import type { Plan, Show } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { redactSecrets, secretsAmong } from '#core/base/secrets.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { Student } from '#core/class/class.ts'
 import type { Mount } from '#core/class/folder-origins.ts'
@@ -144,7 +145,10 @@ function asInExercise(step: PlanStep, versions: CopyPlan['versions']): PlanStep 
   const [former, next] = versions.map(({ entities }) => findByName(entities, step.name)?.run)
   const values = (step.values ?? []).flatMap((value) => {
     if (value.of !== `${step.name} run`) return value.of.includes(correctionsFolder) ? [] : value
-    const [from = null, to = null] = [former, next].map((run) => run && shortened(run).text)
+    const env = versions.flatMap(({ entities }) => Object.values(findByName(entities, step.name)?.env ?? {}))
+    const [from = null, to = null] = [former, next].map(
+      (run) => run && shortened(redactSecrets(run, secretsAmong(env))).text
+    )
     return former === next ? [] : { ...value, from, to }
   })
   const why = step.why.replace(/; .*/, '')

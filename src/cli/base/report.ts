@@ -3,6 +3,7 @@ import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { EventRow } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
+import { redactSecrets, secretsAmong } from '#core/base/secrets.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { logFile } from './log-file.ts'
@@ -39,15 +40,10 @@ export async function collectReport(context: Context): Promise<ReadonlyMap<strin
     ...(await violinParts(context)),
     ...(await sliceLogs(dir))
   ]
-  const secrets = await secretsOf(dir)
+  const secrets = secretsAmong([...(await secretsOf(dir)), ...(await variablesOf(context))])
   const files = new Map<string, string>()
   for (const [name, read] of parts) files.set(name, redactSecrets(await textOf(read), secrets))
   return files
-}
-
-/** Replaces every occurrence of a secret. */
-export function redactSecrets(text: string, secrets: readonly string[]): string {
-  return secrets.reduce((rest, secret) => rest.replaceAll(secret, '[secret]'), text)
 }
 
 async function textOf(read: () => Promise<unknown>): Promise<string> {
@@ -74,6 +70,16 @@ async function eventsOf({ service }: Context): Promise<readonly EventRow[]> {
 async function violinParts({ service }: Context): Promise<readonly Part[]> {
   const rows = await service.list({}).catch(() => [])
   return rows.map(({ id }) => [`violins/${id}.json`, () => service.show({ name: id })])
+}
+
+/** Returns the values of `env:` in the VIOLINs that this host may read. A log or an event can quote a program that printed one. */
+async function variablesOf({ service }: Context): Promise<string[]> {
+  const values: string[] = []
+  for (const { id } of await service.list({}).catch(() => [])) {
+    const topology = await service.topology({ name: id }).catch(() => null)
+    values.push(...(topology?.entities ?? []).flatMap(({ env }) => Object.values(env)))
+  }
+  return values
 }
 
 async function sliceLogs(dir: string): Promise<readonly Part[]> {

@@ -1,5 +1,6 @@
 /** Lists the old and new values of the settings that an `apply` changes, with the terms of the topology file. */
 import { accessTexts } from '../access/explain.ts'
+import { secretsAmong } from '../base/secrets.ts'
 import { correctionsFolder } from '../files/corrections.ts'
 import { dnsTexts } from '../names/bind.ts'
 import { aliasesOf } from '../spec/aliases.ts'
@@ -31,6 +32,9 @@ type Values = Readonly<Record<string, Value>>
 const maxText = 60
 /** Most changed files below one folder that are listed one by one. */
 const maxListedFiles = 10
+const hidden = '(hidden)'
+/** Settings to which a file can pass the value of a variable. */
+const commandSettings = ['command', 'entrypoint', 'ready', 'run']
 
 export function violinValueChanges(before: Spec, after: Spec): ValueChange[] {
   const values = ({ access, dns, delays, faults, ...spec }: Spec): Values =>
@@ -48,12 +52,23 @@ export function lanValueChanges(before: SpecLan, after: SpecLan): ValueChange[] 
   return differences(after.name, lanValues(before), lanValues(after))
 }
 
-/** Omits routes, because they follow from the other settings. */
+/** Omits routes, because they follow from the other settings. Hides the values of `env:`. */
 export function entityValueChanges(before: SpecEntity, after: SpecEntity): ValueChange[] {
-  return [
-    ...differences(after.name, entityValues(before), entityValues(after)),
-    ...fileChanges(before, after)
-  ]
+  const secrets = secretsAmong([before, after].flatMap(({ env }) => Object.values(env)))
+  const valuesOf = (entity: SpecEntity): Values => withoutSecrets(entityValues(entity), secrets)
+  return [...differences(after.name, valuesOf(before), valuesOf(after)), ...fileChanges(before, after)]
+}
+
+function withoutSecrets(values: Values, secrets: readonly string[]): Values {
+  return Object.fromEntries(
+    Object.entries(values).map(([setting, value]) => {
+      const whole = typeof value.whole === 'string' ? value.whole : value.text
+      const isSecret =
+        setting.startsWith('env ') ||
+        (commandSettings.includes(setting) && secrets.some((secret) => whole.includes(secret)))
+      return [setting, isSecret ? { text: hidden, whole } : value]
+    })
+  )
 }
 
 /** Lists the changed files, or counts those of a folder that has many. */
@@ -178,11 +193,10 @@ function prefixed(prefix: string, values: Readonly<Record<string, string>>): Rec
   return Object.fromEntries(Object.entries(values).map(([word, value]) => [`${prefix} ${word}`, value]))
 }
 
-/** Returns the changes without those values that can contain a variable of the user's environment. */
+/** Returns the changes without those values that can contain a variable of the user's environment, or of a `.env`. */
 export function withHiddenValues(changes: readonly ValueChange[]): ValueChange[] {
   return changes.map((change) => {
-    if (!/^\S+ (?:env |(?:command|entrypoint|ready|run|hostname|alias|user|workdir)$)/.test(change.of))
-      return change
-    return { of: change.of, from: change.from && '(hidden)', to: change.to && '(hidden)' }
+    if (!/^\S+ (?:command|entrypoint|ready|run|hostname|alias|user|workdir)$/.test(change.of)) return change
+    return { of: change.of, from: change.from && hidden, to: change.to && hidden }
   })
 }

@@ -182,7 +182,7 @@ export interface Topology extends ViolinWords {
   readonly inputs?: TopologyInputs
   /** Programs that were written for release 0.4.0 can send it. It has no effect. */
   readonly former?: Pick<Topology, 'lans' | 'entities'>
-  /** It has values from the user's environment, which a plan must not print. */
+  /** It has values from the user's environment or from a `.env`, which a plan must not print. */
   readonly hidesValues?: true
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string

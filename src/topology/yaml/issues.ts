@@ -1,6 +1,7 @@
 /** Error messages for values that a schema rejects. They use no text of the library. */
 import type * as z from 'zod'
 import type { ViolinError } from '#core/base/errors.ts'
+import { withoutValue } from '#core/base/secrets.ts'
 import { closestKeyword } from '#core/base/suggest.ts'
 import type { Path, Source } from './source.ts'
 
@@ -50,6 +51,17 @@ export function issueError(source: Source, value: unknown, issue: Issue, manual:
   const word = (colon: string): string =>
     typeof last === 'number' ? `entry ${last + 1} of \`${parent}${colon}\`` : `\`${last}${colon}\``
   const found = valueAt(value, path)
+  // A missing colon or a comma turns a value into a key, so the message quotes neither.
+  if (
+    (last === 'env' && typeof found === 'string') ||
+    (parent === 'env' && (found === null || issue.code === 'invalid_key'))
+  )
+    return source.errorAt(
+      path,
+      '`env:` needs names with values',
+      'write each as `NAME: value`, and put a value with a comma or a leading `&` in quotes',
+      'key'
+    )
   if (issue.code === 'invalid_key')
     return source.errorAt(
       path,
@@ -102,7 +114,7 @@ export function unknownKeyError(
     keys.length > maxListedKeys ? `see the keys in ${manual}` : `allowed keys: ${keys.join(', ')}`
   return source.errorAt(
     path,
-    `unknown key \`${key}\``,
+    `unknown key \`${withoutValue(key)}\``,
     meant === null ? others : `did you mean \`${meant}\`?`,
     'key'
   )

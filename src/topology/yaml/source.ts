@@ -145,7 +145,8 @@ export class Source {
         if (!anchored.has(node.source))
           throw this.#refuseAt(
             locationOf(node),
-            `no anchor &${node.source} precedes *${node.source}`,
+            // The word can be a password.
+            'a value begins with `*`, but no anchor of that name precedes it',
             'add the anchor, or put the value in quotes'
           )
         const target = anchored.get(node.source) as Node

@@ -363,10 +363,25 @@ test('a plan shows the old and new values of each change', () => {
       'h eth0: 10.0.0.5 → 10.0.0.9',
       'h eth0 link delay: 1ms → 2ms',
       'h memory: 64 MiB → 96 MiB',
-      'h env GREETING: hi → null',
+      'h env GREETING: (hidden) → null',
       'h /etc/motd: 3 bytes → 3 bytes, changed'
     ]
   )
+})
+
+test('a plan names a changed variable, and shows its value nowhere', () => {
+  const [before, after] = ['former-word', 'later-word'].map((word) =>
+    topology(
+      [lan('a', '10.0.0.0/24')],
+      [entity('h', ['a'], { env: { PASSWORD: word }, run: `login ${word}` })]
+    )
+  ) as [Topology, Topology]
+  const steps = plan(settle(before, hosts), after)
+  assert.deepEqual(
+    steps.flatMap(({ values = [] }) => values.map(({ of }) => of)),
+    ['h env PASSWORD', 'h run']
+  )
+  assert.doesNotMatch(JSON.stringify(steps), /-word/)
 })
 
 test('a plan counts the changed files of a large folder', () => {

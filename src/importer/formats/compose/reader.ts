@@ -2,6 +2,7 @@
 import { posix } from 'node:path'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
+import { redactSecrets, secretsAmong } from '#core/base/secrets.ts'
 import { closestKeyword } from '#core/base/suggest.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { valueAt } from '#topology/yaml/issues.ts'
@@ -47,6 +48,8 @@ export class ComposeReader {
   readonly #dotEnv: ReadonlyMap<string, string> = new Map()
   /** Variables that Compose sets itself. */
   readonly #own = new Map<string, string>()
+  /** The values of `.env` that it has used. */
+  readonly #secrets = new Set<string>()
 
   constructor(source: Source, file: string, surroundings: Surroundings) {
     this.source = source
@@ -61,12 +64,17 @@ export class ComposeReader {
     return all.map(({ error }) => error)
   }
 
+  /** Whether it has used a variable of the user's environment, or of `.env`. */
+  get hasSecrets(): boolean {
+    return this.inherited.size + this.#secrets.size > 0
+  }
+
   get notes(): Note[] {
     return [...this.#notes.values()].toSorted((a, b) => a.line - b.line)
   }
 
   refuse(path: Path, problem: string, remedy: string): void {
-    const error = this.source.errorAt(path, printable(problem, maxTextLength), remedy, 'key')
+    const error = this.source.errorAt(path, this.#shown(problem), this.#redacted(remedy), 'key')
     this.#addProblem(this.source.lineOf(path), error)
     this.#refused.add(JSON.stringify(path))
   }
@@ -85,8 +93,16 @@ export class ComposeReader {
     this.#notes.set(text, {
       file: this.file,
       line: this.source.lineOf(path),
-      text: printable(text, maxTextLength)
+      text: this.#shown(text)
     })
+  }
+
+  #shown(text: string): string {
+    return printable(this.#redacted(text), maxTextLength)
+  }
+
+  #redacted(text: string): string {
+    return redactSecrets(text, secretsAmong(this.#secrets))
   }
 
   setVariable(name: string, value: string): void {
@@ -100,13 +116,15 @@ export class ComposeReader {
     if (given !== undefined) return given
     const value = Object.hasOwn(environment, name) ? environment[name] : undefined
     if (value !== undefined) this.inherited.add(name)
-    return value ?? this.#dotEnv.get(name)
+    const stored = value === undefined ? this.#dotEnv.get(name) : undefined
+    if (stored !== undefined) this.#secrets.add(stored)
+    return value ?? stored
   }
 
-  #lookUp(path: Path): LookUp {
+  #lookUp(path: Path, describe = (name: string): string => `the variable ${name}`): LookUp {
     return (name, hasDefault) => {
       const value = this.variable(name)
-      if (value === undefined && !hasDefault) this.note(path, `the variable ${name} is not set, and so empty`)
+      if (value === undefined && !hasDefault) this.note(path, `${describe(name)} is not set, and so empty`)
       return value
     }
   }
@@ -114,14 +132,19 @@ export class ComposeReader {
   /** Returns the variables of a file that the key at `path` names. */
   readVariables(file: string, path: Path, isRaw = false): Map<string, string> {
     const text = this.readText(file, path, (data) => decodeText(data, posix.basename(file)))
+    const name = posix.relative(this.surroundings.folder, file)
+    // The word after a `$` can be the end of a password.
+    const describe = (variable: string): string => {
+      const line = text.slice(0, text.search(new RegExp(`\\$\\{?${variable}\\b`))).split('\n').length
+      return `a variable after \`$\` in ${name}:${line}`
+    }
     try {
-      if (!isRaw) return parseVariables(text, this.#lookUp(path))
+      if (!isRaw) return parseVariables(text, this.#lookUp(path, describe))
       return new Map(
         Array.from(text.matchAll(/^([^#=\s]+)=(.*)$/gm), ([, key = '', value = '']) => [key, value])
       )
     } catch (error: unknown) {
       if (!(error instanceof VariableError)) throw error
-      const name = posix.relative(this.surroundings.folder, file)
       const message = printable(`${name}:${error.line}: ${error.message}`, maxTextLength)
       this.#addProblem(0, new ViolinError('topology-invalid', message, error.remedy))
       return new Map()

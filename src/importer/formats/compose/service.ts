@@ -1,4 +1,5 @@
 /** Reads one service of a Compose file. */
+import { withoutValue } from '#core/base/secrets.ts'
 import { isUnfinished, quote, splitWords, wordPattern } from '#core/base/shell.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { isVariableName } from '#core/spec/programs.ts'
@@ -186,7 +187,7 @@ function readEnvironment(reader: ComposeReader, service: Path): Map<string, stri
       else
         reader.refuse(
           path,
-          `${JSON.stringify(name)} is not a valid variable name`,
+          `${JSON.stringify(withoutValue(name))} is not a valid variable name`,
           'use letters, digits, underscores, dots and hyphens'
         )
   }

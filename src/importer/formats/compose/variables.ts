@@ -59,7 +59,7 @@ function braced(inside: string, lookUp: LookUp): string {
   const [, name, colon, operator, other = ''] = /^([A-Za-z_]\w*)(?:(:?)([-+?])([^]*))?$/.exec(inside) ?? []
   if (name === undefined)
     throw new VariableError(
-      `\`\${${inside.slice(0, 40)}}\` is not a variable of Compose`,
+      'a `${…}` is not a variable of Compose',
       'write `${NAME:-default}`, or `$$` to leave it to the shell'
     )
   const value = lookUp(name, operator !== undefined)

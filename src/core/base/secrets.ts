@@ -1,0 +1,28 @@
+/** Keeps the values of variables out of messages. */
+
+/** Shorter values, such as `1` or `true`, occur in any text by chance. */
+const minSecretLength = 5
+
+/** Returns the values that a text must not contain, also as JSON spells them. A value precedes those that it contains. */
+export function secretsAmong(values: Iterable<string>): string[] {
+  // A message can quote single lines of a key.
+  const parts = [...values].flatMap((value) => [value, ...value.split(/\r?\n/)])
+  const long = parts.filter((value) => value.length >= minSecretLength && value !== 'false')
+  const spellings = new Set(long.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]))
+  return [...spellings].toSorted((a, b) => b.length - a.length)
+}
+
+/** Replaces every occurrence of a secret. */
+export function redactSecrets(text: string, secrets: readonly string[]): string {
+  return secrets.reduce((rest, secret) => rest.replaceAll(secret, '[secret]'), text)
+}
+
+/** Redacts the output that a machine's failure or warning quotes after a colon. Other hosts interpret the words before it. */
+export function redactOutput(text: string, env: Readonly<Record<string, string>>): string {
+  return text.replace(/: .*/s, (output) => redactSecrets(output, secretsAmong(Object.values(env))))
+}
+
+/** Returns a key without the value that a typing mistake has joined to it, as in `PASSWORD=value`. */
+export function withoutValue(key: string): string {
+  return key.replace(/([=:\s]).+/s, '$1…')
+}
