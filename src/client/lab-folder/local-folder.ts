@@ -191,7 +191,7 @@ export class LocalFolder {
         return
       }
       const isAppended = now !== undefined && !isEdit(now) && this.#append(path, content, now)
-      if (!isAppended) place(folder, basename(path), content, remove)
+      if (!isAppended) place(folder, basename(path), asPrivateAs(content, now), remove)
       if (!isAppended || !isKept) this.#written.set(path, versionOf(content))
       const written = lstatSync(file, { throwIfNoEntry: false })
       if (written?.size === content.data.length) this.#writtenStamps.set(path, stampOf(written))
@@ -217,7 +217,8 @@ export class LocalFolder {
     return this.#asOwner(() => {
       const aside = this.#asideOf(path, content.data.length, isRejected)
       using folder = this.#open(dirname(aside), true) as TreeFolder
-      place(folder, basename(path), content, () => undefined)
+      const original = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () => lstatSync(this.fileOf(path)))
+      place(folder, basename(path), asPrivateAs(content, original ?? undefined), () => undefined)
       return join(this.#lab, aside)
     })
   }
@@ -327,6 +328,12 @@ function stampOf({ ino, mode, size, mtimeMs, ctimeMs }: Stats): string {
 
 function timeOf(modified: number): number {
   return Math.min(Math.max(0, modified), Math.floor(Date.now() / 1_000))
+}
+
+/** A machine gets all files with the mode 644 or 755, so its version must not open a private file of the user. */
+function asPrivateAs(file: GuestFile, original: Stats | undefined): GuestFile {
+  const isPrivate = original?.isFile() === true && (original.mode & 0o004) === 0
+  return isPrivate ? { ...file, mode: file.mode & 0o700 } : file
 }
 
 /** Writes a file, and calls `remove` for its former version. A full disk leaves that version in its place. */

@@ -172,6 +172,14 @@ test('changes travel in both directions, the machine wins a conflict, and no ver
   assert.deepEqual(await pass(), { changed: [], skipped: [], isComplete: true })
 })
 
+test('a private file stays private when the machine changes it', async (t) => {
+  const { ours, theirs, pass } = labOf(t, { key: 'first' })
+  chmodSync(join(ours, 'key'), 0o600)
+  write(theirs, { key: 'new' })
+  await pass()
+  assert.deepEqual([textsOf(ours), statSync(join(ours, 'key')).mode & 0o777], [{ key: 'new' }, 0o600])
+})
+
 test('a file that is open for writing stays that file, and the edits in its directory are kept aside', async (t) => {
   const first = { 'a/my log': 'line', 'a/conf': 'first', 'a/old': 'first', 'b/conf': 'first' }
   const { ours, theirs, pass, rejected } = labOf(t, first)
