@@ -119,9 +119,17 @@ class Client:
         id, answer = bridge.start("api", method=method, request=request)
         return answer["value"] if "value" in answer else Subscription(bridge, id)
 
-    def run(self, scenario: LocalPath, output: LocalPath, /, **variables: Union[str, int, float]) -> Any:
+    def run(
+        self,
+        scenario: LocalPath,
+        output: LocalPath,
+        /,
+        *,
+        allow_outside: bool = False,
+        **variables: Union[str, int, float],
+    ) -> Any:
         """Runs an experiment on this host, as the function ``run``."""
-        return _run(self, scenario, output, variables)
+        return _run(self, scenario, output, variables, allow_outside)
 
 
 @checked
@@ -369,21 +377,26 @@ def apply(name: str, yaml: str, timeout: float) -> Violin:
 
 
 @checked
-def run(scenario: LocalPath, output: LocalPath, **variables: Union[str, int, float]) -> Any:
+def run(
+    scenario: LocalPath, output: LocalPath, *, allow_outside: bool = False, **variables: Union[str, int, float]
+) -> Any:
     """Runs an experiment into the folder ``output``, which it replaces, and returns its values.
 
     For an experiment with ``matrix:`` or ``repeat:``, these are the rows of ``runs.csv``: a pandas frame if pandas is
     installed, else a list. For a single run, the result of ``violin run --json``. A failed step has no values; it
-    causes a ``RuntimeWarning``, as does every other missing value.
+    causes a ``RuntimeWarning``, as does every other missing value. ``allow_outside`` lets the scenario use files outside
+    its folder.
     """
-    return _run(Client(), scenario, output, variables)
+    return _run(Client(), scenario, output, variables, allow_outside)
 
 
-def _run(client: Client, scenario: LocalPath, output: LocalPath, variables: Mapping[str, Any]) -> Any:
+def _run(
+    client: Client, scenario: LocalPath, output: LocalPath, variables: Mapping[str, Any], allow_outside: bool
+) -> Any:
     # Another thread can change the current folder during the experiment.
     folder = os.path.abspath(output)
     options = {"output": folder, "force": True, "variables": {name: str(value) for name, value in variables.items()}}
-    result = client._bridge.call("run", path=scenario, options=options)
+    result = client._bridge.call("run", path=scenario, options={**options, "allowOutside": allow_outside})
     for failure in result["failed"]:
         where = f" in run {failure['run']}" if "run" in failure else ""
         warnings.warn(f"{failure['step']} failed{where}: {failure['reason']}", RuntimeWarning, stacklevel=3)

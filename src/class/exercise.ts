@@ -9,6 +9,7 @@ import type { Topology } from '#core/spec/spec.ts'
 import { asWord } from '#core/class/roster.ts'
 import { readChecksFile } from '#client/input/checks-file.ts'
 import { readTopology, type ReadOptions, readVariableNames } from '#client/input/topology-file.ts'
+import type { UsedFiles } from '#client/input/used-files.ts'
 import { namesFullHost } from '#core/status/reasons.ts'
 import type { Warn } from './copies.ts'
 import { copyImagesReader, toolChooser } from './tools.ts'
@@ -25,7 +26,7 @@ function variablesOf(
 }
 
 /** Reads the checks for a student's copy from `file`, or else from the exercise. Throws ViolinError. */
-export function readCopyChecks(stored: Class, student: Student, file?: string): Check[] {
+export function readCopyChecks(stored: Class, student: Student, file?: string, used?: UsedFiles): Check[] {
   const { exercise } = stored
   const path = file ?? exercise.checks ?? exercise.file
   if (!existsSync(path))
@@ -36,7 +37,7 @@ export function readCopyChecks(stored: Class, student: Student, file?: string): 
   const variables = new Map(
     [...variablesOf(stored, student, declared)].filter(([name]) => declared.includes(name))
   )
-  return readChecksFile(path, { variables })
+  return readChecksFile(path, { variables }, used)
 }
 
 /** Returns the checks that the exercise has now; null: it has none, is invalid or is gone. */
@@ -58,7 +59,8 @@ export type ReadCopy = (student: Student) => Promise<Topology>
 export async function copyReader(
   service: Service,
   stored: Class,
-  images: ReadOptions = {}
+  images: ReadOptions,
+  used: UsedFiles
 ): Promise<ReadCopy> {
   const { file, driver, labRoot, checks } = stored.exercise
   const among = await hostsOf(service, stored)
@@ -73,6 +75,11 @@ export async function copyReader(
     const options = {
       ...images,
       ...tools,
+      // The user answers once for all students.
+      confirmOutside: (_: string, paths: readonly string[]) => {
+        for (const path of paths) used.addReal(path)
+        return Promise.resolve()
+      },
       variables,
       labRoot,
       keep: true,
@@ -84,7 +91,7 @@ export async function copyReader(
     // The shared folders of a student must not reach the exercise.
     const { labFolder: _, ...lab } = await topology
     const copy = { ...lab, name: student.copy, among, ...chosenHostsOf(stored) }
-    return checks === undefined ? copy : { ...copy, checks: readCopyChecks(stored, student) }
+    return checks === undefined ? copy : { ...copy, checks: readCopyChecks(stored, student, checks, used) }
   }
 }
 

@@ -5,6 +5,8 @@ import type { Service } from '#api/contract.ts'
 import { readFileAt } from '#client/base/user-file.ts'
 import { reportFileNote } from '#client/input/file-notes.ts'
 import type { ReadOptions } from '#client/input/topology-file.ts'
+import { labFolderOf } from '#client/input/import-source.ts'
+import { type ConfirmOutside, UsedFiles } from '#client/input/used-files.ts'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeSpreadsheetText } from '#core/base/text-file.ts'
@@ -41,6 +43,7 @@ export interface CurrentVersion {
 export async function readCurrentVersion(
   { service, dir }: { readonly service: Service; readonly dir: string },
   stored: Class,
+  confirmOutside: ConfirmOutside,
   images: ReadOptions = {}
 ): Promise<CurrentVersion> {
   const folder = classFolder(dir, stored.name)
@@ -52,12 +55,19 @@ export async function readCurrentVersion(
     reportFileNote(
       `${stored.exercise.file} is gone, so version ${last} applies; if it has moved: violin class update ${stored.name} FILE`
     )
-  const readCopy = isLost
-    ? await storedReader(service, stored, former)
-    : await copyReader(service, stored, images)
   const copies = new Map<string, Topology>()
-  for (const student of stored.students) copies.set(student.id, await readCopy(student))
-  const version = isLost ? former : versionOf(readTask(stored), copies)
+  const readCopies = async (read: (student: Student) => Topology | Promise<Topology>): Promise<void> => {
+    for (const student of stored.students) copies.set(student.id, await read(student))
+  }
+  const readExercise = async (): Promise<Version> => {
+    const used = new UsedFiles(labFolderOf(stored.exercise.file))
+    await readCopies(await copyReader(service, stored, images, used))
+    const task = readTask(stored, used)
+    await used.permit(stored.name, confirmOutside)
+    return versionOf(task, copies)
+  }
+  if (isLost) await readCopies(await storedReader(service, stored, former))
+  const version = isLost ? former : await readExercise()
   const number = former !== null && isSame(former, version, stored.students) ? last : last + 1
   let { students } = stored
   const writes = new SerialQueue()
@@ -116,9 +126,11 @@ export function taskFileOf({ exercise: { file } }: Class): string | undefined {
   return [...own, join(isFolder ? file : dirname(file), 'task.md')].find((path) => existsSync(path))
 }
 
-function readTask(stored: Class): string {
+function readTask(stored: Class, used: UsedFiles): string {
   const file = taskFileOf(stored)
-  return file === undefined ? '' : decodeSpreadsheetText(readFileAt(file, 'correct or rename the task'), file)
+  if (file === undefined) return ''
+  used.add(file)
+  return decodeSpreadsheetText(readFileAt(file, 'correct or rename the task'), file)
 }
 
 /** Reads the versions of copies, each once for the students that it had then. Its methods throw ViolinError. */

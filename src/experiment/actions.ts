@@ -34,7 +34,7 @@ export interface StepContext {
   readonly onOutput: (stream: 'stdout' | 'stderr', text: string) => void
   /** Logs a sample, and returns it with its time. */
   readonly onSample: (sample: QueueSample) => TimedSample
-  readonly writeFile: (path: string, data: Uint8Array) => Promise<void>
+  readonly writeFile: (path: string, data: Uint8Array, mode?: number) => Promise<void>
   /** Creates a file for appending. */
   readonly openFile: (path: string) => Promise<AppendableFile>
   /** Called when a step continues in the background, so that later steps may start. */
@@ -163,12 +163,26 @@ async function gatherFiles(
   const missing: string[] = []
   for (const path of files)
     try {
-      await context.writeFile(`${entity}${path}`, await readEntityFile(entity, path, context, signal))
+      const data = await readEntityFile(entity, path, context, signal)
+      await context.writeFile(`${entity}${path}`, data, await modeOfCopy(entity, path, context, signal))
     } catch (error: unknown) {
       if (signal.aborted) throw error
       missing.push(errorData(error).message)
     }
   return { good: missing.length === 0, status: null, reason: missing.join('; ') }
+}
+
+/** Returns a mode with which other users can read a copy only if they can read the file in the machine. */
+async function modeOfCopy(
+  entity: string,
+  path: string,
+  { service, violin }: StepContext,
+  signal: AbortSignal
+): Promise<number> {
+  const argv = ['stat', '-L', '-c', '%a', path]
+  const output = await readOutput(service, { violin, entity, argv, maxBytes: 16, signal })
+  const mode = output === null ? 0 : Number.parseInt(new TextDecoder().decode(output), 8)
+  return (mode & 0o004) === 0 ? 0o600 : 0o666
 }
 
 async function readEntityFile(

@@ -18,6 +18,8 @@ interface Start {
   readonly warnings: readonly string[]
   /** Command that repeats the experiment. */
   readonly again: string
+  /** The files and folders that this command needs, and that the results lack. */
+  readonly omitted: readonly string[]
 }
 
 interface Environment extends Start {
@@ -41,7 +43,7 @@ interface Environment extends Start {
 export async function environmentOf(
   service: Service,
   { topology, seed, env }: Scenario,
-  { startedAt, warnings, again }: Start
+  { startedAt, warnings, again, omitted }: Start
 ): Promise<Environment> {
   const [about, hosts, show] = await Promise.all([
     service.about({}),
@@ -66,7 +68,8 @@ export async function environmentOf(
     })),
     paths: show.paths ?? [],
     warnings,
-    again
+    again,
+    omitted
   }
 }
 

@@ -36,6 +36,8 @@ export interface RunOptions {
   readonly timeoutMs: number
   /** Command that repeats the experiment. */
   readonly again: string
+  /** The inputs that the results lack. */
+  readonly omitted: readonly string[]
   /** Gets the result of each step. */
   readonly onCases: (cases: readonly JunitCase[]) => void
 }
@@ -48,7 +50,7 @@ export async function runExperiment(
   scenario: Scenario,
   createResults: () => Promise<Results>,
   signal: AbortSignal,
-  { keep, timeoutMs, again, onCases }: RunOptions
+  { keep, timeoutMs, again, omitted, onCases }: RunOptions
 ): Promise<Outcome & { readonly values: readonly Value[] }> {
   const { topology } = scenario
   const violins = await service.list({})
@@ -63,7 +65,12 @@ export async function runExperiment(
   try {
     const startWarnings = await applyTopology(lifecycle, topology, timeoutMs)
     const results = await createResults()
-    const environment = await environmentOf(service, scenario, { startedAt, warnings: startWarnings, again })
+    const environment = await environmentOf(service, scenario, {
+      startedAt,
+      warnings: startWarnings,
+      again,
+      omitted
+    })
     await results.writeFile(resultNames.environment, `${JSON.stringify(environment, null, 2)}\n`)
     const timing = new TimingLog(
       environment.entities.flatMap(({ host }) => host ?? []),
@@ -176,7 +183,8 @@ async function runSteps(
         results.add(entry)
         return entry
       },
-      writeFile: (path, data) => results.writeFile(join(resultNames.files, step.name, path), data),
+      writeFile: (path, data, mode) =>
+        results.writeFile(join(resultNames.files, step.name, path), data, mode),
       openFile: (path) => results.openFile(join(resultNames.files, step.name, path)),
       onBackground: () => {
         schedule.finish(step.name, true, now())

@@ -1,6 +1,6 @@
 /** Replaces the folder of an experiment. The former results stay beside it until the new ones are written. */
 import { randomBytes } from 'node:crypto'
-import { lstatSync } from 'node:fs'
+import { existsSync, lstatSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -46,6 +46,15 @@ export async function replaceResults<T>(
   })
   await removeFormer()
   return result
+}
+
+/** Returns whether a folder has the results of one run, or of a series. */
+export function isResults(folder: string): boolean {
+  const has = (...names: readonly string[]): boolean => names.every((name) => existsSync(join(folder, name)))
+  return (
+    has(resultNames.results, resultNames.experiment) ||
+    has(resultNames.summary, resultNames.values, resultNames.runs)
+  )
 }
 
 function sizeOf(path: string): number | undefined {

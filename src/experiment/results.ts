@@ -148,8 +148,8 @@ export class Results {
   }
 
   /** Writes a file in the folder. */
-  async writeFile(path: string, data: Uint8Array | string): Promise<void> {
-    await writeUserFile(join(this.folder, path), data).catch((error: Error) => this.#fail(error))
+  async writeFile(path: string, data: Uint8Array | string, mode?: number): Promise<void> {
+    await writeUserFile(join(this.folder, path), data, mode).catch((error: Error) => this.#fail(error))
   }
 
   /** A full disk fails the whole experiment, so that its results replace no former ones. */

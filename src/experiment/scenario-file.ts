@@ -1,9 +1,13 @@
 /** Runs all runs of a scenario file into a folder of results. */
 import { existsSync } from 'node:fs'
-import { basename, dirname, isAbsolute, join, normalize } from 'node:path'
+import { chmod } from 'node:fs/promises'
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path'
 import type { Host } from '#client/base/host.ts'
 import { getBuiltImage, supplyImages } from '#client/input/lab-images.ts'
+import { type ConfirmOutside, UsedFiles } from '#client/input/used-files.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { isEnvFile } from '#core/files/env-files.ts'
 import { formatJunit, type JunitCase } from '#core/checks/junit.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { makeFolder } from '#process/durable.ts'
@@ -11,13 +15,17 @@ import { reportLine } from '#terminal/print.ts'
 import { readRuns, type Run } from '#topology/scenario/matrix.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
-import { readBeside, readTopologyAndFiles } from '#client/input/topology-file.ts'
+import { type FileListener, readBeside, readTopologyAndFiles } from '#client/input/topology-file.ts'
 import { reportFileNote } from '#client/input/file-notes.ts'
 import { readFileAt, writeUserFile } from '#client/base/user-file.ts'
+import { Inputs } from './inputs.ts'
 import { runExperiment, type RunOptions, type Outcome } from './one-run.ts'
-import { replaceResults } from './results-folder.ts'
+import { isResults, replaceResults } from './results-folder.ts'
 import { resultNames, Results } from './results.ts'
 import { describeRun, runSeries, type SeriesOutcome } from './series.ts'
+
+/** Omitted files that a note names. */
+const maxNamed = 5
 
 export interface ExperimentOptions {
   /** Folder to write (default: NAME.results). */
@@ -35,35 +43,40 @@ export interface ExperimentOptions {
 }
 
 /** The result of one run, or of a series with `matrix:` or `repeat:`, as `violin run --json` prints it. */
-export type ExperimentResult = { readonly name: string; readonly folder: string } & (
-  | Pick<Outcome, 'steps' | 'good' | 'failed' | 'faithful' | 'warnings'>
-  | SeriesOutcome
-)
+export type ExperimentResult = {
+  readonly name: string
+  readonly folder: string
+  /** The files and folders that the experiment used, and that its results lack; relative to the scenario. */
+  readonly omitted: readonly string[]
+} & (Pick<Outcome, 'steps' | 'good' | 'failed' | 'faithful' | 'warnings'> | SeriesOutcome)
 
 /** Runs an experiment, and prints its steps on standard error. A failed step is in the result. Throws ViolinError. */
 export async function runScenarioFile(
   host: Host,
   path: string,
   settings: Settings,
-  options: ExperimentOptions
+  options: ExperimentOptions,
+  confirmOutside: ConfirmOutside
 ): Promise<ExperimentResult> {
   const report: Report = { violin: basename(path), results: [] }
   const writeJunit = async (): Promise<void> => {
     if (options.junit !== undefined) await writeUserFile(options.junit, formatJunit(report))
   }
-  const result = await runAll(host, path, settings, options, report).catch(async (error: unknown) => {
-    const { message: detail, remedy } = errorData(error)
-    report.results.push({
-      name: 'violin run',
-      status: 'failed',
-      detail,
-      ...(remedy && { hint: remedy }),
-      durationMs: 0
-    })
-    // This error is only printed, because the earlier error is more important.
-    await writeJunit().catch((later: unknown) => reportLine(errorData(later).message))
-    throw error
-  })
+  const result = await runAll(host, path, settings, { ...options, confirmOutside }, report).catch(
+    async (error: unknown) => {
+      const { message: detail, remedy } = errorData(error)
+      report.results.push({
+        name: 'violin run',
+        status: 'failed',
+        detail,
+        ...(remedy && { hint: remedy }),
+        durationMs: 0
+      })
+      // This error is only printed, because the earlier error is more important.
+      await writeJunit().catch((later: unknown) => reportLine(errorData(later).message))
+      throw error
+    }
+  )
   await writeJunit()
   return result
 }
@@ -78,7 +91,7 @@ async function runAll(
   host: Host,
   path: string,
   settings: Settings,
-  options: ExperimentOptions,
+  options: ExperimentOptions & { readonly confirmOutside: ConfirmOutside },
   report: Report
 ): Promise<ExperimentResult> {
   const { output, keep = false, force = false, timeoutMs = 120_000 } = options
@@ -86,29 +99,33 @@ async function runAll(
   const data = readFileAt(path, 'choose a scenario file')
   const runs = readRuns(decodeText(data, path), path, settings.variables)
   // Reads all combinations first, so that a mistake is reported before any run.
-  const inputs = runs.map((one) => readScenario(path, data, one, settings))
-  const { name } = (inputs[0] as ScenarioFiles).scenario
+  const used = new UsedFiles(dirname(path))
+  const read = runs.map((one) => readScenario(path, data, withRun(settings, one), one, used))
+  const { name } = (read[0] as ScenarioFiles).scenario
   report.violin = name
   const folder = output ?? `${name}.results`
   checkFolder(folder, force)
   if (keep && runs.length > 1)
     throw new ViolinError('usage', '--keep needs an experiment with one run', 'omit it, or use --set')
-  const entities = inputs.flatMap(({ scenario }) => scenario.topology.entities)
+  await used.permit(name, options.confirmOutside)
+  const omitted = [...new Set(read.flatMap(({ inputs }) => inputs.omitted))]
+  if (omitted.length > 0) reportLine(`the results omit ${listFirst(omitted, maxNamed)}`)
+  const entities = read.flatMap(({ scenario }) => scenario.topology.entities)
   await supplyImages(host.service, entities, { buildImage: (image) => getBuiltImage(host, image, signal) })
   const run = (
     index: number,
     into: string,
     onStarted: () => Promise<void>
   ): ReturnType<typeof runExperiment> => {
-    const { scenario, files } = inputs[index] as ScenarioFiles
+    const { scenario, inputs } = read[index] as ScenarioFiles
     const again = `violin run ${resultNames.experiment}/${basename(path)}${setFlags(settings, runs[index] as Run)}`
     const suffix = runs.length > 1 ? ` (${describeRun(runs[index] as Run)})` : ''
     const onCases: RunOptions['onCases'] = (added) =>
       report.results.push(...added.map((one) => ({ ...one, name: one.name + suffix })))
-    const ofRun: RunOptions = { keep, timeoutMs, again, onCases }
+    const ofRun: RunOptions = { keep, timeoutMs, again, omitted: inputs.omitted, onCases }
     const create = async (): Promise<Results> => {
       await onStarted()
-      return createResults(into, files)
+      return createResults(into, inputs)
     }
     return runExperiment(host.service, scenario, create, signal, ofRun)
   }
@@ -118,12 +135,12 @@ async function runAll(
         run(runs.indexOf(one), into, onStarted)
       )
     )
-    return { name, folder, ...outcome }
+    return { name, folder, omitted, ...outcome }
   }
   const { steps, good, failed, faithful, warnings } = await replaceResults(folder, (create) =>
     run(0, folder, create)
   )
-  return { name, folder, steps, good, failed, faithful, warnings }
+  return { name, folder, omitted, steps, good, failed, faithful, warnings }
 }
 
 type Settings = Pick<ParseOptions, 'variables' | 'driver'>
@@ -142,46 +159,54 @@ function setFlags(settings: Settings, run: Run): string {
 
 interface ScenarioFiles {
   readonly scenario: Scenario
-  /** The scenario, its topology and their files, by relative path. */
-  readonly files: ReadonlyMap<string, Uint8Array>
+  readonly inputs: Inputs
 }
 
-function readScenario(path: string, data: Uint8Array, run: Run, settings: Settings): ScenarioFiles {
+function readScenario(
+  path: string,
+  data: Uint8Array,
+  { variables, driver }: Settings,
+  { repetition }: Run,
+  used: UsedFiles
+): ScenarioFiles {
   const base = dirname(path)
-  const files = new Map<string, Uint8Array>()
-  const addFile = (local: string, content: Uint8Array): void => {
-    const at = normalize(local)
-    // Files outside the folder are not copied, so the experiment can be repeated only on this machine.
-    if (!at.startsWith('..') && !at.startsWith('/')) files.set(at, content)
+  const inputs = new Inputs(path, data)
+  const listener: FileListener = {
+    used,
+    onFile: (file, content) => inputs.add(file, content),
+    onTarget: (file, inside) => {
+      if (isEnvFile(basename(inside))) inputs.omit(file)
+    }
   }
-  addFile(basename(path), data)
-  const { variables, driver } = withRun(settings, run)
   const scenario = parseScenario(decodeText(data, path), {
     file: path,
     onNote: reportFileNote,
     ...(variables === undefined ? {} : { variables }),
     readFile: (local, maxBytes) => {
-      const file = readBeside(base).readFile(local, maxBytes)
-      addFile(local, file.data)
+      const file = readBeside(base, used).readFile(local, maxBytes)
+      inputs.add(resolve(base, local), file.data)
       return file
     },
     readTopology: (local, given) =>
       readTopologyAndFiles(
         isAbsolute(local) ? local : join(base, local),
         { variables: given, ...(driver === undefined ? {} : { driver }) },
-        (below, content) => addFile(join(dirname(local), below), content),
-        (content) => addFile(local, content)
+        listener
       )
   })
-  const env = { REPETITION: String(run.repetition), ...scenario.env }
-  return { scenario: { ...scenario, env }, files }
+  const env = { REPETITION: String(repetition), ...scenario.env }
+  return { scenario: { ...scenario, env }, inputs }
 }
 
 /** Creates the folder of results, with the files that repeat the experiment. */
-async function createResults(folder: string, files: ScenarioFiles['files']): Promise<Results> {
+async function createResults(folder: string, inputs: Inputs): Promise<Results> {
   await makeFolder(folder)
+  // The log and the page quote the commands and variables of the scenario.
+  if (inputs.isScenarioPrivate) await chmod(folder, 0o700)
   const results = new Results(folder)
-  for (const [local, data] of files) await results.writeFile(join(resultNames.experiment, local), data)
+  await makeFolder(join(folder, resultNames.experiment), inputs.folderMode)
+  for (const [local, { data, mode }] of inputs.files)
+    await results.writeFile(join(resultNames.experiment, local), data, mode)
   return results
 }
 
@@ -189,11 +214,7 @@ function checkFolder(folder: string, force: boolean): void {
   if (existsSync(folder) && !force)
     throw new ViolinError('refused', `${folder} already exists`, 'choose another with -o, or use --force')
   // Replaces only results of an earlier run, never another folder.
-  const has = (...names: readonly string[]): boolean => names.every((name) => existsSync(join(folder, name)))
-  const isResult =
-    has(resultNames.results, resultNames.experiment) ||
-    has(resultNames.summary, resultNames.values, resultNames.runs)
-  if (existsSync(folder) && !isResult)
+  if (existsSync(folder) && !isResults(folder))
     throw new ViolinError(
       'refused',
       `${folder} does not contain results of an experiment`,

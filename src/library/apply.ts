@@ -16,6 +16,7 @@ import { reportLine } from '#terminal/print.ts'
 import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
 import type { Host } from '#client/base/host.ts'
 import type { PullPolicy } from '#client/input/lab-images.ts'
+import type { ConfirmOutside } from '#client/input/used-files.ts'
 import { checkOptions, type OptionTypes } from './arguments.ts'
 import { readObject, type Variables, variablesOf } from './objects.ts'
 
@@ -57,7 +58,7 @@ export interface ApplyOptions extends PlanOptions {
   readonly pull?: PullPolicy
   /** Lets a lab replace another VIOLIN that has the same name. */
   readonly replace?: boolean
-  /** Lets a Compose file use files and folders outside its own folder. */
+  /** Lets a file use files and folders outside its own folder. The paths in an object or a text need no permission. */
   readonly allowOutside?: boolean
   /** Gets the plan, the steps and the warnings. */
   readonly onProgress?: (row: Progress) => void
@@ -115,7 +116,7 @@ export async function applySource(
       pull,
       timeoutMs,
       follow,
-      ...(options.allowOutside !== true && { confirmOutside: refuseOutside })
+      confirmOutside: outsideRule(options)
     })
   )
   const { request } = prepared
@@ -136,9 +137,12 @@ export function createsViolin(row: Progress): boolean {
   return row.kind === 'plan' && row.plan.steps.some(({ what, kind }) => what === 'violin' && kind === 'add')
 }
 
-function refuseOutside(name: string, paths: readonly string[]): never {
-  const message = `${name} reads files from outside its folder: ${printable(listFirst(paths, maxNamedPaths))}`
-  throw new ViolinError('refused', message, 'permit that with the option `allowOutside`')
+export function outsideRule({ allowOutside }: Pick<ApplyOptions, 'allowOutside'>): ConfirmOutside {
+  return (name, paths) => {
+    if (allowOutside === true) return Promise.resolve()
+    const message = `${name} reads files from outside its folder: ${printable(listFirst(paths, maxNamedPaths))}`
+    return Promise.reject(new ViolinError('refused', message, 'permit that with the option `allowOutside`'))
+  }
 }
 
 async function readSource<T>(

@@ -10,6 +10,7 @@ import {
   type ApplyOptions,
   applyOptions,
   applySource,
+  outsideRule,
   type PlanOptions,
   planOptions,
   planSource,
@@ -65,11 +66,17 @@ export class Client implements AsyncDisposable {
   /** Runs an experiment, as `violin run`. It prints its steps on standard error. A failed step is in the result. */
   run(
     scenario: string,
-    options: ExperimentOptions & Pick<PlanOptions, 'variables' | 'driver'> = {}
+    options: ExperimentOptions & Pick<ApplyOptions, 'variables' | 'driver' | 'allowOutside'> = {}
   ): Promise<ExperimentResult> {
     const { variables, driver } = options
     const settings = { variables: variablesOf(variables), ...(driver === undefined ? {} : { driver }) }
-    return runScenarioFile({ service: this.api, dir: this.dir }, scenario, settings, options)
+    return runScenarioFile(
+      { service: this.api, dir: this.dir },
+      scenario,
+      settings,
+      options,
+      outsideRule(options)
+    )
   }
 
   /** Returns an existing VIOLIN, by name, id or name@owner. */
@@ -121,7 +128,8 @@ checkMethods(
         timeoutMs: 'number',
         signal: 'object',
         variables: 'object',
-        driver: 'string'
+        driver: 'string',
+        allowOutside: 'boolean'
       }
     ],
     violin: ['name'],

@@ -191,7 +191,7 @@ async function start(
   }
   try {
     const parent = labRootOf(path)
-    const root = parent === undefined ? [] : ['--lab-root', parent]
+    const root = parent === undefined ? [] : ['--lab-root', parent, '--yes']
     const imported = JSON.parse(await violin('import', path, '-o', file, ...flags, ...root)) as {
       notes: { file: string; line: number; text: string }[]
     }

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import type { ConfirmOutside } from '#client/input/used-files.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parsePublishedPort } from '#core/spec/published-port.ts'
 import type { Topology } from '#core/spec/spec.ts'
@@ -14,68 +15,51 @@ import { canAsk } from '../base/questions.ts'
 /** More files of one folder are only counted, so that they do not scroll the other lines away. */
 const maxNamedFiles = 5
 
-interface Access {
-  /** The argument of `up`. */
+interface Asking {
+  /** The host's folder. It stores the answers, because no download can bring one there. */
+  readonly dir: string
+  /** The file or folder that the user has named. */
   readonly source: string | undefined
-  readonly topology: Topology
-  /** Real paths. */
-  readonly outsideFiles: readonly string[]
+  readonly yes?: boolean | undefined
+  readonly json?: boolean | undefined
 }
 
-/** Stores the answer in the host's folder `dir`, where no download can bring one. Throws ViolinError `refused`. */
-export async function confirmAccess(
-  dir: string,
-  { source = '.', topology, outsideFiles }: Access,
-  flags: { readonly yes: boolean; readonly json: boolean }
-): Promise<void> {
-  const ports = topology.entities.flatMap(({ jetway }) => jetway?.ports ?? [])
-  if (outsideFiles.length + ports.length === 0) return
-  reportList(`${topology.name} reads files from outside its folder:`, describeFiles(outsideFiles))
-  reportList(`${topology.name} opens ports of this host:`, ports.map(describePort))
-  if (!flags.yes && !canAsk(flags)) return
-
-  const answer = answerOf(dir, `${topology.name} ${folderOf(source)}`, [...outsideFiles, ...ports])
-  if (await answer.isStored()) return
-  await confirm('Allow this?', flags.yes)
-  await answer.store()
-}
-
-/** As {@link confirmAccess}, for a Compose file, which gets nothing without a yes. Throws ViolinError `refused`. */
-export async function confirmComposeFiles(
-  dir: string,
-  { source = '.', name, outsideFiles }: Omit<Access, 'topology'> & { readonly name: string },
-  flags: { readonly yes: boolean; readonly json: boolean }
-): Promise<void> {
-  reportList(`${name} reads files from outside its folder:`, describeFiles(outsideFiles))
-  const answer = answerOf(dir, `Compose ${name} ${folderOf(source)}`, outsideFiles)
-  if (await answer.isStored()) return
-  if (!flags.yes && !canAsk(flags))
-    throw new ViolinError('refused', `${name} needs your permission for these files`, 'give it with --yes')
-  await confirm('Allow this?', flags.yes)
-  await answer.store()
-}
-
-function answerOf(
-  dir: string,
-  question: string,
-  items: readonly string[]
-): { isStored(): Promise<boolean>; store(): Promise<void> } {
-  const path = join(dir, 'confirmed', hash('sha256', question))
-  const wanted = items.map((item) => JSON.stringify(item))
-  return {
-    async isStored() {
-      const confirmed = new Set((await readFile(path, 'utf8').catch(() => '')).split('\n'))
-      return wanted.every((item) => confirmed.has(item))
-    },
-    async store() {
-      try {
-        await makeFolder(dirname(path), 0o700)
-        await replaceFile(path, `${wanted.join('\n')}\n`, 0o600)
-      } catch {
-        // The next `up` asks again.
-      }
-    }
+/** Returns the question for outside files, which nothing gets without a yes. It throws ViolinError `refused`. */
+export function outsideQuestion(asking: Asking): ConfirmOutside {
+  return async (name, paths) => {
+    reportList(`${name} reads files from outside its folder:`, describeFiles(paths))
+    if (!(await askOnce(asking, name, paths)))
+      throw new ViolinError('refused', `${name} needs your permission for these files`, 'give it with --yes')
   }
+}
+
+/** Asks for the ports of a topology. A script only gets their list. Throws ViolinError `refused`. */
+export async function confirmPorts(asking: Asking, { name, entities }: Topology): Promise<void> {
+  const ports = entities.flatMap(({ jetway }) => jetway?.ports ?? [])
+  reportList(`${name} opens ports of this host:`, ports.map(describePort))
+  await askOnce(asking, name, ports)
+}
+
+/** Returns false if an item lacks a yes and nobody can be asked. Throws ViolinError `refused` after a no. */
+async function askOnce(
+  { dir, source = '.', yes = false, json }: Asking,
+  name: string,
+  items: readonly string[]
+): Promise<boolean> {
+  const path = join(dir, 'confirmed', hash('sha256', `${name} ${folderOf(source)}`))
+  const stored = await readFile(path, 'utf8').catch(() => '')
+  const confirmed = new Set(stored.split('\n'))
+  const added = items.map((item) => JSON.stringify(item)).filter((line) => !confirmed.has(line))
+  if (added.length === 0) return true
+  if (!yes && !canAsk({ json })) return false
+  await confirm('Allow this?', yes)
+  try {
+    await makeFolder(dirname(path), 0o700)
+    await replaceFile(path, `${stored}${added.join('\n')}\n`, 0o600)
+  } catch {
+    // The next command asks again.
+  }
+  return true
 }
 
 function folderOf(source: string): string {

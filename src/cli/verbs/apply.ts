@@ -39,7 +39,7 @@ import {
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { briefProgress } from '../host/brief-progress.ts'
 import { withRunningMachines } from '../host/release-0.5/running-steps.ts'
-import { confirmAccess, confirmComposeFiles } from '../host/confirm-access.ts'
+import { confirmPorts, outsideQuestion } from '../host/confirm-access.ts'
 import { canAsk } from '../base/questions.ts'
 
 export interface ApplyFlags
@@ -104,7 +104,7 @@ export async function applyFile(
   setUp?: () => Promise<void>
 ): Promise<string> {
   let settingUp: Promise<void> | undefined
-  const outside = new Set<string>()
+  const asking = { dir: context.dir, source: file, yes, json }
   const prepared = await prepareApply(context, file, {
     pull,
     json,
@@ -115,14 +115,12 @@ export async function applyFile(
     timeoutMs: timeout,
     follow: (rows) => showProgress(rows, json, ''),
     ...topologySettings(settings),
-    onOutside: (path) => outside.add(path),
-    confirmOutside: (violin, outsideFiles) =>
-      confirmComposeFiles(context.dir, { source: file, name: violin, outsideFiles }, { yes, json }),
+    confirmOutside: outsideQuestion(asking),
     ...(setUp === undefined ? { buildImage: undefined } : { setUp: () => (settingUp ??= setUp()) })
   })
   const { request } = prepared
   const { topology } = request
-  await confirmAccess(context.dir, { source: file, topology, outsideFiles: [...outside] }, { yes, json })
+  await confirmPorts(asking, topology)
   if (!yes) await confirmOtherLab(context, request)
   if (!yes && process.stdin.isTTY) {
     const plan = await context.service.plan(request)

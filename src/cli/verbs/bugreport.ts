@@ -10,7 +10,13 @@ import { collectReport } from '../base/report.ts'
 import { type JsonFlag, jsonFlag } from '../base/flags.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 
-const leftOut = ['keys and invites', 'topology files and records', 'images', 'consoles and files of machines']
+const leftOut = [
+  'keys and invites',
+  'topology files and records',
+  'values of variables',
+  'images',
+  'consoles and files of machines'
+]
 
 export const bugreport: Command<Context> = buildCommand<JsonFlag, [file?: string], Context>({
   docs: {

@@ -1,9 +1,10 @@
 /** Writes the topology file for a Compose file. */
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { writeUserFile } from '#client/base/user-file.ts'
+import { writePrivateFile, writeUserFile } from '#client/base/user-file.ts'
 import { type ComposeFile, OpenProject } from '#client/input/compose/open.ts'
 import { readBeside } from '#client/input/topology-file.ts'
+import type { ConfirmOutside } from '#client/input/used-files.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Note } from '#importer/foreign.ts'
@@ -23,8 +24,7 @@ export interface ImportPlaces {
   readonly placesOf: (name: string) => { readonly file: string; readonly folder: string }
   readonly driver: MachineDriver
   readonly force: boolean
-  /** Throws unless the user permits these paths outside the file's folder. */
-  readonly confirmOutside: (name: string, paths: readonly string[]) => Promise<void>
+  readonly confirmOutside: ConfirmOutside
 }
 
 /** Throws ViolinError. */
@@ -38,20 +38,21 @@ export async function importCompose(
   const base = dirname(file)
   const { content, storage, builds, anyPorts } = open.convert(
     { base: resolve(base), filesFolder: folder, host: null, driverOf: () => driver },
-    readBeside(source.folder)
+    readBeside(source.folder, open.used)
   )
   const files = Array.from(storage.files.keys(), (path) => join(base, path))
   const existing = [file, ...files].find((path) => existsSync(path))
   if (!force && existing !== undefined)
     throw new ViolinError('refused', `${existing} already exists`, 'choose another with -o, or use --force')
-  if (open.outside.size > 0) await confirmOutside(name, [...open.outside])
+  await open.used.permit(name, confirmOutside)
   for (const path of storage.folders) await makeFolder(join(base, path))
-  for (const [path, { data }] of storage.files) await writeUserFile(join(base, path), data, 0o600)
-  await writeUserFile(
+  for (const [path, { data }] of storage.files) await writePrivateFile(join(base, path), data)
+  const { inherited, notes } = open.reader
+  const write = open.used.hasPrivate || inherited.size > 0 ? writePrivateFile : writeUserFile
+  await write(
     file,
     formatYaml(`From ${source.file}. \`violin up --local\` keeps all machines on one host.`, content)
   )
-  const { inherited, notes } = open.reader
   const remarks = [
     ...(inherited.size === 0
       ? []

@@ -12,9 +12,10 @@ import { maxFileBytes } from '#topology/yaml/source.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { reportNotes } from '#client/input/import-notes.ts'
-import { readSource } from '#client/input/import-source.ts'
+import { labFolderOf, readSource } from '#client/input/import-source.ts'
+import { UsedFiles } from '#client/input/used-files.ts'
 import { findImages, pullImages, type PullPolicy } from '#client/input/lab-images.ts'
-import { confirmComposeFiles } from '../host/confirm-access.ts'
+import { outsideQuestion } from '../host/confirm-access.ts'
 import { importCompose } from './import-compose.ts'
 import { openComposeFile, openComposeInput, readTopology } from '#client/input/topology-file.ts'
 import { issueCertificates } from '#client/lab-folder/certificates.ts'
@@ -28,7 +29,7 @@ import {
   switchFlag,
   textFlag
 } from '../base/flags.ts'
-import { writeUserFile, writeUserFolder } from '#client/base/user-file.ts'
+import { writePrivateFile, writeUserFile, writeUserFolder } from '#client/base/user-file.ts'
 
 interface Flags extends JsonFlag, LabRootFlag {
   readonly output?: string
@@ -72,14 +73,14 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
       const file = output ?? `${name}${fileEnding}`
       return { file, folder: `${basename(file).replace(/(\.violin)?\.ya?ml$/, '')}.files` }
     }
+    const confirmOutside = outsideQuestion({ dir: this.dir, source, yes, json })
     const compose = source === '-' ? await openComposeInput() : openComposeFile(source)
     if (compose !== null) {
       const imported = await importCompose(compose, {
         placesOf,
         driver: driver ?? 'uml',
         force,
-        confirmOutside: (name, outsideFiles) =>
-          confirmComposeFiles(this.dir, { source, name, outsideFiles }, { yes, json })
+        confirmOutside
       })
       for (const { file, line, text } of imported.notes)
         reportLine(printable(`${file}${line === 0 ? '' : `:${line}`}: ${text}`))
@@ -89,7 +90,9 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
       return printLine(`${imported.file}: ${machines} machines on ${lans.length} vLANs`)
     }
     const notes = new Notes()
-    const lab = readSource(source, notes, labRoot)
+    const used = new UsedFiles(labFolderOf(source))
+    const lab = readSource(source, notes, labRoot, used)
+    await used.permit(violinNameOf(lab), confirmOutside)
     const { file, folder } = placesOf(violinNameOf(lab))
     const getImages = pull === 'never' ? findImages(this.service) : pullImages(this)
     const written = writeTopology(lab, notes, {
@@ -106,8 +109,14 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
       if (!force && existsSync(path))
         throw new ViolinError('refused', `${path} already exists`, 'choose another with -o, or use --force')
     }
-    const inFolder = Array.from(written.files, ([path, one]) => [relative(folder, path), one] as const)
-    const writeYaml = (): Promise<void> => writeUserFile(file, written.yaml)
+    // Any written file can have parts of any file of the lab.
+    const { hasPrivate } = used
+    const inFolder = Array.from(
+      written.files,
+      ([path, { data, mode }]) =>
+        [relative(folder, path), { data, mode: hasPrivate ? mode & 0o700 : mode }] as const
+    )
+    const writeYaml = (): Promise<void> => (hasPrivate ? writePrivateFile : writeUserFile)(file, written.yaml)
     await (inFolder.length > 0 ? writeUserFolder(join(base, folder), inFolder, writeYaml) : writeYaml())
     const { lans, entities } = await readTopology(file)
     issueCertificates(lab, base, notes)

@@ -33,7 +33,7 @@ export const plan: Command<Context> = buildCommand<
     positional: fileArgument
   },
   async func({ json, update, name, labRoot, local, ...settings }, file) {
-    const outside = new Set<string>()
+    let outside: readonly string[] = []
     const inherited: string[] = []
     const request = await readRequest(this.service, file, {
       name,
@@ -41,18 +41,18 @@ export const plan: Command<Context> = buildCommand<
       local,
       update,
       ...topologySettings(settings),
-      onOutside: (path) => outside.add(path),
+      confirmOutside: (_, paths) => Promise.resolve(void (outside = paths)),
       onInherited: (names) => inherited.push(...names)
     })
     const planned = await this.service.plan(request)
     if (json === true)
       printJson({
         ...planned,
-        ...(outside.size > 0 && { outsideFiles: [...outside] }),
+        ...(outside.length > 0 && { outsideFiles: outside }),
         ...(inherited.length > 0 && { inheritedVariables: inherited })
       })
     else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(request.topology) : ''))
-    if (json !== true && outside.size > 0) {
+    if (json !== true && outside.length > 0) {
       printLine("\nFiles from outside the topology's folder:")
       for (const path of outside) printLine(`  ${printable(path, 4_096)}`)
     }

@@ -4,6 +4,7 @@ import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
+import { outsideQuestion } from '../host/confirm-access.ts'
 import { resultNames } from '#experiment/results.ts'
 import { type ExperimentResult, runScenarioFile } from '#experiment/scenario-file.ts'
 import type { SeriesOutcome } from '#experiment/series.ts'
@@ -16,7 +17,8 @@ import {
   topologyFlags,
   topologySettings,
   switchFlag,
-  textFlag
+  textFlag,
+  yesFlag
 } from '../base/flags.ts'
 
 interface Flags extends JsonFlag, TopologyFlags {
@@ -25,6 +27,7 @@ interface Flags extends JsonFlag, TopologyFlags {
   readonly keep?: boolean
   readonly force?: boolean
   readonly strict?: boolean
+  readonly yes?: boolean
   readonly timeout: number
 }
 
@@ -32,7 +35,7 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
   docs: {
     brief: 'Run an experiment: a topology and timed steps',
     fullDescription:
-      'Writes a folder with the output of every command, gathered files, plots, and all files needed to repeat the experiment.'
+      'Writes a folder with the output of every command, gathered files, plots, and the files needed to repeat the experiment. It omits env files, earlier results and files outside the folder of the scenario.'
   },
   parameters: {
     flags: {
@@ -43,6 +46,7 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
       strict: switchFlag('Fail unless all hosts kept up, and no path distorted a link'),
       timeout: durationFlag('Longest time until the VIOLIN runs', '120s'),
       ...topologyFlags,
+      ...yesFlag,
       ...jsonFlag
     },
     aliases: { o: 'output' },
@@ -51,10 +55,14 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
       parameters: [{ parse: String, placeholder: 'SCENARIO', brief: 'A scenario file' }]
     }
   },
-  async func({ output, junit, keep = false, force = false, strict = false, timeout, json, ...flags }, path) {
+  async func(
+    { output, junit, keep = false, force = false, strict = false, timeout, yes, json, ...flags },
+    path
+  ) {
     using interrupted = untilInterrupted()
     const options = { output, junit, keep, force, timeoutMs: timeout, signal: interrupted.signal }
-    const result = await runScenarioFile(this, path, topologySettings(flags), options)
+    const confirmOutside = outsideQuestion({ dir: this.dir, source: path, yes, json })
+    const result = await runScenarioFile(this, path, topologySettings(flags), options, confirmOutside)
     const { folder, steps, good, faithful } = result
     if (json === true) printJson(result)
     else if ('runs' in result) printSeries(result)

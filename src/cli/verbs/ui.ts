@@ -4,11 +4,14 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
+import { yesFlag } from '../base/flags.ts'
+import { outsideQuestion } from '../host/confirm-access.ts'
 import { EditedFile } from '#web/ui/edited-file.ts'
 import { serveDashboard, defaultDashboardPort } from '#web/ui/server.ts'
 
 interface Flags {
   readonly port: number
+  readonly yes?: boolean
 }
 
 export const ui: Command<Context> = buildCommand<Flags, [file?: string], Context>({
@@ -25,7 +28,8 @@ export const ui: Command<Context> = buildCommand<Flags, [file?: string], Context
         default: String(defaultDashboardPort),
         placeholder: 'PORT',
         brief: 'Port on 127.0.0.1 (0: any free one)'
-      }
+      },
+      ...yesFlag
     },
     positional: {
       kind: 'tuple',
@@ -39,15 +43,16 @@ export const ui: Command<Context> = buildCommand<Flags, [file?: string], Context
       ]
     }
   },
-  async func({ port }, path) {
-    const file = path === undefined ? {} : { file: new EditedFile(path) }
+  async func({ port, yes }, path) {
+    const file = path === undefined ? undefined : new EditedFile(path)
     // Fails before the server starts if no daemon is running.
     await this.service.about({})
+    await file?.permitOutside(outsideQuestion({ dir: this.dir, source: path, yes }))
     await using dashboard = await serveDashboard({
       service: this.service,
       api: join(this.dir, 'api.sock'),
       port,
-      ...file,
+      ...(file && { file }),
       opened: (address) => printLine(`opened; for another window: ${address}`)
     })
     printLine(`open ${dashboard.address}`)

@@ -11,7 +11,7 @@ import {
   type Stats,
   statSync
 } from 'node:fs'
-import { access, rm } from 'node:fs/promises'
+import { access, chmod, rm } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
 import { codeOf, errorData, ignoring, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { maxFileCount, maxFilesBytes } from '#core/spec/stored-files.ts'
@@ -40,7 +40,7 @@ export function readLocal(path: string, maxBytes: number = maxReadBytes): LocalF
 
 /** As {@link readLocal}, for a file that the user has not named. Null: a link leads out of all of these folders. */
 export function readInside(path: string, folders: readonly string[], maxBytes: number): LocalFile | null {
-  const real = realpathSync(path)
+  const real = realpathSync.native(path)
   using parent = openParent(real, folders)
   return parent && readEntry(parent, basename(real), maxBytes)
 }
@@ -59,7 +59,8 @@ export function readEntry(folder: TreeFolder, name: string, maxBytes: number): L
 export async function writeInside(path: string, folders: readonly string[], data: Uint8Array): Promise<void> {
   try {
     const real =
-      ignoring(['ENOENT'], () => realpathSync(path)) ?? join(realpathSync(dirname(path)), basename(path))
+      ignoring(['ENOENT'], () => realpathSync.native(path)) ??
+      join(realpathSync.native(dirname(path)), basename(path))
     using parent = openParent(real, folders)
     if (parent === null) throw new Error("it is a link out of the topology's folder")
     const entry = parent.pathOf(basename(real)).toString()
@@ -72,7 +73,7 @@ export async function writeInside(path: string, folders: readonly string[], data
 
 /** Opens the folder of a real path, and fails if a link has appeared in it. Null: it is in none of these folders. */
 function openParent(real: string, folders: readonly string[]): TreeFolder | null {
-  const inside = folders.map((folder) => realpathSync(folder)).find((folder) => isBelow(real, folder))
+  const inside = folders.map((folder) => realpathSync.native(folder)).find((folder) => isBelow(real, folder))
   if (inside === undefined) return null
   using root = TreeFolder.root(inside)
   return root.below(dirname(relative(inside, real)))
@@ -81,6 +82,15 @@ function openParent(real: string, folders: readonly string[]): TreeFolder | null
 /** Returns whether a path is the folder or below it. Both are without links. */
 export function isBelow(path: string, folder: string): boolean {
   return relative(folder, path).split('/')[0] !== '..'
+}
+
+/** Returns whether the mode of a file, or of a folder between it and `project`, keeps other users out. Both are real paths. */
+export function isPrivate(path: string, project: string): boolean {
+  if (isBelow(project, path)) return false
+  // The user cannot examine a path in a folder of another user.
+  const info = ignoring(['EACCES'], () => statSync(path))
+  if (info === null || (info.mode & (info.isDirectory() ? 0o001 : 0o004)) === 0) return true
+  return isPrivate(dirname(path), project)
 }
 
 function readChecked(file: string | number, info: Stats, maxBytes: number): LocalFile {
@@ -123,6 +133,16 @@ export async function writeUserFile(path: string, data: string | Uint8Array, mod
   } catch (error: unknown) {
     throw cannotWrite(path, error)
   }
+}
+
+/** As {@link writeUserFile}, but only the user can read the file, even if it existed. */
+export async function writePrivateFile(path: string, data: string | Uint8Array): Promise<void> {
+  const former = statSync(path, { throwIfNoEntry: false })
+  if (former?.isFile() === true)
+    await chmod(path, former.mode & 0o700).catch((error: unknown) => {
+      throw cannotWrite(path, error)
+    })
+  await writeUserFile(path, data, 0o600)
 }
 
 async function assertWritable(path: string): Promise<void> {

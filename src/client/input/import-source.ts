@@ -1,5 +1,5 @@
 /** Detects the format of a lab and reads it. Labs are untrusted input, so all sizes are limited. */
-import { lstatSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
@@ -17,6 +17,7 @@ import { readTopotest } from '#importer/formats/topotest.ts'
 import { recordReads } from '#importer/recorded-folder.ts'
 import { maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import type { LocalFile } from '#topology/local-files.ts'
+import type { UsedFiles } from './used-files.ts'
 import { readZipFolder } from './zip-folder.ts'
 import { isBelow, readFileAt, readInside } from '../base/user-file.ts'
 
@@ -28,16 +29,18 @@ const maxDepth = 24
 const outsideLink = 'a link to a target outside the lab'
 const remedy = 'choose a Kathará folder, a *.clab.yml, a GNS3 project, a CORE scenario or a .graphml file'
 
-/** Gets the real path of each file from outside the folder of a topology or lab. */
-export type OnOutside = (path: string) => void
-
-/** Reads a lab of any supported format. A containerlab file can bind the files below `root`. Throws ViolinError. */
-export function readSource(source: string, notes: Notes, root?: string, onOutside?: OnOutside): ForeignLab {
+/**
+ * Reads a lab of any supported format, and adds the files that it reads to `used`. A containerlab file can bind the files
+ * below `root`. Throws ViolinError.
+ */
+export function readSource(source: string, notes: Notes, root?: string, used?: UsedFiles): ForeignLab {
   const path = isFolder(source) ? mainFileOf(source) : source
   const folder = dirname(path)
+  // The readers report a link that leads nowhere, or out of the lab.
+  if (existsSync(path)) used?.addMain(path)
   if (isKathara(path))
     return readKathara(
-      readFolder(folder),
+      readFolder(folder, used),
       folder,
       notes,
       basename(resolve(folder)),
@@ -48,15 +51,17 @@ export function readSource(source: string, notes: Notes, root?: string, onOutsid
   if (isGraph(path)) return readXml(decodeXml(data, path), path, notes)
   const text = decodeText(data, path)
   if (/\.gns3$/i.test(path))
-    return readAsWhole(text, readFolder(folder), (files) => readGns3(text, path, files, folder, notes))
+    return readAsWhole(text, readFolder(folder, used), (files) => readGns3(text, path, files, folder, notes))
   if (/\.imn$/i.test(path)) return { ...readCoreImn(text, path, notes), input: text }
   if (isTopotest(path))
-    return readAsWhole(text, readFolder(folder), (files) => readTopotest(text, path, files, folder, notes))
+    return readAsWhole(text, readFolder(folder, used), (files) =>
+      readTopotest(text, path, files, folder, notes)
+    )
   if (isContainerlab(path, text))
     return readContainerlab(
       text,
       path,
-      root === undefined ? readFolder(folder) : readAround(folder, root, onOutside),
+      root === undefined ? readFolder(folder, used) : readAround(folder, root, used),
       notes,
       process.env
     )
@@ -94,7 +99,7 @@ function readPortableGns3(path: string, notes: Notes): ForeignLab {
 
 /** Returns the real path of the folder of a lab. */
 export function labFolderOf(source: string): string {
-  return realpathSync(isFolder(source) ? source : dirname(source))
+  return realpathSync.native(isFolder(source) ? source : dirname(source))
 }
 
 /** Reads a lab from standard input, with the files of this folder; null: it is no lab. Throws ViolinError. */
@@ -195,8 +200,8 @@ function decodeXml(data: Uint8Array, path: string): string {
 }
 
 /** Lists the files below a folder; `skipped` lists special files and links to the outside. */
-function readFolder(root: string): Required<Folder> {
-  const real = realpathSync(root)
+function readFolder(root: string, used?: UsedFiles): Required<Folder> {
+  const real = realpathSync.native(root)
   const files: string[] = []
   const folders: string[] = []
   const skipped: { path: string; why: string }[] = []
@@ -231,6 +236,7 @@ function readFolder(root: string): Required<Folder> {
     if (bytes + statSync(join(root, path)).size > maxFilesBytes)
       throw new Error(`the files of the lab exceed the limit of ${maxFilesBytes / 2 ** 20} MiB`)
     const file = readInLab(join(real, path), real, maxFilesBytes)
+    used?.add(join(real, path))
     bytes += file.data.length
     contents.set(path, file)
     return file
@@ -248,28 +254,23 @@ function readFolder(root: string): Required<Folder> {
 }
 
 /** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
-function readAround(folder: string, root: string, onOutside?: OnOutside): Folder {
-  if (!isFolder(root) || !isBelow(realpathSync(folder), realpathSync(root)))
+function readAround(folder: string, root: string, used?: UsedFiles): Folder {
+  if (!isFolder(root) || !isBelow(realpathSync.native(folder), realpathSync.native(root)))
     throw new ViolinError(
       'usage',
       `${root} does not contain the lab`,
       'choose a folder above it for --lab-root'
     )
-  const from = realpathSync(folder)
-  const top = realpathSync(root)
-  const { files, folders, skipped, checkSizes, read } = readFolder(top)
+  const from = realpathSync.native(folder)
+  const top = realpathSync.native(root)
+  const { files, folders, skipped, checkSizes, read } = readFolder(top, used)
   const fromTop = (path: string): string => relative(top, join(from, path))
   return {
     files: files.map((path) => relative(from, join(top, path))).toSorted(),
     folders: folders.map((path) => relative(from, join(top, path))),
     skipped: skipped.map(({ path, why }) => ({ path: relative(from, join(top, path)), why })),
     checkSizes: (paths) => checkSizes(paths.map(fromTop)),
-    read: (path) => {
-      const file = read(fromTop(path))
-      const real = realpathSync(join(from, path))
-      if (!isBelow(real, from)) onOutside?.(real)
-      return file
-    }
+    read: (path) => read(fromTop(path))
   }
 }
 

@@ -63,9 +63,9 @@ function copyOfLink(
   { path, target }: { readonly path: string; readonly target: string },
   isExcluded: (path: string) => boolean
 ): LocalFile | null {
-  const real = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () => realpathSync(join(root, path)))
+  const real = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () => realpathSync.native(join(root, path)))
   if (real === null || !statSync(real).isFile()) return null
-  const realRoot = realpathSync(root)
+  const realRoot = realpathSync.native(root)
   if (isBelow(real, realRoot)) {
     const linked = linkedPath(path, target)
     const isReached = linked !== null && !linked.split('/').includes('.git')
@@ -83,9 +83,9 @@ export function danglingLinkNote(
   const link = entries.find((entry) => {
     if (entry.kind !== 'link' || linkedPath(entry.path, entry.target) !== null) return false
     const real = ignoring(['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'], () =>
-      realpathSync(join(root, entry.path))
+      realpathSync.native(join(root, entry.path))
     )
-    return real !== null && isBelow(real, realpathSync(beside))
+    return real !== null && isBelow(real, realpathSync.native(beside))
   })
   if (link === undefined) return null
   const path = printable(relative(beside, join(root, link.path)), 256)

@@ -14,7 +14,7 @@ import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { filesMemory, limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
 import type { ImageRow } from '#api/results.ts'
 import { chooseConversion } from '#importer/choose-conversion.ts'
-import { type DeclaredFile, type FileAccess, readerOf } from '#topology/files.ts'
+import { type DeclaredFile, type FileAccess, type FilesListener, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
 import { readName } from '#importer/formats/compose/compose.ts'
 import { imagesOf } from '#importer/container.ts'
@@ -25,9 +25,10 @@ import {
   writeTopology,
   type WrittenTopology
 } from '#importer/output/write.ts'
-import type { LocalFile, ReadFile } from '#topology/local-files.ts'
+import { isFileContent, type LocalFile, type ReadFile } from '#topology/local-files.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
+import { ownPathsOf } from '#topology/own-paths.ts'
 import type { MachineInput } from '#topology/input.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'
 import { declaredVariables, replaceVariables, variablesOfName } from '#topology/variables.ts'
@@ -42,11 +43,11 @@ import {
   isNamedAsLab,
   labFilesIn,
   labFolderOf,
-  type OnOutside,
   readLabInput,
   readSource
 } from './import-source.ts'
 import { danglingLinkNote, packEntries, readFolder } from './pack-folder.ts'
+import { type ConfirmOutside, UsedFiles } from './used-files.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
 import {
   isBelow,
@@ -77,9 +78,10 @@ interface OpenedLab {
   readonly notes: Notes
   /** Absent: it came from standard input. */
   readonly folder?: string
+  readonly used: UsedFiles
 }
 
-/** The content of a topology file that is not on the disk. */
+/** A topology that a program passes. The paths in its text need no permission. */
 export interface InlineTopology {
   readonly text: string
   /** Its name in messages. */
@@ -127,19 +129,24 @@ export async function readTopology(
   service?: Pick<Service, 'images'>,
   options: ReadOptions = {}
 ): Promise<Topology> {
-  const { pullImage, buildImage, labRoot, onOutside, name, hasInputs, variables, driver, keep } = options
+  const { pullImage, buildImage, labRoot, name, hasInputs, variables, driver, keep } = options
   const opened =
     typeof file === 'object'
-      ? openText(file, onOutside)
+      ? openText(file)
       : file === '-'
-        ? openInput(await readInput(), onOutside)
-        : openTopology(file ?? defaultSource(), labRoot, onOutside)
+        ? openInput(await readInput())
+        : openTopology(file ?? defaultSource(), labRoot)
+  const confirmOutside =
+    typeof file === 'object' ? exceptOwnPaths(file, options.confirmOutside) : options.confirmOutside
   const settings = { ...(variables && { variables }), ...(driver && { driver }), ...(keep && { keep }) }
   const suppliers = { pullImage, buildImage: buildImage && onceEach(buildImage) }
-  const parse: Parse = async ({ text, ...source }) =>
-    service === undefined
-      ? parseTopology(text, { ...source, ...settings })
-      : parseWithImages(text, { ...source, ...settings }, service, suppliers)
+  const parse: Parse = async ({ text, ...source }) => {
+    const topology = parseTopology(text, { ...source, ...settings })
+    // The question comes before the daemon starts, and before an image is fetched.
+    if ('used' in opened) await opened.used.permit(name ?? topology.name, confirmOutside)
+    if (service === undefined) return topology
+    return withImages(topology, text, { ...source, ...settings }, service, suppliers)
+  }
   if ('lab' in opened) return convertLab(opened, parse, service ?? noImages, options)
   let inputs: ReadonlyMap<string, MachineInput> = new Map()
   const onInputs = (found: typeof inputs): void => void (inputs = found)
@@ -158,6 +165,17 @@ export async function readTopology(
 
 const noImages: Pick<Service, 'images'> = { images: () => Promise.resolve([]) }
 
+/** The files that a program includes can come from other people, so their paths still need a yes. */
+function exceptOwnPaths({ text, file, folder }: InlineTopology, confirm?: ConfirmOutside): ConfirmOutside {
+  return async (name, paths) => {
+    const own = ownPathsOf(text, file)?.flatMap((local) =>
+      existsSync(resolve(folder, local)) ? realpathSync.native(resolve(folder, local)) : []
+    )
+    const others = own === undefined ? [] : paths.filter((path) => !own.some((one) => isBelow(path, one)))
+    if (others.length > 0) await confirm?.(name, others)
+  }
+}
+
 function withoutArchives(opened: TopologyText): TopologyText {
   const { packFolder: _, ...listing } = opened
   return listing
@@ -171,7 +189,7 @@ function defaultSource(): string {
 type Parse = (source: TopologyText & Pick<ParseOptions, 'onInputs'>) => Promise<Topology>
 
 async function convertLab(
-  { lab, source, notes, folder }: OpenedLab,
+  { lab, source, notes, folder, used: usedFiles }: OpenedLab,
   parse: Parse,
   service: Pick<Service, 'images'>,
   {
@@ -184,6 +202,7 @@ async function convertLab(
     ...options
   }: ReadOptions
 ): Promise<Topology> {
+  await usedFiles.permit(name ?? violinNameOf(lab), options.confirmOutside)
   const plain: WriteOptions = {
     filesFolder: appliedFilesFolder,
     ...(name === undefined ? {} : { name }),
@@ -261,7 +280,16 @@ export async function parseWithImages(
   service: Pick<Service, 'images'>,
   suppliers: ImageSuppliers = {}
 ): Promise<Topology> {
-  const topology = parseTopology(text, options)
+  return withImages(parseTopology(text, options), text, options, service, suppliers)
+}
+
+async function withImages(
+  topology: Topology,
+  text: string,
+  options: ParseOptions,
+  service: Pick<Service, 'images'>,
+  suppliers: ImageSuppliers
+): Promise<Topology> {
   if (topology.entities.every(({ image }) => image === tinyImage.name)) return topology
   const images = await supplyImages(service, topology.entities, suppliers)
   const checked = parseTopology(text, { ...options, images })
@@ -285,17 +313,17 @@ function withNeededMemory(entities: readonly TopologyEntity[], rows: readonly Im
   })
 }
 
-type Opened = TopologyText | OpenedLab | ComposeFile
+type Opened = (TopologyText & { readonly used: UsedFiles }) | OpenedLab | ComposeFile
 
-function openTopology(source: string, labRoot: string | undefined, onOutside?: OnOutside): Opened {
+function openTopology(source: string, labRoot: string | undefined): Opened {
   const isFolder = existsSync(source) && statSync(source).isDirectory()
   if (isFolder && topologyFilesIn(source).length === 0)
-    return openComposeFile(source) ?? importLab(source, labRoot, onOutside)
+    return openComposeFile(source) ?? importLab(source, labRoot)
   const file = isFolder ? findTopologyFile(source) : source
-  if (isNamedAsLab(file)) return importLab(file, labRoot, onOutside)
+  if (isNamedAsLab(file)) return importLab(file, labRoot)
   const text = readText(file)
-  if (isContainerlab(file, text)) return importLab(file, labRoot, onOutside)
-  return openCompose(text, file, 'file') ?? { text, file, ...readBeside(dirname(file), onOutside) }
+  if (isContainerlab(file, text)) return importLab(file, labRoot)
+  return openCompose(text, file, 'file') ?? withFiles(text, file, dirname(file))
 }
 
 /** Returns the Compose file of a path, or of a folder without a lab; null: it is none. Throws ViolinError. */
@@ -317,29 +345,37 @@ export async function openComposeInput(): Promise<ComposeFile> {
 }
 
 /** Returns the topology or lab of standard input, whose files are in this folder. */
-function openInput(data: Uint8Array, onOutside?: OnOutside): Opened {
+function openInput(data: Uint8Array): Opened {
   const notes = new Notes()
   const lab = readLabInput(data, inputName, notes)
-  if (lab !== null) return { lab, source: inputName, notes }
-  return openText({ text: decodeText(data, inputName), file: inputName, folder: '.' }, onOutside)
+  if (lab !== null) return { lab, source: inputName, notes, used: new UsedFiles('.') }
+  return openText({ text: decodeText(data, inputName), file: inputName, folder: '.' })
 }
 
-function openText({ text, file, folder }: InlineTopology, onOutside?: OnOutside): Opened {
-  return openCompose(text, file, 'text', folder) ?? { text, file, ...readBeside(folder, onOutside) }
+function openText({ text, file, folder }: InlineTopology): Opened {
+  return openCompose(text, file, 'text', folder) ?? withFiles(text, file, folder)
 }
 
-function importLab(source: string, labRoot: string | undefined, onOutside?: OnOutside): OpenedLab {
+function withFiles(text: string, file: string, folder: string): Opened {
+  const used = new UsedFiles(folder)
+  return { text, file, used, ...readBeside(folder, used) }
+}
+
+function importLab(source: string, labRoot: string | undefined): OpenedLab {
   const notes = new Notes()
-  return { lab: readSource(source, notes, labRoot, onOutside), source, notes, folder: labFolderOf(source) }
+  const folder = labFolderOf(source)
+  const used = new UsedFiles(folder)
+  return { lab: readSource(source, notes, labRoot, used), source, notes, folder, used }
 }
 
 /**
  * Reads each file once, because a topology is parsed again after its images are known. A path that the topology names may
- * lead anywhere. A link that is only found in a folder may come from a guest, and must stay in that folder or in `folder`.
+ * lead anywhere, so `used` gets it. A link that is only found in a folder may come from a guest, and must stay in that folder
+ * or in `folder`.
  */
 export function readBeside(
   folder: string,
-  onOutside?: OnOutside,
+  used?: UsedFiles,
   onFolder?: (local: string, entries: readonly FolderEntry[]) => void
 ): FilesBeside {
   const archives = new Map<string, FolderArchive | null>()
@@ -356,17 +392,15 @@ export function readBeside(
         "it is a link out of the topology's folder",
         'remove it; if you made it, name its target in `files:`, or copy that'
       )
-    if (onOutside !== undefined && !isBelow(realpathSync(path), realpathSync(folder)))
-      onOutside(realpathSync(path))
+    used?.add(path)
     return file
   }
   const pack = (local: string, exclude: readonly string[]): FolderArchive | null => {
     const entries = readFolder(resolve(folder, local), folder, exclude)
     if (entries === null) return null
-    const real = realpathSync(resolve(folder, local))
-    if (onOutside !== undefined && !isBelow(real, realpathSync(folder)))
-      for (const { kind, path } of entries)
-        if (kind === 'file' && !isBelow(join(real, path), realpathSync(folder))) onOutside(join(real, path))
+    const real = realpathSync.native(resolve(folder, local))
+    if (used !== undefined && !isBelow(real, used.folder))
+      for (const { kind, path } of entries) if (kind !== 'folder') used.addReal(join(real, path))
     const note = danglingLinkNote(resolve(folder, local), folder, entries)
     if (note !== null) reportFileNote(note)
     onFolder?.(local, entries)
@@ -406,32 +440,42 @@ export function readBeside(
   }
 }
 
-/**
- * Reads a topology file with those variables of `settings` that it declares. Calls `onTopology` with its content, and `onFile`
- * with each file that it uses. Throws ViolinError.
- */
+/** Receives the files of a topology by their full paths. */
+export interface FileListener {
+  readonly used: UsedFiles
+  readonly onFile: (path: string, data: Uint8Array) => void
+  /** Gets the files of `files:`, with their paths `inside` a machine. */
+  readonly onTarget: (path: string, inside: string) => void
+}
+
+/** Reads a topology file with those variables of `settings` that it declares. The listener also gets that file. Throws ViolinError. */
 export function readTopologyAndFiles(
   path: string,
   settings: Pick<ParseOptions, 'variables' | 'driver'>,
-  onFile: (local: string, data: Uint8Array) => void,
-  onTopology: (data: Uint8Array) => void
+  { used, onFile, onTarget }: FileListener
 ): ReadTopology {
   const data = readFileAt(path, 'choose a topology file')
-  onTopology(data)
+  used.add(path)
+  onFile(path, data)
   const text = decodeText(data, path)
-  const beside = readBeside(dirname(path), undefined, (local, entries) => {
-    for (const file of listFiles(entries).files) onFile(local + file.path, file.data)
+  const fullPath = (local: string): string => resolve(dirname(path), local)
+  const beside = readBeside(dirname(path), used, (local, entries) => {
+    for (const file of listFiles(entries).files) onFile(fullPath(local + file.path), file.data)
   })
   const readFile: ReadFile = (local, maxBytes) => {
     const file = beside.readFile(local, maxBytes)
-    onFile(local, file.data)
+    onFile(fullPath(local), file.data)
     return file
+  }
+  const onFiles: FilesListener = (_, { local, path: inside }) => {
+    if (!isFileContent(local)) onTarget(fullPath(local), inside)
   }
   const defaults = declaredVariables(openSource(text, path, readFile))
   const variables = new Map([...(settings.variables ?? [])].filter(([name]) => defaults.has(name)))
   let copies: ReadTopology['copies'] = new Map()
   const onCopies: ParseOptions['onCopies'] = (found) => (copies = found)
-  const topology = parseTopology(text, { ...settings, ...beside, file: path, readFile, variables, onCopies })
+  const access = { ...beside, readFile, onFiles }
+  const topology = parseTopology(text, { ...settings, ...access, file: path, variables, onCopies })
   return { topology, copies, variables: new Map([...defaults, ...variables]) }
 }
 

@@ -10,6 +10,7 @@ import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { type InlineTopology, type ReadOptions, readTopology } from '../input/topology-file.ts'
+import type { ConfirmOutside } from '../input/used-files.ts'
 import { withInventory } from '../lab-folder/inventory.ts'
 import { withRunningLab } from '../lab-folder/running-lab.ts'
 import type { Lifecycle } from './lifecycle.ts'
@@ -29,6 +30,7 @@ export interface SourceOptions extends ReadOptions {
 }
 
 export interface ApplySourceOptions extends SourceOptions {
+  readonly confirmOutside: ConfirmOutside
   readonly pull: PullPolicy
   readonly json?: boolean
   /** Longest wait for the hosts that the topology names. */

@@ -1,6 +1,6 @@
 /**
  * The topology file of `violin ui FILE`: the only file that the page can write. The page can read only those other
- * files that the topology used when the command started.
+ * files that the topology used when the command started. Those outside its folder also need a yes.
  */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -13,6 +13,7 @@ import { parseTopology } from '#topology/parse.ts'
 import { readFileAt, writeUserFile } from '#client/base/user-file.ts'
 import { isContainerlab, isNamedAsLab } from '#client/input/import-source.ts'
 import { readBeside } from '#client/input/topology-file.ts'
+import { type ConfirmOutside, UsedFiles } from '#client/input/used-files.ts'
 
 interface Content {
   /** With LF as the line end; empty: the file is empty, or does not exist. */
@@ -25,6 +26,9 @@ interface Content {
 export class EditedFile {
   readonly path: string
   readonly #used = new Set<string>()
+  /** The real paths outside the file's folder that it read at the start. */
+  readonly #outside = new Set<string>()
+  readonly #permitted = new Set<string>()
   #name: string | null = null
   readonly #saves = new SerialQueue()
 
@@ -38,7 +42,19 @@ export class EditedFile {
         `${path} is a lab of another tool`,
         `convert it first: violin import ${path}`
       )
-    this.#nameIn(text, (local) => this.#used.add(local))
+    this.#nameIn(
+      text,
+      this.#access(
+        (local) => this.#used.add(local),
+        (real) => this.#outside.add(real)
+      )
+    )
+  }
+
+  /** Asks for the files outside the folder. The page can use none of them before that. Throws what `confirm` throws. */
+  async permitOutside(confirm: ConfirmOutside): Promise<void> {
+    if (this.#outside.size > 0) await confirm(this.#name ?? this.path, [...this.#outside])
+    for (const real of this.#outside) this.#permitted.add(real)
   }
 
   read(): Content {
@@ -61,11 +77,14 @@ export class EditedFile {
 
   /** Returns the name of the VIOLIN that a text of the file describes. For a text with a mistake, that is the last known one. */
   nameIn(text: string): string | null {
-    return this.#nameIn(text, (local) => this.#check(local))
+    return this.#nameIn(text, this.access())
   }
 
   access(): FileAccess {
-    return this.#access((local) => this.#check(local))
+    return this.#access(
+      (local) => this.#check(this.#used.has(local)),
+      (real) => this.#check(this.#permitted.has(real), real)
+    )
   }
 
   /** Replaces the file if it still has the bytes of `stamp`, and returns the new stamp. Throws ViolinError. */
@@ -80,36 +99,37 @@ export class EditedFile {
     return this.#saves.run(write)
   }
 
-  #check(local: string): void {
-    if (!this.#used.has(local))
-      throw new Error(`${this.path} did not use it when \`violin ui\` started; save, then start that again`)
+  #check(wasUsed: boolean, file: string = 'it'): void {
+    if (!wasUsed)
+      throw new Error(
+        `${this.path} did not use ${file} when \`violin ui\` started; save, then start that again`
+      )
   }
 
-  #access(before: (local: string) => void): FileAccess {
-    const { readFile, listFolder, packFolder, statFile } = readBeside(dirname(this.path))
-    return {
-      readFile: (local, maxBytes) => {
+  #access(before: (local: string) => void, onOutside: (real: string) => void): FileAccess {
+    const folder = dirname(this.path)
+    // A save creates a missing folder.
+    const used = existsSync(folder) ? new UsedFiles(folder) : undefined
+    const { readFile, listFolder, packFolder, statFile } = readBeside(folder, used)
+    const checked =
+      <A extends unknown[], T>(read: (local: string, ...rest: A) => T) =>
+      (local: string, ...rest: A): T => {
         before(local)
-        return readFile(local, maxBytes)
-      },
-      listFolder: (local) => {
-        before(local)
-        return listFolder(local)
-      },
-      packFolder: (local, exclude) => {
-        before(local)
-        return packFolder(local, exclude)
-      },
-      statFile: (local) => {
-        before(local)
-        return statFile(local)
+        const result = read(local, ...rest)
+        for (const real of used?.outside ?? []) onOutside(real)
+        return result
       }
+    return {
+      readFile: checked(readFile),
+      listFolder: checked(listFolder),
+      packFolder: checked(packFolder),
+      statFile: checked(statFile)
     }
   }
 
-  #nameIn(text: string, before: (local: string) => void): string | null {
+  #nameIn(text: string, access: FileAccess): string | null {
     try {
-      this.#name = parseTopology(text, { file: this.path, ...this.#access(before) }).name
+      this.#name = parseTopology(text, { file: this.path, ...access }).name
     } catch (error: unknown) {
       if (!(error instanceof ViolinError)) throw error
     }

@@ -56,8 +56,8 @@ for (const [what, target, files, content] of [
   test(`${what} is read, and reported if it is outside`, async () => {
     using root = mkdtempDisposableSync(join(tmpdir(), 'violin-files-'))
     const outside: string[] = []
-    const onOutside = (path: string): number => outside.push(path)
-    const { entities } = await readTopology(withLink(root.path, target, files), undefined, { onOutside })
+    const confirmOutside = async (_: string, paths: readonly string[]) => void outside.push(...paths)
+    const { entities } = await readTopology(withLink(root.path, target, files), undefined, { confirmOutside })
     assert.equal(Buffer.from(entities[0]?.files[0]?.data ?? []).toString(), content)
     assert.deepEqual(outside, content === 'of the host' ? [realpathSync(join(root.path, 'secret'))] : [])
   })

@@ -193,7 +193,7 @@ topology:
     - endpoints: [a:eth1, r:eth1]
 `
   })
-  const output = await apply(join(folder, 'topology'), '--lab-root', folder)
+  const output = await apply(join(folder, 'topology'), '--lab-root', folder, '--yes')
   assert.match(output, /\ba: rules\.clab\.yml:13: a command ended with status 1: cat \/missing/)
   assert.doesNotMatch(output, /ip addr \w+ 10\.12\.0\.2/)
   assert.match(output, /r runs ripd, which this file does not enable/)

@@ -32,7 +32,7 @@ const machine = async () => (await show(home, 'net')).entities[0]
 
 function apply(words: string, section = 'hosts') {
   const input = `name: net\nlans: { l: { subnet: 10.0.0.0/24 } }\n${section}: { a: { lan: l, restart: never, ${words} } }`
-  return home.runViolin(['apply', '-'], { input, cwd: work })
+  return home.runViolin(['apply', '-', '--yes'], { input, cwd: work })
 }
 
 for (const image of ['router', 'web:1'])

@@ -115,7 +115,7 @@ async function begin(world: World, random: Random): Promise<Model> {
   for (const host of model.hosts) world.writeSettings(host)
   await world.lab.foundMesh()
   world.writeTopology(model)
-  await world.violin('apply', world.file, '--pull', 'never')
+  await world.violin('apply', world.file, '--yes', '--pull', 'never')
   for (const machine of model.machines) {
     adopt(machine, await readContents(world, machine))
     for (const { draw } of Object.values(fileOperations)) await draw({ random, model, world, machine })?.run()

@@ -49,6 +49,21 @@ test('a text can use only the files that the topology used at the start, also af
   }
 })
 
+test('a text gets a file outside its folder only after a yes, also if a mistake hid that file', async () => {
+  await writeFile(join(root, 'private'), 'x\n')
+  const reading = text.replace('run: start.sh', 'files: { /x: ../private }')
+  const open = async (content: string) =>
+    new EditedFile(join(await folderWith({ 'net.yaml': content }), 'net.yaml'))
+  const parse = (file: EditedFile) => parseTopology(reading, { file: 'net', ...file.access() })
+  const file = await open(reading)
+  assert.throws(() => parse(file), /did not use .*private when/)
+  await file.permitOutside(() => Promise.resolve())
+  assert.equal(parse(file).entities[0]?.files.length, 1)
+  const mistaken = await open(reading.replace('pc:', '"not a name":'))
+  await mistaken.permitOutside(() => assert.fail('nothing was read'))
+  assert.throws(() => parse(mistaken), /did not use/)
+})
+
 test('a lab of another tool is not opened', async () => {
   const folder = await folderWith({ 'lab.conf': 'pc[0]=A\n' })
   assert.throws(() => new EditedFile(join(folder, 'lab.conf')), /is a lab of another tool/)

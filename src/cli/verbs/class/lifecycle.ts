@@ -14,6 +14,7 @@ import { findCopy, getCopy } from '#class/copies.ts'
 import { startCopy } from '#class/start-copy.ts'
 import { lockClasses } from '#class/lock.ts'
 import { gradable } from '#class/measure.ts'
+import { outsideQuestion } from '../../host/confirm-access.ts'
 import { readCurrentVersion } from '#class/versions.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { forEachCopy, type Outcome, reportOutcomes } from './outcomes.ts'
@@ -54,13 +55,14 @@ export const resume: Command<Context> = classCommand(
 export const reset: Command<Context> = classCommand(
   'Delete the work in the copies, and start the exercise again',
   'reset',
-  async (context, { stored: { name } }, { timeout, yes = false, student: ids }) => {
+  async (context, { stored: { name } }, { timeout, yes = false, json, student: ids }) => {
     const { service, dir } = context
     await using _lock = await lockClasses(dir)
     const stored = await readClass(dir, name)
     const students = chooseStudents(stored, ids)
+    const confirmOutside = outsideQuestion({ dir, source: stored.exercise.file, yes, json })
     // A mistake in the file must not cost the students their work.
-    const current = await readCurrentVersion(context, stored)
+    const current = await readCurrentVersion(context, stored, confirmOutside)
     for (const { violin } of students)
       if (violin !== null) await warnOfFullTrash(service, { violin, only: { kind: 'kept' } })
     await confirmLoss(stored, students, yes)

@@ -32,8 +32,10 @@ import {
   topologyFlags,
   type ViolinNameFlag,
   violinNameFlag,
-  hostFlag
+  hostFlag,
+  yesFlag
 } from '../../base/flags.ts'
+import { outsideQuestion } from '../../host/confirm-access.ts'
 import { assertExists, checksFlag } from './arguments.ts'
 import { findCopy, stateOf, type Warn } from '#class/copies.ts'
 import { startCopy } from '#class/start-copy.ts'
@@ -48,6 +50,7 @@ interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinN
   readonly checks?: string
   readonly pull: PullPolicy
   readonly timeout: number
+  readonly yes?: boolean
 }
 
 /** Students that a notice names. */
@@ -69,6 +72,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
       ...labRootFlag,
       ...pullFlag,
       timeout: durationFlag('Longest time to wait for one copy', '120s'),
+      ...yesFlag,
       ...jsonFlag
     },
     positional: {
@@ -105,6 +109,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const current = await readCurrentVersion(
       this,
       stored,
+      outsideQuestion({ dir, source: file, yes: flags.yes, json: flags.json }),
       imageSources(this, flags.pull, flags.json === true)
     )
     const task = taskFileOf(stored)

@@ -19,6 +19,7 @@ import { paragraph, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../../base/context.ts'
 import { durationFlag, type JsonFlag, jsonFlag, pullFlag, yesFlag } from '../../base/flags.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
+import { outsideQuestion } from '../../host/confirm-access.ts'
 import {
   assertExists,
   checksFlag,
@@ -66,7 +67,13 @@ export const update: Command<Context> = buildCommand<Flags, [name: string, file?
     await this.service.about({})
     await using _lock = await lockClasses(this.dir)
     const stored = withFiles(await readClass(this.dir, name), file, checks)
-    const current = await readCurrentVersion(this, stored, imageSources(this, pull, json === true))
+    const confirmOutside = outsideQuestion({ dir: this.dir, source: stored.exercise.file, yes, json })
+    const current = await readCurrentVersion(
+      this,
+      stored,
+      confirmOutside,
+      imageSources(this, pull, json === true)
+    )
     const versions = new CopyVersions(this.service, classFolder(this.dir, name))
     const outdated = chooseStudents(stored, ids).filter(
       ({ version, unfinished }) => version !== current.number || unfinished !== undefined

@@ -10,7 +10,8 @@ import { ComposeReader, type Surroundings } from '#importer/formats/compose/read
 import { checkTopology } from '#importer/formats/compose/topology-problems.ts'
 import type { FileAccess } from '#topology/files.ts'
 import type { Source } from '#topology/yaml/source.ts'
-import { isBelow, readLocal } from '../../base/user-file.ts'
+import { readLocal } from '../../base/user-file.ts'
+import { UsedFiles } from '../used-files.ts'
 
 export interface ComposeFile {
   readonly compose: Source
@@ -38,19 +39,20 @@ export function openCompose(
   folder: string = dirname(file)
 ): ComposeFile | null {
   const compose = parseCompose(text, file)
-  return compose && { compose, file, origin, folder: realpathSync(folder) }
+  return compose && { compose, file, origin, folder: realpathSync.native(folder) }
 }
 
 /** A Compose file with what it takes from this computer. */
 export class OpenProject {
   readonly reader: ComposeReader
-  /** The real paths outside its folder that it uses. */
-  readonly outside: Set<string> = new Set()
+  readonly used: UsedFiles
   readonly #file: ComposeFile
   #project: Project | undefined
 
   constructor(file: ComposeFile, variables: ReadonlyMap<string, string> = new Map()) {
     this.#file = file
+    this.used = new UsedFiles(file.folder)
+    if (file.origin !== 'text') this.used.addMain(file.file)
     this.reader = new ComposeReader(file.compose, file.file, {
       folder: file.folder,
       environment: process.env,
@@ -111,7 +113,7 @@ export class OpenProject {
       realPathOf(path)
     )
     if (real === null) return 'missing'
-    if (!isBelow(real, this.#file.folder)) this.outside.add(real)
+    this.used.addReal(real)
     // The later attempt to read it reports a lack of permission.
     const info = ignoring(['EACCES'], () => statSync(real))
     if (info === null || info.isFile()) return 'file'

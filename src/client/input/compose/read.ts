@@ -12,10 +12,9 @@ import type { ImageBuild } from '#importer/formats/compose/image-build.ts'
 import { runningVolumes } from '#importer/formats/compose/running-volumes.ts'
 import type { FileAccess } from '#topology/files.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
-import { isBelow } from '../../base/user-file.ts'
 import { reportFileNote } from '../file-notes.ts'
-import type { OnOutside } from '../import-source.ts'
 import { packEntries } from '../pack-folder.ts'
+import type { ConfirmOutside, UsedFiles } from '../used-files.ts'
 import { type ComposeFile, OpenProject } from './open.ts'
 import { withPermittedPorts } from './permitted-ports.ts'
 
@@ -30,9 +29,8 @@ export interface ComposeOptions {
   readonly driver?: MachineDriver
   /** Returns the daemon, which starts only after the file has proved valid. */
   readonly daemon?: () => Promise<Service>
-  /** Throws unless the user permits these real paths outside the file's folder; absent: `onOutside` gets them. */
-  readonly confirmOutside?: (name: string, paths: readonly string[]) => Promise<void>
-  readonly onOutside?: OnOutside
+  /** Absent: the caller sends no file to a host. */
+  readonly confirmOutside?: ConfirmOutside
   /** Gets the names of the variables that the file takes from the environment. */
   readonly onInherited?: (names: readonly string[]) => void
   /** A program asks for its ports, because a temporary host moves them again. */
@@ -43,7 +41,7 @@ export interface ComposeOptions {
 
 export interface ComposeParts {
   /** Returns the files of a folder. */
-  readonly readBeside: (folder: string, onOutside: OnOutside) => Required<Omit<FileAccess, 'onFiles'>>
+  readonly readBeside: (folder: string, used: UsedFiles) => Required<Omit<FileAccess, 'onFiles'>>
   /** Parses a topology, and gets its images. */
   readonly parse: (text: string, options: ParseOptions) => Promise<Topology>
   /** Replaces the name of the project. */
@@ -61,24 +59,21 @@ export async function readCompose(
     throw new ViolinError('usage', `${file.file} is a Compose file`, 'convert it first with `violin import`')
   const open = new OpenProject(file, options.variables)
   const places = { base: file.folder, filesFolder }
-  // `x-violin:` can name further files.
-  const further = new Set<string>()
-  const beside = parts.readBeside(file.folder, (path) => {
-    if (![...open.outside].some((permitted) => isBelow(path, permitted))) further.add(path)
-  })
+  const beside = parts.readBeside(file.folder, open.used)
   const trial = open.convert({ ...places, host: null, driverOf: () => driver ?? 'uml' }, beside)
   const name = parts.name ?? open.project.name
   for (const note of open.notes) reportFileNote(note)
   options.onInherited?.([...open.reader.inherited].toSorted())
 
-  await permit(name, [...open.outside], options)
+  await open.used.permit(name, options.confirmOutside)
   const parseOptionsOf = (converted: Converted): ParseOptions => ({
     ...withAddedFiles(beside, converted),
     file: file.file,
     errorAt: (path, problem, remedy) => file.compose.errorAt(converted.originOf(path), problem, remedy, 'key')
   })
   const { entities } = parseTopology(JSON.stringify(trial.content), parseOptionsOf(trial))
-  if (further.size > 0) await permit(name, [...open.outside, ...further], options)
+  // `x-violin:` can name further files.
+  await open.used.permit(name, options.confirmOutside)
 
   const service = await daemon()
   const converted = open.convert({ ...places, ...(await placementOf(service, name, driver)) })
@@ -102,13 +97,8 @@ export async function readCompose(
     ...permitted.topology,
     // So a project of the same name in another folder does not replace this one unasked.
     ...(file.origin !== 'text' && { labFolder: file.folder }),
-    ...(open.reader.inherited.size > 0 && { hidesValues: true })
+    ...(open.reader.hasSecrets && { hidesValues: true })
   }
-}
-
-async function permit(name: string, paths: readonly string[], options: ComposeOptions): Promise<void> {
-  if (options.confirmOutside === undefined) for (const path of paths) options.onOutside?.(path)
-  else if (paths.length > 0) await options.confirmOutside(name, paths)
 }
 
 function withAddedFiles(beside: Required<Omit<FileAccess, 'onFiles'>>, { storage }: Converted): FileAccess {

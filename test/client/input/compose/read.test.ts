@@ -28,7 +28,7 @@ function convert(
   const relative = (line: string) => line.replaceAll(`${folder}/`, '').replaceAll(root.path, '..')
   try {
     const { content, builds } = open.convert({ ...places, base: folder, running }, readBeside(folder))
-    return { ...content, builds, notes: open.notes.map(relative), outside: [...open.outside].map(relative) }
+    return { ...content, builds, notes: open.notes.map(relative), outside: open.used.outside.map(relative) }
   } catch (error: any) {
     return { problems: (error.errors ?? [error]).map(({ message }: Error) => relative(message)) }
   }
