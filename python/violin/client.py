@@ -322,6 +322,10 @@ class Violin:
         """Returns its stored events from all hosts, sorted by time."""
         return self._call("events")
 
+    def logs(self, machine: Optional[str] = None, *, tail: Optional[int] = None) -> list[dict[str, Any]]:
+        """Returns the stored output of a machine, or of all machines, as ``at``, ``machine`` and ``text`` of each line."""
+        return self._call("logs", machine, _options(tail=tail))
+
     def watch(self) -> Subscription:
         """Subscribes to its changes from now on, until it is deleted."""
         bridge = self.client._bridge

@@ -18,6 +18,7 @@ export type {
   CheckpointRow,
   EventRow,
   ListRow,
+  LogLine,
   Plan,
   Progress,
   Show,

@@ -1,6 +1,6 @@
 /** The operations on one VIOLIN. */
 import type { Service, TraceRequest } from '#api/contract.ts'
-import type { ChangeEvent, CheckpointRow, EventRow, Show, Stats } from '#api/results.ts'
+import type { ChangeEvent, CheckpointRow, EventRow, LogLine, Show, Stats } from '#api/results.ts'
 import { Lifecycle } from '#client/lifecycle/lifecycle.ts'
 import { errorData } from '#core/base/errors.ts'
 import { type MachineFault, parseClockOffset } from '#core/status/machine-faults.ts'
@@ -251,6 +251,16 @@ export class Violin implements AsyncDisposable {
     return collect(this.#service.events({ follow: false, violin: this.#id }))
   }
 
+  /** Returns the stored output of a machine, or of all machines, sorted by time. `tail`: lines from the end of each log. */
+  async logs(machine: string | null = null, { tail }: { readonly tail?: number } = {}): Promise<LogLine[]> {
+    const query = {
+      violin: this.#id,
+      ...(machine !== null && { machine }),
+      ...(tail !== undefined && { tail })
+    }
+    return (await collect(this.#service.logs(query))).flatMap(({ lines }) => lines)
+  }
+
   /** Subscribes to the changes after its return, until the VIOLIN is deleted. */
   async watch(): Promise<Subscription<ViolinChange>> {
     const rows = this.#service.watch({ name: this.#id })[Symbol.asyncIterator]()
@@ -342,6 +352,7 @@ checkMethods(Violin.prototype, {
   check: ['checks', { maxDeadlineMs: 'number', variables: 'object', signal: 'object' }],
   trace: ['from', 'to', { ipv6: 'boolean', tcp: 'number', bytes: 'number', ...timeout }],
   events: [],
+  logs: ['machine', { tail: 'number' }],
   watch: [],
   delete: [timeout]
 })

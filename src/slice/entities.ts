@@ -479,10 +479,10 @@ export class Entities {
     return health
   }
 
-  #openOutput({ name }: EntityEntry, health: RunHealth): MachineOutput {
+  #openOutput(spec: SliceEntity, health: RunHealth): MachineOutput {
     const { logs } = this.#options
-    const ring = logs === null ? null : new LogRing(logs, name, () => this.#diskRule)
-    return new MachineOutput(ring, (hasLastWords) => health.setDiskFull('output', hasLastWords))
+    const ring = logs === null ? null : new LogRing(logs, spec.name, () => this.#diskRule)
+    return new MachineOutput(spec, ring, (hasLastWords) => health.setDiskFull('output', hasLastWords))
   }
 
   /** Starts the machine of an entity, and connects it to the forwarder. */
@@ -501,7 +501,7 @@ export class Entities {
     const { identity, ...files } = filesAtStart(options.moved, spec)
     const { violin, images, acceleration } = options
     const health = this.#renewHealth(entry)
-    const output = this.#openOutput(entry, health)
+    const output = this.#openOutput(spec, health)
     const machine = start({
       violin,
       images,
@@ -629,7 +629,7 @@ export class Entities {
         run.warnings = warnings.map((text) => redactOutput(text, run.spec.env))
         if (run.runningSince !== null) return this.#options.onChange(this.#status(entry))
         run.runningSince = performance.now()
-        run.outputWarnings = run.output.warnings(run.spec, entry.health?.status.program)
+        run.outputWarnings = run.output.warnings(entry.health?.status.program)
         // A program may have failed until `run:` or another machine was ready.
         entry.health?.settle()
         entry.bootMs = Math.round(run.runningSince - run.startedAt)

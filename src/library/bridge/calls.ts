@@ -56,6 +56,7 @@ const plainMethods: ReadonlySet<string> = new Set([
   'port',
   'wait',
   'events',
+  'logs',
   'trace',
   'start',
   'stop',

@@ -2,6 +2,7 @@
 import { EventClock } from '#core/base/event-clock.ts'
 import type { WallTime } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
+import { redactSecrets, secretsAmong } from '#core/base/secrets.ts'
 import type { OutputSource } from '#core/run/machine-output.ts'
 import { namesProgram } from '#core/spec/programs.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
@@ -24,13 +25,15 @@ const lineFeed = 10
 const clock = new EventClock()
 
 export class MachineOutput {
+  readonly #entity: SpecEntity
   readonly #ring: LogRing | null
   readonly #onLastWords: (arePresent: boolean) => void
   readonly #ends = new Map<OutputSource, Buffer>()
   #checkTimer: NodeJS.Timeout | null = null
 
   /** `ring` null: the slice stores no logs. */
-  constructor(ring: LogRing | null, onLastWords: (arePresent: boolean) => void) {
+  constructor(entity: SpecEntity, ring: LogRing | null, onLastWords: (arePresent: boolean) => void) {
+    this.#entity = entity
     this.#ring = ring
     this.#onLastWords = onLastWords
   }
@@ -51,10 +54,12 @@ export class MachineOutput {
   }
 
   /** Returns the lines of `run:` that begin with `violin: `, and a warning if the program has failed for good. */
-  warnings({ container }: SpecEntity, program: ProgramReport | undefined): string[] {
-    const ofScript = this.#textOf('script').match(/(?<=^violin: ).*/gm) ?? []
+  warnings(program: ProgramReport | undefined): string[] {
+    const ofScript = Array.from(this.#textOf('script').matchAll(/^violin: (.*)/gm), ([, text = '']) =>
+      this.#redacted(text)
+    )
     if (program?.state !== 'exited' || program.exitStatus === 0) return ofScript
-    const title = namesProgram(container) ? 'its program' : 'the program of its image'
+    const title = namesProgram(this.#entity.container) ? 'its program' : 'the program of its image'
     return [this.quote(`${title} ended with status ${program.exitStatus}`, 'program'), ...ofScript]
   }
 
@@ -66,9 +71,14 @@ export class MachineOutput {
 
   /** Returns a sentence, followed by the last lines of a source. */
   quote(sentence: string, source: OutputSource): string {
-    const lines = this.#textOf(source).trim().split(/\r?\n/).slice(-quotedLines)
+    const lines = this.#redacted(this.#textOf(source)).trim().split(/\r?\n/).slice(-quotedLines)
     const quoted = printable(lines.join(' | ')).slice(-maxQuotedLength)
     return quoted === '' ? sentence : `${sentence}: ${quoted}`
+  }
+
+  /** Unlike the log, warnings and failures reach hosts without the right to enter the machine. */
+  #redacted(text: string): string {
+    return redactSecrets(text, secretsAmong(Object.values(this.#entity.env)))
   }
 
   #isInsideLine(source: OutputSource): boolean {

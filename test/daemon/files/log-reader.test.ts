@@ -20,13 +20,14 @@ import { LogReader, maxLineBytes } from '#daemon/files/log-reader.ts'
 import { logFileBytes, logFilesOf } from '#slice/logs/log-format.ts'
 import { LogRing, scarceFileBytes } from '#slice/logs/log-ring.ts'
 import { MachineOutput } from '#slice/logs/machine-output.ts'
+import { specEntity } from '../../core/topologies.ts'
 
 const { newer, older } = logFilesOf('m')
 
 function logOf(t: TestContext, rule: DiskRule = { ...defaultDiskRule, minFreeMiB: 0 }) {
   const folder = mkdtempSync(join(tmpdir(), 'violin-log-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
-  const open = () => new MachineOutput(new LogRing(folder, 'm', () => rule), () => undefined)
+  const open = () => new MachineOutput(specEntity('m'), new LogRing(folder, 'm', () => rule), () => undefined)
   const last = async (lines = Infinity): Promise<string[]> =>
     (await new LogReader(folder, 'm').last({ lines, bytes: Infinity }, true)).map(({ text }) => text)
   const size = (): number =>

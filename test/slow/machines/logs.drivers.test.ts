@@ -106,6 +106,8 @@ for (const driver of testedDrivers) {
     assert.equal(await logs('net', '--tail', '1'), 'a | 3\nb | 4')
     const [time = '', text] = (await logs('net/b', '-t', '-n', '1')).split(' ')
     assert.ok(text === '4' && time > began && time < new Date().toISOString(), time)
+    const lines = await clientOf(home).violin('net').logs('b', { tail: 1 })
+    assert.deepEqual(lines, [{ at: time, machine: 'b', text: '4' }])
 
     const rows = clientOf(home).api.logs({ violin: 'net', tail: 0, follow: true })[Symbol.asyncIterator]()
     const next = async () =>
