@@ -135,7 +135,7 @@ const sharedFolder = z.union([
   z.strictObject({
     from: z.string().min(1).max(256).meta({ description: 'Folder beside the topology file' }),
     exclude: z.array(excludePattern).max(maxExcludePatterns).exactOptional().meta({
-      description: 'Names or paths that are not sent, with the wildcards `*`, `?` and `**`'
+      description: 'Names or paths that are not sent, with the wildcards of .gitignore'
     })
   })
 ])

@@ -1,4 +1,5 @@
 /** Decides which entries of a folder of `shared:` reach a machine, and in which form. */
+import ignore from 'ignore'
 import type { EntityFile } from '../spec/spec.ts'
 
 /** Paths are relative to the folder. A folder comes before its entries. */
@@ -15,33 +16,20 @@ export function isExcludePattern(pattern: string): boolean {
   return /[^./]/.test(pattern) && !pattern.startsWith('!') && !pattern.split('/').includes('..')
 }
 
-/**
- * Returns a function that says whether `exclude:` omits a path, or a folder above it. The path of a folder ends with `/`.
- * As in .gitignore, a pattern matches at any depth unless it has a `/` before its end.
- */
+/** Returns a function that says whether `exclude:` omits a path, or a folder above it. The path of a folder ends with `/`. */
 export function excludedBy(patterns: readonly string[]): (path: string) => boolean {
-  const wildcards: Readonly<Record<string, string>> = {
-    '**/': '(?:.*/)?',
-    '**': '.+',
-    '*': '[^/]*',
-    '?': '[^/]'
-  }
-  const expressions = patterns.map((pattern) => {
-    const start = pattern.slice(0, -1).includes('/') ? '^' : '(?:^|/)'
-    const names = pattern
-      .replace(/^\.?\//, '')
-      .replaceAll(
-        /\*\*\/|\*\*|\[(?:a-z|A-Z|0-9|\w)+\]|[*?.+^$()|[\]{}\\]/g,
-        (part) => wildcards[part] ?? otherExpression(part)
-      )
-    return new RegExp(`${start}(?=[^/])${names}${pattern.endsWith('/') ? '' : '(?:/|$)'}`)
-  })
-  return (path) => expressions.some((expression) => expression.test(path))
+  const rules = ignore({ ignoreCase: false, allowRelativePaths: true }).add(patterns.flatMap(gitignoreLines))
+  return (path) => rules.ignores(path)
 }
 
-/** `[id]` matches one of its characters, and also itself: some web frameworks name folders in this way. */
-function otherExpression(part: string): string {
-  return part.length === 1 ? `\\${part}` : `(?:${part}|\\[${part.slice(1, -1)}\\])`
+/** Git would ignore `./out` and `#draft`, and would not apply `src/**.map` to subfolders. Their files would be sent. */
+function gitignoreLines(pattern: string): string[] {
+  const line = pattern
+    .replace(/^\.\//, '/')
+    .replace(/^#/, '\\#')
+    .replaceAll(/\/\*\*(?=[^/*])/g, '/**/*')
+  // Some web frameworks have folders with names such as `[id]`.
+  return [line, line.replaceAll(/(?<!\\)[[\]]/g, '\\$&')]
 }
 
 /** Returns the path in the folder that a link names; null: its target is absolute, or leaves the folder on its way. */

@@ -10,6 +10,7 @@ import { danglingLinkNote, packEntries, readFolder } from '#client/input/pack-fo
 import { readBeside, readTopology } from '#client/input/topology-file.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
+import { excludedBy } from '#core/files/folder-entries.ts'
 import { parseTopology } from '#topology/parse.ts'
 
 const top = mkdtempSync(join(tmpdir(), 'violin-pack-'))
@@ -91,6 +92,22 @@ test('`exclude:` matches names at any depth, and paths from the top', () => {
     '*.l[a-z][fg]': ['a.log', 'b/.c.log']
   }))
     assert.deepEqual(omittedBy(pattern), omitted, pattern)
+})
+
+test('`exclude:` has the ranges and escapes of .gitignore, and no comments', () => {
+  const paths = ['#draft', 'LOG3.txt', 'a*', 'log3.txt', 'log7.txt', 'src/[...all]/x', 'src/deep/a.map']
+  for (const [pattern, omitted] of Object.entries({
+    'log[1-5].txt': ['log3.txt'],
+    'log[!1-5].txt': ['log7.txt'],
+    'log[[:digit:]].txt': ['log3.txt', 'log7.txt'],
+    'a\\*': ['a*'],
+    '#draft': ['#draft'],
+    '[...all]/': ['src/[...all]/x'],
+    'src/**/*.map': ['src/deep/a.map'],
+    'src/**.map': ['src/deep/a.map'],
+    '[z-a': []
+  }))
+    assert.deepEqual(paths.filter(excludedBy([pattern])), omitted, pattern)
 })
 
 test('the archive of the same entries never changes, because that would restart machines', () => {
