@@ -661,6 +661,22 @@ topology:
     ])
   })
 
+  it('reads quoted lines and references in an env file, and names a bad line without its value', () => {
+    const text = 'name: x\ntopology:\n  nodes:\n    a: { kind: linux, env-files: [a.env, bad.env] }\n'
+    const folder = folderOf({
+      'a.env': '\uFEFFKEY="one\r\ntwo=2"\r\n\r\nSITE=north\t# said\nURL=${SITE}/\\$SITE\nWORD=pa$$word',
+      'bad.env': 'A=1\nB="secret\n'
+    })
+    const { topology, notes } = imported((all) => readContainerlab(text, 'x.clab.yml', folder, all, {}))
+    assert.deepEqual(topology.entities[0]?.env, {
+      KEY: 'one\ntwo=2',
+      SITE: 'north',
+      URL: 'north/$SITE',
+      WORD: 'pa$$word'
+    })
+    noted(notes, [/yml:4: bad.env is not imported: line 2: a quote is not closed; close it$/])
+  })
+
   it('gives the host an interface for each link to it, and notes those that cannot have one', () => {
     const text = `name: x
 topology:

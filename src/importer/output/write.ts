@@ -403,7 +403,7 @@ function isVariable(key: string, value: string): boolean {
   return (
     /^[A-Za-z_][A-Za-z0-9_]{0,127}$/.test(key) &&
     key !== '__proto__' &&
-    !/[\0\n]/.test(value) &&
+    !value.includes('\0') &&
     value.length <= specLimits.text
   )
 }

@@ -6,7 +6,8 @@ import { tarEnd, tarHeader, tarPadding } from '#archive/write-tar.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseProgramReport } from '#core/status/program.ts'
 import { parseCompose } from '#importer/formats/compose/compose.ts'
-import { parseVariables, VariableError } from '#importer/formats/compose/variables.ts'
+import { composeReferences } from '#importer/formats/compose/variables.ts'
+import { parseEnvFile, VariableError } from '#importer/formats/env-file.ts'
 import { checkedArchive } from '#slice/machines/unpack-folder.ts'
 import { bytesOf, type Target, text } from '../target.ts'
 
@@ -29,14 +30,15 @@ const composeFiles: Target = {
 
 const variables: Target = {
   name: 'variables of Compose',
-  enters: ['importer/formats/compose/variables.ts parseVariables'],
+  enters: ['importer/formats/env-file.ts parseEnvFile'],
   form: 'text',
   samples: [bytesOf('A=1\nexport B="two\\n" # words\r\nC=${A:-${B}} $A $$\nD=\'${A}\'\n')],
   maxBytes: 4_096,
   weight: 1,
   decode(bytes) {
     try {
-      return parseVariables(text(bytes), () => undefined).size > 0
+      const nothing = (): undefined => undefined
+      return parseEnvFile(text(bytes), composeReferences(nothing, nothing)).size > 0
     } catch (error: unknown) {
       if (!(error instanceof VariableError)) throw error
       return false

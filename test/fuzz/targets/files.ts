@@ -20,7 +20,8 @@ import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { parseBinds } from '#importer/formats/containerlab/binds.ts'
 import { ContainerlabFile } from '#importer/formats/containerlab/file.ts'
-import { expandVariables, parseEnvFile } from '#importer/formats/containerlab/variables.ts'
+import { parseEnvFile, VariableError } from '#importer/formats/env-file.ts'
+import { containerlabReferences, expandVariables } from '#importer/formats/containerlab/variables.ts'
 import { Notes } from '#importer/foreign.ts'
 import { readCoreImn } from '#importer/formats/core/imn.ts'
 import { readCoreXml } from '#importer/formats/core/xml.ts'
@@ -340,20 +341,21 @@ const binds: Target = {
 
 const variables: Target = {
   name: 'variables of containerlab',
-  enters: [
-    'importer/formats/containerlab/variables.ts parseEnvFile',
-    'importer/formats/containerlab/variables.ts expandVariables'
-  ],
+  enters: ['importer/formats/containerlab/variables.ts expandVariables'],
   form: 'text',
   samples: ['A=1\nexport B="two" # words\r\n', 'C=${A:-${B}} $A $$ ${D:+x}\n'].map(bytesOf),
   maxBytes: 4_096,
   weight: 2,
   decode(bytes) {
     const file = text(bytes)
-    const env = parseEnvFile(file)
-    for (const [name, value] of Object.entries(env)) assert.match(`${name}=${value}`, /^[A-Za-z_]\w*=.*$/)
-    expandVariables(file, env)
-    return Object.keys(env).length > 0
+    try {
+      const env = parseEnvFile(file, containerlabReferences)
+      expandVariables(file, Object.fromEntries(env))
+      return env.size > 0
+    } catch (error: unknown) {
+      if (!(error instanceof VariableError)) throw error
+      return false
+    }
   }
 }
 

@@ -8,7 +8,8 @@ import { decodeText } from '#core/base/text-file.ts'
 import { valueAt } from '#topology/yaml/issues.ts'
 import type { Path, Source } from '#topology/yaml/source.ts'
 import type { Note } from '../../foreign.ts'
-import { interpolate, type LookUp, parseVariables, VariableError } from './variables.ts'
+import { parseEnvFile, VariableError } from '../env-file.ts'
+import { composeReferences, interpolate, type LookUp } from './variables.ts'
 
 /** The computer of the user. All paths are absolute. */
 export interface Surroundings {
@@ -121,10 +122,10 @@ export class ComposeReader {
     return value ?? stored
   }
 
-  #lookUp(path: Path, describe = (name: string): string => `the variable ${name}`): LookUp {
+  #lookUp(path: Path): LookUp {
     return (name, hasDefault) => {
       const value = this.variable(name)
-      if (value === undefined && !hasDefault) this.note(path, `${describe(name)} is not set, and so empty`)
+      if (value === undefined && !hasDefault) this.note(path, `the variable ${name} is not set, and so empty`)
       return value
     }
   }
@@ -133,13 +134,12 @@ export class ComposeReader {
   readVariables(file: string, path: Path, isRaw = false): Map<string, string> {
     const text = this.readText(file, path, (data) => decodeText(data, posix.basename(file)))
     const name = posix.relative(this.surroundings.folder, file)
-    // The word after a `$` can be the end of a password.
-    const describe = (variable: string): string => {
-      const line = text.slice(0, text.search(new RegExp(`\\$\\{?${variable}\\b`))).split('\n').length
-      return `a variable after \`$\` in ${name}:${line}`
-    }
+    const references = composeReferences(
+      (variable) => this.variable(variable),
+      (line) => this.note(path, `a variable after \`$\` in ${name}:${line} is not set, and so empty`)
+    )
     try {
-      if (!isRaw) return parseVariables(text, this.#lookUp(path, describe))
+      if (!isRaw) return parseEnvFile(text, references)
       return new Map(
         Array.from(text.matchAll(/^([^#=\s]+)=(.*)$/gm), ([, key = '', value = '']) => [key, value])
       )

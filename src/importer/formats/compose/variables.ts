@@ -1,20 +1,41 @@
-/** Replaces variables as Compose does, and reads its files of variables. Pure. */
-
-/** Longest text after its variables are replaced. Variables that name each other can grow exponentially. */
-const maxExpandedLength = 65_536
+/** Replaces variables as Compose does. Pure. */
+import { checkExpandedLength, type References, VariableError } from '../env-file.ts'
 
 /** Returns the value of a variable; undefined: it is not set. `hasDefault`: the text says what to do then. */
 export type LookUp = (name: string, hasDefault: boolean) => string | undefined
 
-/** The message says what is wrong. */
-export class VariableError extends Error {
-  readonly remedy: string
-  /** In a file of variables, counted from 1. */
-  line = 1
+/** An error whose message quotes the text. A value of an env file gets `withoutQuote` instead. */
+class QuotingError extends VariableError {
+  readonly withoutQuote: string
 
-  constructor(message: string, remedy: string) {
-    super(message)
-    this.remedy = remedy
+  constructor(message: string, withoutQuote: string, remedy: string) {
+    super(message, remedy)
+    this.withoutQuote = withoutQuote
+  }
+}
+
+/**
+ * Returns the rules for the values of an env file. `variable` has priority over the file's earlier lines. `onUnset` gets the
+ * line of a value that names an unset variable, but not that name: it can be the end of a password.
+ */
+export function composeReferences(
+  variable: (name: string) => string | undefined,
+  onUnset: (line: number) => void
+): References {
+  return {
+    escapedDollar: '$$',
+    inherit: variable,
+    replace(text, earlier, line) {
+      try {
+        return interpolate(text, (name, hasDefault) => {
+          const value = variable(name) ?? earlier.get(name)
+          if (value === undefined && !hasDefault) onUnset(line)
+          return value
+        })
+      } catch (error: unknown) {
+        throw error instanceof QuotingError ? new VariableError(error.withoutQuote, error.remedy) : error
+      }
+    }
   }
 }
 
@@ -37,8 +58,7 @@ export function interpolate(text: string, lookUp: LookUp): string {
       result += '$'
       if (text[at] === '$') at++
     }
-    if (result.length > maxExpandedLength)
-      throw new VariableError(`a value has over ${maxExpandedLength} characters`, 'put it into a file')
+    checkExpandedLength(result.length)
   }
   return result + text.slice(at)
 }
@@ -67,50 +87,9 @@ function braced(inside: string, lookUp: LookUp): string {
   if (operator === '+') return isSet ? interpolate(other, lookUp) : ''
   if (isSet || operator === undefined) return value ?? ''
   if (operator === '-') return interpolate(other, lookUp)
-  throw new VariableError(
+  throw new QuotingError(
     `the variable ${name} is required${other === '' ? '' : `: ${other}`}`,
+    'this value requires a variable that is not set',
     'set it in .env or in your environment'
   )
-}
-
-const comment = /\s*(?:#.*\s*)*/y
-const assignment = /(?:export[ \t]+)?([\w.[\]-]+)[ \t]*(?:([=:])[ \t]*|$)/my
-const quotedValue = /"((?:[^"\\]|\\[^])*)"|'((?:[^'\\]|\\[^])*)'/y
-const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', $: '$$', '"': '"', '\\': '\\' }
-
-/** Returns the variables of a file such as .env. `lookUp` has priority over its earlier lines. Throws VariableError. */
-export function parseVariables(written: string, lookUp: LookUp): Map<string, string> {
-  const text = written.replaceAll(/\r\n?/g, '\n')
-  const variables = new Map<string, string>()
-  const known: LookUp = (name, hasDefault) =>
-    lookUp(name, hasDefault || variables.has(name)) ?? variables.get(name)
-  let at = 0
-  const next = (pattern: RegExp): RegExpExecArray | null => {
-    pattern.lastIndex = at
-    const match = pattern.exec(text)
-    at += match?.[0].length ?? 0
-    return match
-  }
-  const readValue = (): string => {
-    if (text[at] !== '"' && text[at] !== "'")
-      return interpolate((next(/.*/y)?.[0] ?? '').split(' #', 1)[0]?.trimEnd() ?? '', known)
-    const [whole, double, single = ''] = next(quotedValue) ?? []
-    if (whole === undefined) throw new VariableError('a quote is not closed', 'close it')
-    if (double === undefined) return single.replaceAll("\\'", "'")
-    const plain = double.replaceAll(/\\([^])/g, (all, character: string) => escapes[character] ?? all)
-    return interpolate(plain, known)
-  }
-  for (next(comment); at < text.length; next(comment)) {
-    const start = at
-    try {
-      const [, name, separator] = next(assignment) ?? []
-      if (name === undefined) throw new VariableError('this line sets no variable', 'write it as NAME=value')
-      const value = separator === undefined ? lookUp(name, true) : readValue()
-      if (value !== undefined) variables.set(name, value)
-    } catch (error: unknown) {
-      if (error instanceof VariableError) error.line = text.slice(0, start).split('\n').length
-      throw error
-    }
-  }
-  return variables
 }

@@ -18,7 +18,8 @@ import { gatewayOf, isManaged, managementOf } from './management.ts'
 import { genericVmDisk } from './vm.ts'
 import { vendorGuide } from '../../disk.ts'
 import { readWithoutTemplates } from './templates.ts'
-import { expandMagic, expandVariables, parseEnvFile } from './variables.ts'
+import { parseEnvFile, VariableError } from '../env-file.ts'
+import { containerlabReferences, expandMagic, expandVariables } from './variables.ts'
 import {
   type Folder,
   type ForeignCommand,
@@ -262,9 +263,12 @@ function envFilesOf({ lab, name: labName, folder }: Context, name: string): Reco
     const local = localPath(expandMagic(value, labName, name))
     try {
       if (!folder.files.includes(local)) throw new Error('it is not in the folder of the lab')
-      return parseEnvFile(decodeText(folder.read(local).data))
+      return Object.fromEntries(parseEnvFile(decodeText(folder.read(local).data), containerlabReferences))
     } catch (error: unknown) {
-      const why = reasonOf(error)
+      const why =
+        error instanceof VariableError
+          ? `line ${error.line}: ${error.message}; ${error.remedy}`
+          : reasonOf(error)
       lab.notes.add(lab.at(path), 'variables', `${value.slice(0, 200)} is not imported: ${why}`)
       return {}
     }

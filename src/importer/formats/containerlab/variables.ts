@@ -1,4 +1,5 @@
-/** Replaces the variables of containerlab files, and reads their files of variables. */
+/** Replaces the variables of containerlab files. */
+import { checkExpandedLength, type References } from '../env-file.ts'
 
 /** `$$`, `${NAME}` with an optional operator and text, or `$NAME`. */
 const reference = /\$\$|\$\{(\w+)(?:(:?[-=+])((?:[^{}]|\{[^{}]*\})*))?\}|\$([A-Za-z_]\w*)/g
@@ -31,14 +32,17 @@ export function expandMagic(text: string, lab: string, node: string): string {
     .replaceAll(/__clab(?:LabName|Dir)__/g, `clab-${lab}`)
 }
 
-/** Returns the variables of a file with lines such as `NAME=value`. */
-export function parseEnvFile(text: string): Record<string, string> {
-  const variables = text.split(/\r\n?|\n/).flatMap((line) => {
-    const parts = /^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(.*)$/.exec(line)
-    if (parts === null) return []
-    const [, name = '', value = ''] = parts
-    const quoted = /^(["'])(.*)\1\s*(?:#.*)?$/.exec(value)
-    return [[name, quoted?.[2] ?? value.replace(/\s+#.*$/, '').trimEnd()] as const]
-  })
-  return Object.fromEntries(variables)
+/** A value of an env file can name earlier lines of that file. Any other dollar sign stays, as in a password. */
+export const containerlabReferences: References = {
+  escapedDollar: '\\$',
+  inherit: () => undefined,
+  replace(value, earlier) {
+    let addedLength = 0
+    return value.replaceAll(/\\\$|\$\{(\w+)\}|\$(\w+)/g, (all, braced?: string, plain?: string) => {
+      const text = all === '\\$' ? '$' : (earlier.get(braced ?? plain ?? '') ?? all)
+      addedLength += text.length
+      checkExpandedLength(addedLength)
+      return text
+    })
+  }
 }

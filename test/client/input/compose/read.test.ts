@@ -382,6 +382,16 @@ test('variables that name each other cannot grow without a limit', () => {
   assert.deepEqual(problems, ['.env:18: a value has over 65536 characters'])
 })
 
+test('no problem or note of an env file quotes a value', () => {
+  const text = 'services: { a: { image: nginx, env_file: a.env } }'
+  for (const value of ['x${secret!}', '${secret:?secret}', 'x$secret', '"secret', '${secret', "'x'secret!"]) {
+    const { problems, notes } = convert(text, { 'a.env': `A="1\n2"\nB=${value}\n` })
+    const messages = JSON.stringify([problems, notes])
+    assert.match(messages, /a\.env:3/, value)
+    assert.doesNotMatch(messages, /secret/, value)
+  }
+})
+
 test('a folder named .env, as Python users have, is no file of variables', () => {
   const { hosts } = convert('services: { a: { image: nginx } }', {}, (folder) =>
     mkdirSync(join(folder, '.env'))
