@@ -72,6 +72,8 @@ export function hostRules({ table, device, transit, reach }: HostSide): string[]
     `add chain inet ${table} forward { type filter hook forward priority -10; policy accept; }`,
     `add rule inet ${table} forward iifname "${device}" ip saddr != ${transit.inner} drop`,
     `add rule inet ${table} forward iifname "${device}" meta nfproto != ipv4 drop`,
+    // An invalid packet would leave without its translation.
+    `add rule inet ${table} forward iifname "${device}" ct state invalid drop`,
     ...networks.map(
       (network) => `add rule inet ${table} forward iifname "${device}" ip daddr ${network} accept`
     ),
@@ -102,7 +104,7 @@ export function namespaceRules(): string[] {
   return [
     'add table inet jetway',
     'add chain inet jetway forward { type filter hook forward priority 0; policy drop; }',
-    `add rule inet jetway forward iifname "${lan}" oifname "${out}" meta nfproto ipv4 accept`,
+    `add rule inet jetway forward iifname "${lan}" oifname "${out}" meta nfproto ipv4 ct state != invalid accept`,
     `add rule inet jetway forward iifname "${out}" oifname "${lan}" ct state established,related accept`,
     'add chain inet jetway input { type filter hook input priority 0; policy drop; }',
     `add rule inet jetway input iifname "${lan}" icmp type echo-request accept`,
@@ -132,7 +134,10 @@ export function attachedRules({ table, device, reach, subnet, ownPorts }: Attach
   return [
     `add table inet ${table} { flags owner; }`,
     `add chain inet ${table} forward { type filter hook forward priority -10; policy accept; }`,
-    ...permitted.map((packets) => `add rule inet ${table} forward iifname "${device}" ${packets} accept`),
+    // An invalid packet would leave without its translation.
+    ...permitted.map(
+      (packets) => `add rule inet ${table} forward iifname "${device}" ${packets} ct state != invalid accept`
+    ),
     ...['iifname', 'oifname'].map(
       (side) => `add rule inet ${table} forward ${side} "${device}" meta mark ${carriedMark} accept`
     ),

@@ -2,25 +2,55 @@
  * Source NAT: packets to the outside vLAN get the router's address on that vLAN as their source, for each address
  * family. A NAT with a kind translates only IPv4, and drops unsolicited packets of both families. The host's kernel has
  * nftables for `netns` entities, the kernel of virtual machines only iptables. Pure.
+ *
+ * Linux does not translate invalid packets, such as the FIN of a connection that it has forgotten. Every NAT drops them,
+ * because they would leave with their private source address.
  */
 import { driverTraits } from '../spec/drivers.ts'
 import { addressOf } from '../layout/addresses.ts'
 import type { SpecEntity, SpecNic } from '../spec/spec.ts'
 import type { NatKind } from '../spec/words.ts'
 
+/** The minimums of RFC 4787 (REQ-5) and RFC 5508 (REQ-2). Linux has 30 s for both. */
+const udpSeconds = 120
+const icmpSeconds = 60
+/** These settings exist only after connection tracking is loaded. As with other settings, a host can refuse them. */
+const timeoutCommands = Object.entries({ udp: udpSeconds, icmp: icmpSeconds }).map(
+  ([protocol, seconds]) =>
+    `echo ${seconds} 2>/dev/null >/proc/sys/net/netfilter/nf_conntrack_${protocol}_timeout || true`
+)
+
+/**
+ * Linux gives one outside port to two sockets with different destinations, which RFC 4787 (REQ-3) and RFC 5382 (REQ-7) forbid.
+ * So a socket whose port is taken gets one from the other half of all ports. Unlike with a random port, Linux then reuses
+ * that port for the socket's further destinations.
+ */
+const otherPorts = [
+  { inside: [0, 32_767], outside: '32768-65535' },
+  { inside: [32_768, 65_535], outside: '1024-32767' }
+] as const
+const portProtocols = ['udp', 'tcp'] as const
+
 function outsideNics(self: SpecEntity): readonly SpecNic[] {
   return self.nics.filter(({ lan }) => lan === self.nat)
 }
 
-/** Returns the commands that a virtual machine runs at its start. */
+/** Returns the commands that an entity runs at its start, after it has loaded {@link natRules}. */
 export function natCommands(self: SpecEntity): string[] {
+  if (self.natKind !== undefined)
+    return [...(usesIptables(self) ? filteringCommands(self) : []), ...timeoutCommands]
   if (!usesIptables(self)) return []
-  if (self.natKind !== undefined) return filteringCommands(self)
   return outsideNics(self).flatMap((nic) =>
-    familiesOf(nic).map(
-      (ipv6) => `${ipv6 ? 'ip6tables' : 'iptables'} -t nat -A POSTROUTING -o ${nic.name} -j MASQUERADE`
-    )
+    familiesOf(nic).flatMap((ipv6) => {
+      const program = ipv6 ? 'ip6tables' : 'iptables'
+      return [dropInvalid(program, nic.name), `${program} -t nat -A POSTROUTING -o ${nic.name} -j MASQUERADE`]
+    })
   )
+}
+
+/** In the table `mangle`, the rule survives a user's `iptables -F` and precedes a user's ACCEPT. */
+function dropInvalid(program: string, nic: string): string {
+  return `${program} -t mangle -A FORWARD -o ${nic} -m conntrack --ctstate INVALID -j DROP`
 }
 
 /** The filter has chains of its own that only drop, so the rules that a user appends still apply. */
@@ -45,8 +75,40 @@ function filteringCommands(self: SpecEntity): string[] {
     ...(hasIpv6(self) ? filter('ipv6-icmp', '--sport 547 --dport 546') : []).map(
       (rule) => `ip6tables ${rule}`
     ),
+    ...outside.map((nic) => dropInvalid('iptables', nic)),
+    ...(self.natKind === 'home'
+      ? portProtocols.flatMap((protocol) => ownPortCommands(protocol, outside))
+      : []),
     ...outside.map((nic) => `iptables -t nat -A POSTROUTING -o ${nic} -j MASQUERADE${random}`)
   ]
+}
+
+/**
+ * Applies {@link otherPorts}. Only `hashlimit` can remember ports in iptables: each match records its key, and succeeds if the
+ * key was already known. The table `nat` sees only the first packet of a flow, so `mangle` renews the keys.
+ */
+function ownPortCommands(protocol: string, outside: readonly string[]): string[] {
+  const isKnown = (name: string, key: string): string =>
+    [
+      `-m hashlimit --hashlimit-name ${protocol}-${name} --hashlimit-mode ${key}`,
+      '--hashlimit-above 1/day --hashlimit-burst 1',
+      `--hashlimit-htable-expire ${udpSeconds * 1_000} --hashlimit-htable-size 4096 --hashlimit-htable-max 1048576`
+    ].join(' ')
+  const knownSocket = isKnown('sockets', 'srcip,srcport')
+  const knownPort = isKnown('ports', 'srcport')
+  const chain = `violin-${protocol}`
+  return [
+    `-t nat -N ${chain}`,
+    `-t nat -A ${chain} -p ${protocol} ${knownSocket} ${knownPort} -j RETURN`,
+    ...otherPorts.map(
+      ({ inside, outside: ports }) =>
+        `-t nat -A ${chain} -p ${protocol} --sport ${inside.join(':')} ${knownPort} -j MASQUERADE --to-ports ${ports}`
+    ),
+    ...outside.flatMap((nic) => [
+      `-t nat -A POSTROUTING -o ${nic} -p ${protocol} -j ${chain}`,
+      `-t mangle -A POSTROUTING -o ${nic} -p ${protocol} -m conntrack --ctstatus CONFIRMED --ctdir ORIGINAL ${knownSocket} ${knownPort}`
+    ])
+  ].map((rule) => `iptables ${rule}`)
 }
 
 function hasIpv6({ nics }: SpecEntity): boolean {
@@ -78,6 +140,10 @@ export function natRules(self: SpecEntity): string | null {
   if (outside.length === 0 || usesIptables(self)) return null
   if (self.natKind !== undefined) return filteringRules(self.natKind, `{ ${outside.join(', ')} }`)
   return `table inet violin_nat {
+  chain forward {
+    type filter hook forward priority filter; policy accept;
+    oifname { ${outside.join(', ')} } ct state invalid drop
+  }
   chain postrouting {
     type nat hook postrouting priority srcnat; policy accept;
     oifname { ${outside.join(', ')} } masquerade
@@ -105,13 +171,50 @@ function filteringRules(kind: NatKind, outside: string): string {
     ct state established,related accept
     ct status dnat accept
     iifname ${outside} drop
+    oifname ${outside} meta nfproto ipv4 ct state invalid drop
   }
   chain postrouting {
     type nat hook postrouting priority srcnat; policy accept;
     oifname ${outside} meta nfproto ipv4 masquerade${kind === 'symmetric' ? ' fully-random' : ''}
   }
 }
-${kind === 'full-cone' ? fullConeRules(outside) : ''}`
+${ownPortRules(kind, outside)}`
+}
+
+/** Returns the rules by which two machines never share an outside port. */
+function ownPortRules(kind: NatKind, outside: string): string {
+  switch (kind) {
+    case 'symmetric':
+      return ''
+    case 'home':
+      return otherPortRules('udp', outside) + otherPortRules('tcp', outside)
+    case 'full-cone':
+      return fullConeRules(outside) + otherPortRules('tcp', outside)
+  }
+}
+
+/** Applies {@link otherPorts}. `owners` has the machine, the inside port and the outside port of each mapping. */
+function otherPortRules(protocol: string, outside: string): string {
+  const dynamic = `size 65536; flags dynamic,timeout; timeout ${udpSeconds}s;`
+  const port = `${protocol} sport`
+  const isTaken = `${port} @taken ip saddr . ${port} . ${port} != @owners`
+  const translations = otherPorts.map(
+    ({ inside, outside: ports }) =>
+      `oifname ${outside} ${port} ${inside.join('-')} ${isTaken} masquerade to :${ports}`
+  )
+  return `table ip violin_${protocol} {
+  set taken { type inet_service; ${dynamic} }
+  set owners { type ipv4_addr . inet_service . inet_service; ${dynamic} }
+  chain outbound {
+    type nat hook postrouting priority srcnat - 1; policy accept;
+    ${translations.join('\n    ')}
+  }
+  chain renew {
+    type filter hook postrouting priority srcnat + 1; policy accept;
+    oifname ${outside} ct direction original meta l4proto ${protocol} update @taken { ${port} } update @owners { ct original ip saddr . ct original proto-src . ${port} }
+  }
+}
+`
 }
 
 /**

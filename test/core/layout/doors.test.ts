@@ -376,6 +376,7 @@ test('the firewall of a jetway admits traffic to the outside, and to own network
     'add chain inet t forward { type filter hook forward priority -10; policy accept; }',
     'add rule inet t forward iifname "vj0" ip saddr != 169.254.0.2 drop',
     'add rule inet t forward iifname "vj0" meta nfproto != ipv4 drop',
+    'add rule inet t forward iifname "vj0" ct state invalid drop',
     'add rule inet t forward iifname "vj0" ip daddr @own drop',
     'add rule inet t forward oifname "vj0" ct state established,related accept',
     'add rule inet t forward oifname "vj0" drop',

@@ -100,7 +100,7 @@ test('an attached host forwards to the networks that it offers, what it marks as
   assert.deepEqual(
     forward.map((rule) => rule.slice('add rule inet t forward '.length)),
     [
-      'iifname "d" ip saddr 10.84.3.0/24 ip daddr 192.168.7.0/24 accept',
+      'iifname "d" ip saddr 10.84.3.0/24 ip daddr 192.168.7.0/24 ct state != invalid accept',
       'iifname "d" meta mark 119 accept',
       'oifname "d" meta mark 119 accept',
       'iifname "d" drop',
