@@ -138,18 +138,29 @@ test("downloads through apt's proxy", async () => {
 test("chooses a proxy in apt's order: for the host, detected, for all, of the environment", () => {
   const proxyOf = (settings: string, scheme = 'http'): string | undefined => {
     configureApt(settings)
-    return aptAccess(`${scheme}://mirror.invalid`).env[`${scheme}_proxy`]
+    return aptAccess(`${scheme}://mirror.invalid`).proxy()?.host
   }
   process.env['http_proxy'] = 'environment'
-  writeFileSync(join(folder, 'detect'), '#!/bin/sh\necho detected\n', { mode: 0o755 })
-  const all = 'Acquire::http::Proxy "all";'
+  writeFileSync(join(folder, 'detect'), '#!/bin/sh\necho http://detected\n', { mode: 0o755 })
+  const all = 'Acquire::http::Proxy "http://all";'
   const detect = `${all} Acquire::http::Proxy-Auto-Detect "${folder}/detect";`
   const forHost = (proxy: string): string => `${detect} Acquire::http::Proxy::mirror.invalid "${proxy}";`
   assert.deepEqual(
-    ['', all, detect, forHost('own'), forHost('DIRECT')].map((settings) => proxyOf(settings)),
+    ['', all, detect, forHost('http://own'), forHost('DIRECT')].map((settings) => proxyOf(settings)),
     ['environment', 'all', 'detected', 'own', undefined]
   )
   assert.equal(proxyOf(all, 'https'), 'all')
+})
+
+test('as in apt, a proxy has port 80 by default, and a value such as false means none', () => {
+  process.env['http_proxy'] = 'http://environment'
+  const portOf = (value: string): number | undefined => {
+    configureApt(`Acquire::http::Proxy "${value}";`)
+    return aptAccess('http://mirror.invalid').proxy()?.port
+  }
+  const values = ['', 'http://a/', 'http://a:3142', 'https://a', 'socks5h://a', 'false']
+  assert.deepEqual(values.map(portOf), [80, 80, 3142, 443, 1080, undefined])
+  assert.throws(() => portOf('ftp://a'), /apt's option Proxy does not name a proxy/)
 })
 
 test('fetches the kernel for QEMU only on request, and doctor shows the versions of both parts', async () => {

@@ -16,8 +16,8 @@ export function proxyTo(host: string, port: number, onFailure?: (reason: string)
     const proxy = url === null ? null : proxyFor(url, process.env)
     if (proxy === null) return null
     return (signal) =>
-      connectTunnel(proxy, host, port, signal, directTo(proxy.host, proxy.port)(signal)).catch(
-        (error: unknown) => fail(`the proxy of ${proxy.variable} fails: ${errorData(error).message}`, error)
+      connectTunnel(proxy, host, port, signal, () => directTo(proxy.host, proxy.port)(signal)).catch(
+        (error: unknown) => fail(`the proxy of ${proxy.setting} fails: ${errorData(error).message}`, error)
       )
   } catch (error: unknown) {
     // An invalid variable must not prevent direct connections.

@@ -3,9 +3,9 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { ImageReference } from '#core/spec/image-reference.ts'
 import type { ServerTls } from '../download/connect.ts'
 import { type Download, download, type DownloadOptions, isCertificateError } from '../download/download.ts'
-import { hostOf, isLoopback } from '../download/proxy.ts'
+import { hostOf, isLoopback, proxyFor } from '../download/proxy.ts'
 import { isFileAnswer } from '../download/resume.ts'
-import { BusyError } from '../download/retry.ts'
+import { BusyError, isBusyAnswer } from '../download/retry.ts'
 import { certificatesOf } from './certificates.ts'
 import { maxMetadataBytes, parseMetadata } from './format.ts'
 import { findLogin, type FoundLogin, type Login } from './login.ts'
@@ -92,11 +92,11 @@ export class RegistrySession {
     }
   }
 
-  async #download(url: URL, options: Omit<DownloadOptions, 'tls' | 'env'>): Promise<Download> {
+  async #download(url: URL, options: Omit<DownloadOptions, 'tls' | 'proxy'>): Promise<Download> {
     const { env } = this.#access
     const certificates = await (this.#certificates ??= certificatesOf(this.reference.registry, env))
     const tls = (server: URL): ServerTls => ({ ...certificates, isInsecure: this.#isInsecure(server) })
-    return download(url, { ...options, tls, env })
+    return download(url, { ...options, tls, proxy: (server) => proxyFor(server, env) })
   }
 
   /** Returns whether a server needs no certificate. The token server of a registry can have another port. */
@@ -176,7 +176,7 @@ export class RegistrySession {
         'check its name and tag'
       )
     if (status === 401 || status === 403) return this.#refusal()
-    if (status === 429 || (status === 503 && headers['retry-after'] !== undefined))
+    if (isBusyAnswer(answer))
       return new BusyError(
         registry,
         headers['retry-after'],

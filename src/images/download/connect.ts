@@ -1,10 +1,14 @@
-/** Opens the connection of a download: directly or through a proxy, and with TLS for `https:`. */
+/**
+ * Opens the connection of a download: directly or through a proxy, and with TLS for `https:`. The libraries are loaded at
+ * their first use, because most commands download nothing.
+ */
+import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
-import { type IncomingMessage, request } from 'node:http'
 import { connect as connectTcp, isIP, type Socket } from 'node:net'
 import { connect as connectTls, createSecureContext, getCACertificates, type SecureContext } from 'node:tls'
+import { callbackify } from 'node:util'
+import type { Client } from 'undici'
 import { authorityOf, hostOf, portOf, type Proxy } from './proxy.ts'
-import { requestSocks } from './socks.ts'
 
 /** TLS settings for one server. */
 export interface ServerTls {
@@ -19,6 +23,17 @@ export interface ServerTls {
 /** Reading the CA certificates of the system takes some 50 ms. */
 let systemContext: SecureContext | undefined
 
+/** Returns an HTTP client that connects by `openSocket`. It has no time limits; the signal of the socket ends a wait. */
+export async function httpClient(origin: string, openSocket: () => Promise<Socket>): Promise<Client> {
+  const undici = (await import('undici')).default
+  return new undici.Client(origin, {
+    headersTimeout: 0,
+    bodyTimeout: 0,
+    connect: (_, done) =>
+      callbackify(openSocket)((error, socket) => (error === null ? done(null, socket) : done(error, null)))
+  })
+}
+
 /** Returns a connection for requests of a URL, which the signal closes. Throws Error with the reason. */
 export async function connect(
   url: URL,
@@ -28,34 +43,32 @@ export async function connect(
 ): Promise<Socket> {
   const host = hostOf(url)
   const port = portOf(url)
-  if (proxy !== null && forwards(proxy, url)) return connectProxy(proxy, signal)
+  if (proxy !== null && forwards(proxy, url)) return connectProxy(proxy, signal, open)
   const socket = await (proxy === null ? open(host, port, signal) : connectTunnel(proxy, host, port, signal))
   return url.protocol === 'https:' ? secure(socket, host, tls, signal) : socket
 }
 
 /**
- * Returns a connection through a proxy, which the signal closes. `opened`: the TCP connection to the proxy; default: a new
- * one. Throws Error with the reason.
+ * Returns a connection through a proxy, which the signal closes. `openTcp` connects to the proxy. The caller must read the
+ * socket at once, because `socks` lets its data flow. Throws Error with the reason.
  */
-export async function connectTunnel(
+export function connectTunnel(
   proxy: Proxy,
   host: string,
   port: number,
   signal: AbortSignal,
-  opened?: Promise<Socket>
+  openTcp: typeof open = open
 ): Promise<Socket> {
-  const socket = await connectProxy(proxy, signal, opened)
-  if (proxy.scheme.startsWith('socks')) await requestSocks(socket, proxy, host, port)
-  else await requestTunnel(socket, proxy, authorityOf({ host, port }))
-  return socket
+  const request = proxy.scheme.startsWith('socks') ? requestSocks : requestConnect
+  return request(proxy, host, port, () => connectProxy(proxy, signal, openTcp))
 }
 
 async function connectProxy(
   { scheme, host, port }: Proxy,
   signal: AbortSignal,
-  opened = open(host, port, signal)
+  openTcp: typeof open
 ): Promise<Socket> {
-  const socket = await opened
+  const socket = await openTcp(host, port, signal)
   return scheme === 'https' ? secure(socket, host, {}, signal) : socket
 }
 
@@ -78,11 +91,44 @@ export function proxyHeaders({ user, password }: Proxy): Record<string, string> 
   return user === '' ? {} : { 'proxy-authorization': `Basic ${login}` }
 }
 
-async function requestTunnel(socket: Socket, proxy: Proxy, target: string): Promise<void> {
-  const headers = { host: target, connection: 'keep-alive', ...proxyHeaders(proxy) }
-  const asking = request({ method: 'CONNECT', path: target, headers, createConnection: () => socket }).end()
-  const [{ statusCode = 0 }] = (await once(asking, 'connect')) as [IncomingMessage]
-  if (statusCode < 200 || statusCode > 299) throw new Error(`it answers with status ${statusCode}`)
+async function requestConnect(
+  proxy: Proxy,
+  host: string,
+  port: number,
+  openProxy: () => Promise<Socket>
+): Promise<Socket> {
+  const target = authorityOf({ host, port })
+  const client = await httpClient(`http://${authorityOf(proxy)}`, openProxy)
+  const headers = { host: target, ...proxyHeaders(proxy) }
+  const { statusCode, socket } = await client.connect({ path: target, headers }).catch((error: unknown) => {
+    // After a socket error of undici's own, the client of the download would reconnect without a pause or a limit.
+    throw new Error((error as Error).message, { cause: error })
+  })
+  if (statusCode >= 200 && statusCode <= 299) return socket as Socket
+  socket.destroy()
+  throw new Error(`it answers with status ${statusCode}`)
+}
+
+async function requestSocks(
+  proxy: Proxy,
+  host: string,
+  port: number,
+  openProxy: () => Promise<Socket>
+): Promise<Socket> {
+  const { SocksClient } = (await import('socks')).default
+  const type = proxy.scheme.startsWith('socks4') ? 4 : 5
+  const resolvesHere = proxy.scheme === 'socks4' || proxy.scheme === 'socks5'
+  const target = resolvesHere ? (await lookup(host, { family: type === 4 ? 4 : 0 })).address : host
+  const { socket } = await SocksClient.createConnection({
+    command: 'connect',
+    proxy: { type, host: proxy.host, port: proxy.port, userId: proxy.user, password: proxy.password },
+    destination: { host: target, port },
+    existing_socket: await openProxy()
+  }).catch((error: unknown) => {
+    // The errors of the library contain its options, and so the password.
+    throw new Error((error as Error).message)
+  })
+  return socket
 }
 
 async function secure(socket: Socket, host: string, tls: ServerTls, signal: AbortSignal): Promise<Socket> {

@@ -2,11 +2,10 @@
  * The one function for downloads by HTTP and HTTPS. It uses the user's proxy and the system's CA certificates with every
  * supported Node, which `fetch` does not.
  */
-import { once } from 'node:events'
-import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
+import type { Readable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import { connect, forwards, proxyHeaders, type ServerTls } from './connect.ts'
-import { authorityOf, type Proxy, proxyFor } from './proxy.ts'
+import { connect, forwards, httpClient, proxyHeaders, type ServerTls } from './connect.ts'
+import { authorityOf, type Proxy } from './proxy.ts'
 
 /** A server that sends nothing for this time has failed. */
 export const defaultSilenceMs = 30_000
@@ -24,8 +23,8 @@ export interface DownloadOptions {
   readonly form?: URLSearchParams
   /** Returns the TLS settings for a server; default: the system's CAs apply. */
   readonly tls?: (url: URL) => ServerTls
-  /** The environment with the proxy variables, for all servers or for one; default: that of this process. */
-  readonly env?: NodeJS.ProcessEnv | ((url: URL) => NodeJS.ProcessEnv)
+  /** Returns the proxy for a server; null: none. */
+  readonly proxy: (url: URL) => Proxy | null
   readonly silenceMs?: number
 }
 
@@ -34,15 +33,15 @@ export interface Download {
   /** The address that answered, after redirects. */
   readonly url: URL
   readonly status: number
-  readonly headers: IncomingHttpHeaders
+  readonly headers: Readonly<Record<string, string | undefined>>
   /** Throws as {@link download} does. */
   readonly body: AsyncIterable<Uint8Array>
   discard(): void
 }
 
 /**
- * Requests a URL, and follows redirects. Throws the reason of the signal, or ViolinError: `usage` for an invalid proxy
- * variable, and `nobody-reachable` with the system's error as its cause.
+ * Requests a URL, and follows redirects. Throws the reason of the signal, or ViolinError: `usage` for an invalid proxy,
+ * and `nobody-reachable` with the system's error as its cause.
  */
 export async function download(address: string | URL, options: DownloadOptions): Promise<Download> {
   const first = new URL(address)
@@ -80,9 +79,9 @@ export function isSilence(error: unknown): boolean {
 
 async function send(
   url: URL,
-  { signal, headers, form, tls, env = process.env, silenceMs = defaultSilenceMs }: DownloadOptions
+  { signal, headers, form, tls, proxy: proxyOf, silenceMs = defaultSilenceMs }: DownloadOptions
 ): Promise<Download> {
-  const proxy = proxyFor(url, typeof env === 'function' ? env(url) : env)
+  const proxy = proxyOf(url)
   const closing = new AbortController()
   const timer = setTimeout(
     () => closing.abort(new SilenceError(`no answer for ${silenceMs / 1_000} s`)),
@@ -99,7 +98,7 @@ async function send(
     signal.throwIfAborted()
     return connectionError(url, proxy, cause)
   }
-  async function* body(response: IncomingMessage): AsyncGenerator<Uint8Array, void, void> {
+  async function* body(response: Readable): AsyncGenerator<Uint8Array, void, void> {
     try {
       for await (const chunk of response) {
         timer.refresh()
@@ -115,29 +114,38 @@ async function send(
     }
   }
   try {
-    const socket = await connect(url, proxy, tls?.(url) ?? {}, either)
+    const client = await httpClient(url.origin, () => connect(url, proxy, tls?.(url) ?? {}, either))
     const isForwarded = proxy !== null && forwards(proxy, url)
-    const sending = request({
+    const response = await client.request({
       method: form === undefined ? 'GET' : 'POST',
       path: `${isForwarded ? url.origin : ''}${url.pathname}${url.search}`,
       headers: {
-        host: url.host,
         'user-agent': 'violin',
         ...headers,
         ...(form === undefined ? {} : { 'content-type': 'application/x-www-form-urlencoded' }),
         ...(isForwarded ? proxyHeaders(proxy) : {})
       },
-      createConnection: () => socket,
+      body: form?.toString() ?? null,
       signal: either
     })
-    // After the headers, the body reports the errors.
-    sending.on('error', () => undefined).end(form?.toString())
-    const [response] = (await once(sending, 'response')) as [IncomingMessage]
-    if (isForwarded && response.statusCode === 407) throw new Error('it answers with status 407')
-    return { url, status: response.statusCode ?? 0, headers: response.headers, body: body(response), discard }
+    // A discarded body has no reader for its errors.
+    response.body.on('error', () => undefined)
+    const status = response.statusCode
+    if (isForwarded && status === 407) throw new Error('it answers with status 407')
+    return { url, status, headers: singleValues(response.headers), body: body(response.body), discard }
   } catch (error: unknown) {
     throw failure(error)
   }
+}
+
+/** Of the headers that downloads read, only the challenges for a login are a list. */
+function singleValues(headers: Readonly<Record<string, string | string[] | undefined>>): Download['headers'] {
+  return Object.fromEntries(
+    Object.entries(headers).map(([name, value]) => {
+      const values = [value].flat()
+      return [name, name === 'www-authenticate' ? values.join(', ') : values[0]]
+    })
+  )
 }
 
 function connectionError(url: URL, proxy: Proxy | null, cause: Error): ViolinError {
@@ -160,5 +168,5 @@ function connectionRemedy(url: URL, proxy: Proxy | null, cause: NodeJS.ErrnoExce
   if (isCertificateError({ cause }))
     return 'add the certificate of its CA to those of the system, or name its file in SSL_CERT_FILE'
   if (proxy === null) return 'check the connection of this host, and try again'
-  return `check the variable ${proxy.variable}, or add ${url.hostname} to no_proxy`
+  return `check ${proxy.setting}, or add ${url.hostname} to no_proxy`
 }

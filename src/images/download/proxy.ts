@@ -13,15 +13,33 @@ export interface Proxy {
   /** Empty: the proxy needs no login. */
   readonly user: string
   readonly password: string
-  /** The variable that names it, for messages. */
-  readonly variable: string
+  /** The variable or option that names it, for messages. */
+  readonly setting: string
 }
 
-/** Returns the proxy for a URL; null: none. Throws ViolinError `usage` if the variable that applies is invalid. */
-export function proxyFor(url: URL, env: NodeJS.ProcessEnv): Proxy | null {
+/** The differences of another program from curl. */
+export interface ProxyRules {
+  /** An option that precedes the variables. */
+  readonly option?: { readonly name: string; readonly value: string }
+  /** The port of an HTTP proxy whose address has none. */
+  readonly httpPort?: number
+}
+
+const curlPort = 1080
+
+/** Returns the proxy for a URL; null: none. Throws ViolinError `usage` if the setting that applies is invalid. */
+export function proxyFor(
+  url: URL,
+  env: NodeJS.ProcessEnv,
+  { option, httpPort = curlPort }: ProxyRules = {}
+): Proxy | null {
   const host = hostOf(url)
   if (isLoopback(host) || isExempt(host, portOf(url), exemptions(env))) return null
-  return proxyOfScheme(url.protocol.slice(0, -1), env)
+  if (option !== undefined) return parseProxy(option.name, option.value, httpPort)
+  // HTTP_PROXY does not count, because web servers set it from a header of the request.
+  const own = url.protocol === 'https:' ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy']
+  const variable = [...own, 'all_proxy', 'ALL_PROXY'].find((name) => (env[name] ?? '') !== '')
+  return variable === undefined ? null : parseProxy(variable, env[variable] ?? '', httpPort)
 }
 
 /** Returns the name or address in a URL, without the brackets of IPv6. */
@@ -42,15 +60,8 @@ export function isLoopback(host: string): boolean {
   return /^(localhost\.?|127(\.\d{1,3}){3}|::1)$/.test(host)
 }
 
-function proxyOfScheme(scheme: string, env: NodeJS.ProcessEnv): Proxy | null {
-  // HTTP_PROXY does not count, because web servers set it from a header of the request.
-  const own = scheme === 'https' ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy']
-  const variable = [...own, 'all_proxy', 'ALL_PROXY'].find((name) => (env[name] ?? '') !== '')
-  return variable === undefined ? null : parseProxy(variable, (env[variable] ?? '').trim())
-}
-
-function parseProxy(variable: string, text: string): Proxy {
-  const [, named = 'http', rest = ''] = /^(?:(\w+):\/\/)?(.*)$/s.exec(text) ?? []
+function parseProxy(setting: string, text: string, httpPort: number): Proxy {
+  const [, named = 'http', rest = ''] = /^(?:(\w+):\/\/)?(.*)$/s.exec(text.trim()) ?? []
   const scheme = schemes.find((one) => one === named.toLowerCase().replace(/^socks$/, 'socks4'))
   // A URL of an unknown scheme keeps the ports 80 and 443.
   const url = URL.parse(`proxy://${rest}`)
@@ -58,13 +69,14 @@ function parseProxy(variable: string, text: string): Proxy {
   if (scheme === undefined || url === null || url.hostname === '')
     throw new ViolinError(
       'usage',
-      `the variable ${variable} does not name a proxy`,
+      `${setting} does not name a proxy`,
       `write [SCHEME://][USER:PASSWORD@]HOST:PORT with one of ${schemes.join(', ')}, or unset it`
     )
-  const port = url.port !== '' ? Number(url.port) : scheme === 'https' ? 443 : 1080
+  const usualPort = scheme === 'https' ? 443 : scheme === 'http' ? httpPort : curlPort
+  const port = url.port === '' ? usualPort : Number(url.port)
   const user = unescape(url.username)
   const password = unescape(url.password)
-  return { scheme, host: hostOf(url), port, user, password, variable }
+  return { scheme, host: hostOf(url), port, user, password, setting }
 }
 
 function exemptions(env: NodeJS.ProcessEnv): string[] {

@@ -1,12 +1,20 @@
 /** Repeats requests to registries and mirrors. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
+import type { Download } from './download.ts'
 
 /** Attempts while a server is busy, as in Podman. */
 const maxBusyAttempts = 5
 /** Longest pause that a server can ask for. */
 const maxRetryAfterMs = 60_000
 const defaultFirstPauseMs = 500
+/** Longest pause of our own choice, as in apt. */
+const maxBackoffMs = 30_000
+
+/** Returns whether an answer asks the client to come back later. */
+export function isBusyAnswer({ status, headers }: Download): boolean {
+  return status === 429 || (status === 503 && headers['retry-after'] !== undefined)
+}
 
 /** A server limits the rate of requests. */
 export class BusyError extends ViolinError {
@@ -30,7 +38,7 @@ export interface RetryOptions {
   /** Attempts without progress. */
   readonly maxAttempts: number
   /** Pause before the second attempt. It doubles before each further one. */
-  readonly firstPauseMs?: number | undefined
+  readonly firstPauseMs?: number
   /** Returns whether a failure of the network is final. */
   readonly isHopeless?: (error: unknown) => boolean
   readonly signal: AbortSignal
@@ -51,10 +59,12 @@ export async function retry<T>(
     } catch (error: unknown) {
       signal.throwIfAborted()
       const isBusy = error instanceof BusyError
-      const pauseMs = Math.max(firstPauseMs * 2 ** (attempt - 1), isBusy ? error.waitMs : 0)
+      const backoffMs = Math.min(firstPauseMs * 2 ** (attempt - 1), maxBackoffMs)
+      const pauseMs = Math.max(backoffMs, isBusy ? error.waitMs : 0)
       const isFinal = error instanceof ViolinError && error.code !== 'nobody-reachable'
       if (isFinal || isHopeless?.(error) === true) throw error
-      if (pauseMs > maxRetryAfterMs || attempt >= (isBusy ? maxBusyAttempts : maxAttempts)) throw error
+      const limit = isBusy ? Math.max(maxBusyAttempts, maxAttempts) : maxAttempts
+      if (pauseMs > maxRetryAfterMs || attempt >= limit) throw error
       if (isBusy) report(`${error.message}; waiting ${Math.ceil(pauseMs / 1_000)} s`)
       await pause(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted())
     }

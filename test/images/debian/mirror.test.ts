@@ -140,6 +140,17 @@ test("gives up after apt's limit of silence, and asks a mirror that never answer
   assert.ok(requests.length <= 1)
 })
 
+test('waits as long as a mirror with status 503 asks', async () => {
+  configureApt('Acquire::Retries "1";')
+  let availableAt: number | undefined
+  serveTool((response) => {
+    availableAt ??= performance.now() + 1_900
+    if (performance.now() < availableAt) response.writeHead(503, { 'retry-after': '2' }).end()
+    else response.end(tool)
+  })
+  await assertDelivers(mirror)
+})
+
 test('finds an index by its name if by-hash is missing, forbidden or outdated', async () => {
   for (const status of [404, 403, 200]) {
     const { index } = publish(trusted, 'stable', { tool })

@@ -4,13 +4,15 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type RequestListener } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, test, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import { download } from '#images/download/download.ts'
+import { inspect } from 'node:util'
+import { connectTunnel } from '#images/download/connect.ts'
+import { download, type DownloadOptions } from '#images/download/download.ts'
 import { authorityOf, proxyFor } from '#images/download/proxy.ts'
 import { type Certificate, makeCertificate, startProxy } from '../proxies.ts'
 
@@ -25,6 +27,20 @@ async function serve(context: TestContext, answer: RequestListener, tls?: Certif
   await once(server.listen(0, '127.0.0.1'), 'listening')
   context.after(() => void server.close())
   return (server.address() as AddressInfo).port
+}
+
+/** Answers the first bytes of each connection, and closes it. */
+async function serveBytes(context: TestContext, answer: string): Promise<number> {
+  const server = createTcpServer((socket) =>
+    socket.on('error', () => undefined).once('data', () => socket.end(answer))
+  )
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  context.after(() => void server.close())
+  return (server.address() as AddressInfo).port
+}
+
+function through(t: TestContext, proxy = ''): DownloadOptions {
+  return { signal: t.signal, proxy: (url) => proxyFor(url, { all_proxy: proxy }) }
 }
 
 function chosen(url: string, env: NodeJS.ProcessEnv): string | null {
@@ -44,7 +60,7 @@ test('reads the proxy variables as curl does', () => {
   for (const value of ['ftp://me:secret@a', 'a:port', 'http://'])
     assert.throws(
       () => chosen('https://x.test', { https_proxy: value }),
-      /^ViolinError: the variable https_proxy does not name a proxy$/
+      /^ViolinError: https_proxy does not name a proxy$/
     )
 })
 
@@ -64,7 +80,7 @@ test('downloads through HTTP and SOCKS proxies, and trusts the CAs of the system
   const secure = await serve(t, answer, trusted)
   for (const value of [`me:a%40b@${proxy.host}`, `socks5h://${proxy.host}`, `socks5h://me:pw@${proxy.host}`])
     for (const origin of [`https://files.test:${secure}`, `http://files.test:${plain}`]) {
-      const { body } = await download(`${origin}/a?b`, { signal: t.signal, env: { all_proxy: value } })
+      const { body } = await download(`${origin}/a?b`, through(t, value))
       assert.equal(await text(body), '/a?b')
     }
   assert.deepEqual(proxy.requests, [
@@ -76,13 +92,49 @@ test('downloads through HTTP and SOCKS proxies, and trusts the CAs of the system
     'SOCKS files.test me:pw'
   ])
   await assert.rejects(
-    download(`https://other.test:${secure}`, { signal: t.signal, env: { all_proxy: proxy.host } }),
+    download(`https://other.test:${secure}`, through(t, proxy.host)),
     /the connection to other.test:\d+ through the proxy 127.0.0.1:\d+ failed: Hostname/
   )
   await assert.rejects(
-    download('https://files.test', { signal: t.signal, env: { all_proxy: `socks5h://127.0.0.1:${plain}` } }),
-    /failed: it does not answer as a SOCKS 5 proxy$/
+    download('https://files.test', through(t, `socks5h://me:secret@127.0.0.1:${plain}`)),
+    (error: Error) => {
+      assert.match(error.message, /failed: .*invalid Socks5 initial handshake/)
+      assert.doesNotMatch(inspect(error, { depth: 9 }), /secret/)
+      return true
+    }
   )
+})
+
+test('a tunnel keeps the bytes that arrive with the answer of its proxy', async (t) => {
+  const answers = { http: 'HTTP/1.1 200 OK\r\n\r\n', socks4a: '\0Z\0\0\0\0\0\0' }
+  for (const [scheme, answer] of Object.entries(answers)) {
+    const port = await serveBytes(t, `${answer}greeting`)
+    const proxy = through(t, `${scheme}://127.0.0.1:${port}`).proxy(new URL('https://files.test'))
+    const tunnel = await connectTunnel(proxy ?? assert.fail(), 'files.test', 1, t.signal)
+    const [first] = (await once(tunnel, 'data')) as [Buffer]
+    assert.equal(String(first), 'greeting', scheme)
+  }
+})
+
+test('reports a proxy that refuses a tunnel or closes the connection', async (t) => {
+  for (const [scheme, answer, reason] of [
+    ['http', 'HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno', /it answers with status 403$/],
+    ['http', '', /closed$/],
+    ['socks5h', '', /closed$/]
+  ] as const) {
+    const options = through(t, `${scheme}://127.0.0.1:${await serveBytes(t, answer)}`)
+    await assert.rejects(download('https://files.test', options), reason)
+  }
+})
+
+test('a slow reader gets the whole body from a server that then closes the connection', async (t) => {
+  for (const size of [65_536, 70_000, 1_000_000])
+    for (const length of ['', `Content-Length: ${size}\r\n`]) {
+      const port = await serveBytes(t, `HTTP/1.0 200 OK\r\n${length}\r\n${'x'.repeat(size)}`)
+      const { body } = await download(`http://127.0.0.1:${port}`, through(t))
+      await pause(50)
+      assert.equal((await text(body)).length, size)
+    }
 })
 
 test('a login follows redirects only within its server', async (t) => {
@@ -98,7 +150,7 @@ test('a login follows redirects only within its server', async (t) => {
     response.end(headers.authorization)
   })
   const get = async (path: string): Promise<string> => {
-    const options = { signal: t.signal, headers: { authorization: 'mine' } }
+    const options = { ...through(t), headers: { authorization: 'mine' } }
     return text((await download(`http://127.0.0.1:${port}${path}`, options)).body)
   }
   assert.deepEqual([await get('/here'), await get('/away')], ['mine', 'none'])
@@ -110,7 +162,7 @@ test('a slow reader gets the bytes that arrived before the connection was lost',
     response.writeHead(200, { 'content-length': 100 })
     response.write('first half', () => response.destroy())
   })
-  const { body } = await download(new URL(`http://127.0.0.1:${port}/`), { signal: t.signal })
+  const { body } = await download(new URL(`http://127.0.0.1:${port}/`), through(t))
   // The loss of the connection arrives meanwhile.
   await pause(200)
   const chunks: Uint8Array[] = []

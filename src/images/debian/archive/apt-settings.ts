@@ -3,10 +3,11 @@ import { readFileSync } from 'node:fs'
 import { runSync } from '#process/spawn.ts'
 import type { ServerTls } from '../../download/connect.ts'
 import { defaultSilenceMs } from '../../download/download.ts'
+import { type Proxy, proxyFor } from '../../download/proxy.ts'
 
 export interface MirrorAccess {
-  /** This process's environment, with the proxy of apt's configuration if that names one. */
-  readonly env: NodeJS.ProcessEnv
+  /** Returns the proxy; null: none. Throws ViolinError `usage` if its setting is invalid. */
+  readonly proxy: () => Proxy | null
   readonly tls: ServerTls
   /** Attempts without progress. */
   readonly maxAttempts: number
@@ -74,8 +75,7 @@ export function aptAccess(mirror: string): MirrorAccess {
   const [ca, cert, key] = ['CaInfo', 'SslCert', 'SslKey'].map((name) => readIfPermitted(hostOption(name)))
   const retries = setting('Retries')
   return {
-    env:
-      proxy === 'DIRECT' ? {} : { ...process.env, ...(proxy === '' ? {} : { [`${scheme}_proxy`]: proxy }) },
+    proxy: () => aptProxy(new URL(mirror), proxy),
     tls: {
       ca: ca ? [ca] : [],
       ...(cert ? { client: { cert, key: key || cert } } : {}),
@@ -86,6 +86,14 @@ export function aptAccess(mirror: string): MirrorAccess {
     acceptsExpired: isOff(setting('Check-Valid-Until')) || isOff(setting('Check-Date')),
     acceptsFuture: isOff(setting('Check-Date'))
   }
+}
+
+/** `value` is that of apt's options; empty: the variables apply. */
+function aptProxy(mirror: URL, value: string): Proxy | null {
+  // apt finds no host in a value without a colon, such as `DIRECT` or `false`, and then connects directly.
+  if (value !== '' && !value.includes(':')) return null
+  const option = { name: "apt's option Proxy", value }
+  return proxyFor(mirror, process.env, { httpPort: 80, ...(value !== '' && { option }) })
 }
 
 /** Returns the path in an option such as `Dir::Etc::netrc/f` (apt-config(8)); empty: apt is missing. */

@@ -5,7 +5,7 @@ import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { type Download, download, isSilence } from '../../download/download.ts'
 import { contentInMemory } from '../../download/partial-content.ts'
 import { downloadFile, isFileAnswer, type RemoteFile } from '../../download/resume.ts'
-import { BusyError, retry, type RetryOptions } from '../../download/retry.ts'
+import { BusyError, isBusyAnswer, retry, type RetryOptions } from '../../download/retry.ts'
 import { aptLogin, splitLogin } from './apt-login.ts'
 import { aptAccess, type MirrorAccess } from './apt-settings.ts'
 
@@ -14,6 +14,8 @@ const loginRemedy =
   "write USER:PASSWORD@ before the host in VIOLIN_DEBIAN_MIRROR, or use an account that can read apt's auth.conf"
 /** The default of apt's `Acquire::MaxReleaseFileSize`. */
 const maxReleaseBytes = 10_000_000
+/** As in apt, so the default attempts outlast an outage of 7 s. */
+const aptFirstPauseMs = 1_000
 const neverAborted: AbortSignal = new AbortController().signal
 
 /** A file with the size and hash that the archive lists. */
@@ -81,7 +83,11 @@ export class Mirror {
   }
 
   /** Downloads a small file that has no hash; null: the mirror lacks it. It can change, so no attempt resumes another. */
-  async downloadIfPresent(path: string, signal: AbortSignal, firstPauseMs?: number): Promise<Buffer | null> {
+  async downloadIfPresent(
+    path: string,
+    signal: AbortSignal,
+    firstPauseMs: number = aptFirstPauseMs
+  ): Promise<Buffer | null> {
     try {
       return await retry({ ...this.#retryOptions(signal), firstPauseMs }, async () => {
         const chunks: Uint8Array[] = []
@@ -101,6 +107,7 @@ export class Mirror {
   #retryOptions(signal: AbortSignal): RetryOptions {
     return {
       maxAttempts: this.access.maxAttempts,
+      firstPauseMs: aptFirstPauseMs,
       // A firewall that drops the first request also drops the next ones.
       isHopeless: (error) => !this.hasAnswered && isSilence(error),
       signal,
@@ -121,7 +128,7 @@ export class Mirror {
     answer.discard()
     const { status } = answer
     if (status === 404 || status === 410) throw new MissingError('refused', 'it does not exist', retryRemedy)
-    if (status === 429) throw new BusyError(url.host, answer.headers['retry-after'])
+    if (isBusyAnswer(answer)) throw new BusyError(url.host, answer.headers['retry-after'])
     if (status === 401) {
       const isRejected = this.#login !== null && answer.url.origin === url.origin
       const reason = `${answer.url.host} ${isRejected ? 'rejects the login' : 'needs a login'}`
@@ -142,7 +149,7 @@ export class Mirror {
       signal,
       headers,
       silenceMs: this.access.silenceMs,
-      env: (server) => this.#accessTo(server).env,
+      proxy: (server) => this.#accessTo(server).proxy(),
       tls: (server) => this.#accessTo(server).tls
     })
   }
