@@ -83,8 +83,8 @@ export function defaultProgram(): SliceProgram {
   const here = dirname(fileURLToPath(import.meta.url))
   if (import.meta.url.endsWith('.ts')) {
     const root = resolve(here, '../../..')
-    // The bundle contains cborg, the source tree does not.
-    const modules = moduleFolders('koffi', 'cborg')
+    // The bundle contains cborg and multiformats, the source tree does not.
+    const modules = moduleFolders('koffi', 'cborg', 'multiformats')
     return { root, parts: ['package.json', 'src'], main: 'src/slice/main.ts', modules }
   }
   const root = dirname(here)
