@@ -56,13 +56,28 @@ describe('a duration', () => {
       '1 s': 1_000,
       '5min': 300_000,
       '7d': 604_800_000,
-      '1.5h': 5_400_000
+      '1.5h': 5_400_000,
+      '1m30s': 90_000,
+      '1h 30min': 5_400_000,
+      '1m500ms': 60_500
     }
     for (const [text, ms] of Object.entries(cases)) assert.equal(parseDuration(text), ms)
   })
 
   it('is rejected in any other form', () => {
-    for (const text of ['', '5', 's', '-1s', '1.5ms', '1S', '1s ', '1h30m', '9999999999s', 'Infinitys']) {
+    for (const text of [
+      '',
+      '5',
+      's',
+      '-1s',
+      '1.5ms',
+      '1S',
+      '1s ',
+      '1m30',
+      '1s30m',
+      '9999999999s',
+      'Infinitys'
+    ]) {
       assert.throws(() => parseDuration(text), ViolinError, text)
     }
   })

@@ -1,12 +1,23 @@
-/** Durations as users write them: `500ms`, `60s`, `5m`, `24h`, `7d`, also as `60 s` or `5min`. */
+/** Durations as users write them: `500ms`, `60s`, `5m`, `24h`, `7d`, `1m30s`, also as `60 s` or `5min`. */
 
 const unitsMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const
 type Unit = keyof typeof unitsMs
 
-/** Returns the milliseconds of a duration; null: not a duration. */
+const part = /([0-9]{1,9}(?:\.[0-9]{1,3})?) ?(?:(ms|s)(?:ec)?|(m)(?:in)?|(h|d))(?: (?=[0-9]))?/gy
+
+/** Returns the milliseconds of a duration; null: not a duration. Its units must descend, so `1s30m` is none. */
 export function parseDurationMs(text: string): number | null {
-  const match = /^([0-9]{1,9}(?:\.[0-9]{1,3})?) ?(?:(ms|s)(?:ec)?|(m)(?:in)?|(h|d))$/.exec(text)
-  return match === null ? null : Number(match[1]) * unitsMs[(match[2] ?? match[3] ?? match[4]) as Unit]
+  let totalMs = 0
+  let length = 0
+  let previousUnitMs = Infinity
+  for (const [written, count, small, minutes, large] of text.matchAll(part)) {
+    const unitMs = unitsMs[(small ?? minutes ?? large) as Unit]
+    if (unitMs >= previousUnitMs) return null
+    totalMs += Number(count) * unitMs
+    length += written.length
+    previousUnitMs = unitMs
+  }
+  return length > 0 && length === text.length ? totalMs : null
 }
 
 /** Formats a duration with the largest unit of which it is a multiple. */

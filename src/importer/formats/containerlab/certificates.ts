@@ -1,4 +1,5 @@
 /** The certificates that containerlab issues for nodes. It stores them beside the lab, and mounts none in a Linux node. */
+import { parseDurationMs } from '#core/base/duration.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import { isAlias } from '#core/base/name.ts'
 import type { CertificateRequest, Folder, ForeignCertificates } from '../../foreign.ts'
@@ -7,7 +8,8 @@ import { containerNameOf } from './inventory.ts'
 
 const keySizes = { least: 1_024, usual: 2_048, most: 8_192 } as const
 const yearSeconds = 365 * 86_400
-const unitSeconds: Readonly<Record<string, number>> = { h: 3_600, m: 60, s: 1 }
+/** The year in a certificate has four digits. */
+const maxValidMs = 5_000 * yearSeconds * 1_000
 const authorityName = 'ca'
 
 /** Returns the certificates of these nodes; empty: they need none, or a note says why they get none. */
@@ -68,12 +70,8 @@ function strengthOf(settings: CertificateSettings): Pick<CertificateRequest, 'ke
   const keyBits = Number(settings['key-size'] ?? keySizes.usual)
   if (!Number.isInteger(keyBits) || keyBits < keySizes.least || keyBits > keySizes.most)
     throw new Error(`\`key-size\` must be from ${keySizes.least} to ${keySizes.most}`)
-  const duration = settings['validity-duration'] ?? '0s'
-  if (!/^(?:\d{1,7}(?:\.\d+)?[hms]){1,3}$/.test(duration))
+  const validMs = parseDurationMs(settings['validity-duration'] ?? '0s')
+  if (validMs === null || validMs > maxValidMs)
     throw new Error('`validity-duration` must be a time such as 25h or 1h30m')
-  const seconds = [...duration.matchAll(/([\d.]+)([hms])/g)].reduce(
-    (sum, [, count, unit = '']) => sum + Number(count) * (unitSeconds[unit] ?? 0),
-    0
-  )
-  return { keyBits, validSeconds: seconds || yearSeconds }
+  return { keyBits, validSeconds: validMs / 1_000 || yearSeconds }
 }
