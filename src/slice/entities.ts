@@ -526,13 +526,7 @@ export class Entities {
           if (run === null) earlyReport = report
           else this.#handleState(entry, run, ...report)
         },
-        failed: (failure) => this.#handleDiagnosis(entry, run, failure),
-        scriptFailed: (reason) => this.#handleScriptFailure(entry, run, reason),
-        program: (report) => health.setProgram(report),
-        programFails: () => this.#handleFailingProgram(entry, run),
-        output: (source, bytes) => output.write(source, bytes),
-        diskFull: (isFull) => health.setDiskFull('space', isFull),
-        killed: (programs, limitMiB) => this.#handleKills(entry, run, { programs, limitMiB })
+        ...this.#reportHandlers(entry, () => run, health, output)
       }
     })
     run = {
@@ -559,6 +553,24 @@ export class Entities {
     const first = earlyReport as Parameters<MachineEvents['state']> | null
     if (first !== null) this.#handleState(entry, run, ...first)
     return run
+  }
+
+  /** `run` returns null until the driver has returned the machine. */
+  #reportHandlers(
+    entry: EntityEntry,
+    run: () => MachineRun | null,
+    health: RunHealth,
+    output: MachineOutput
+  ): Omit<MachineEvents, 'up' | 'state'> {
+    return {
+      failed: (failure) => this.#handleDiagnosis(entry, run(), failure),
+      scriptFailed: (reason) => this.#handleScriptFailure(entry, run(), reason),
+      program: (report) => health.setProgram(report),
+      programFails: () => this.#handleFailingProgram(entry, run()),
+      output: (source, bytes) => output.write(source, bytes),
+      diskFull: (isFull) => health.setDiskFull('space', isFull),
+      killed: (programs, limitMiB) => this.#handleKills(entry, run(), { programs, limitMiB })
+    }
   }
 
   /** Changes a running machine. If the change fails, stops the machine, so that it restarts in the desired state. */

@@ -1,6 +1,6 @@
 /** The latest events of this host, which `violin events` prints. Each is also a line of the daemon's log. */
 import { join } from 'node:path'
-import { EventClock, stampText } from '#core/base/event-clock.ts'
+import { EventClock } from '#core/base/event-clock.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import type { EventRow } from '#api/results.ts'
 import { type Log, silentLog } from '#core/base/log.ts'
@@ -8,6 +8,7 @@ import { isProgramEvent } from '#core/status/program-events.ts'
 import { eventsFolderName } from '../local/identity.ts'
 import { EventFile, type StoredEvent } from './event-file.ts'
 import { type EventKind, faultKinds } from './event-kinds.ts'
+import { stampText } from './stamp-text.ts'
 
 /** Events kept of programs, and as many of all other kinds. The oldest are dropped. */
 const maxEvents = 1000

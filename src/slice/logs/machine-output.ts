@@ -29,7 +29,7 @@ export class MachineOutput {
   readonly #ring: LogRing | null
   readonly #onLastWords: (arePresent: boolean) => void
   readonly #ends = new Map<OutputSource, Buffer>()
-  #checkTimer: NodeJS.Timeout | null = null
+  #isCheckDue = false
 
   /** `ring` null: the slice stores no logs. */
   constructor(entity: SpecEntity, ring: LogRing | null, onLastWords: (arePresent: boolean) => void) {
@@ -45,7 +45,9 @@ export class MachineOutput {
     const kept = keptBytes[source]
     const former = this.#ends.get(source) ?? Buffer.alloc(0)
     this.#ends.set(source, Buffer.concat([former, bytes.subarray(-kept)]).subarray(-kept))
-    this.#checkTimer ??= setTimeout(() => this.#checkLastWords(), lastWords.checkAfterMs).unref()
+    if (this.#isCheckDue) return
+    this.#isCheckDue = true
+    setTimeout(() => this.#checkLastWords(), lastWords.checkAfterMs).unref()
   }
 
   /** Completes unfinished lines, so that the next output does not continue them. */
@@ -90,7 +92,7 @@ export class MachineOutput {
   }
 
   #checkLastWords(): void {
-    this.#checkTimer = null
+    this.#isCheckDue = false
     const texts = Array.from(this.#ends.values(), (end) => end.subarray(-lastWords.bytes).toString('latin1'))
     this.#onLastWords(texts.some((text) => text.toLowerCase().includes(lastWords.text)))
   }

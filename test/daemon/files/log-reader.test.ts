@@ -147,7 +147,8 @@ test('a log continues after a torn record, and after a time without its folder',
 })
 
 test('the reader follows no link, waits for no pipe, and survives any bytes', async (t) => {
-  const [other, { folder, last }] = [logOf(t), logOf(t)]
+  const other = logOf(t)
+  const { folder, last } = logOf(t)
   other.open().write('program', Buffer.from('secret\n'))
   symlinkSync(join(other.folder, newer), join(folder, newer))
   execFileSync('mkfifo', [join(folder, older)])

@@ -95,7 +95,8 @@ net.reset_link("a:eth0")
 net.link_down("b:eth0")
 net.link_up("b", "eth0")
 with connect().apply({"name": "named", "lans": {"l": {"subnet": "10.1.0.0/24"}},
-                      "hosts": {"c": {"driver": "netns", "command": "sleep 600", "nics": [{"lan": "l", "name": "ens3"}]}}}) as named:
+                      "hosts": {"c": {"driver": "netns", "command": "sleep 600", "run": "seq 2", "nics": [{"lan": "l", "name": "ens3"}]}}}) as named:
+    assert [line["text"] for line in named.logs() + named.logs("c", tail=1)] == ["1", "2", "2"]
     named.link_down("c")
     assert not named.show()["entities"][0]["nics"][0]["up"]
     for action, state in [(named.pause, "paused"), (named.kill, "killed"), (named.resume, "running")]:
