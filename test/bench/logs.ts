@@ -10,11 +10,13 @@ const options = readOptions({
     json,
     drivers: words('drivers', ['netns', 'uml']),
     runs: numberOption('runs', 3, 1),
-    requests: numberOption('requests in a run', 1_000, 1)
+    requests: numberOption('requests in a run', 500, 1)
   }
 })
 
-const floodBytes = 1_000_000_000
+/** Prints 1 GB. `yes` alone would be the bottleneck. */
+const printLines = 'cat $(yes /tmp/megabyte | head -n 1000)'
+const writeLines = "yes 'GET /index.html 200' | head -c 1000000 >/tmp/megabyte"
 const outputs = { 'without output': '>/dev/null 2>&1', 'with its log': '' }
 await using lab = await meshOf('p1')
 const client = clientOf(lab.host('p1'))
@@ -22,8 +24,8 @@ const rows: Row[] = []
 
 /** Returns the seconds for the requests, and those for the flood, during which the server answers one more. */
 async function measure(driver: string, redirection: string): Promise<{ requests: number; flood: number }> {
-  const flood = `read _ </tmp/go; yes 'GET /index.html 200' | head -c ${floodBytes}; echo LAST; echo >/tmp/done`
-  const server = `mkfifo /tmp/go /tmp/done; exec ${redirection}; (${flood}) & exec httpd -f -vv -h /etc`
+  const flood = `read _ </tmp/go; ${printLines}; echo LAST; echo >/tmp/done`
+  const server = `mkfifo /tmp/go /tmp/done; ${writeLines}; exec ${redirection}; (${flood}) & exec httpd -f -vv -h /etc`
   await using net = await client.apply({
     yaml: JSON.stringify({
       name: 'net',

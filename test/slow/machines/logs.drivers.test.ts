@@ -47,13 +47,12 @@ for (const driver of testedDrivers) {
   }
 
   test(`${driver}: much output fills neither the machine nor its host, and the server keeps serving`, async (t) => {
-    const flood =
-      'until [ -e /tmp/go ]; do sleep 0.1; done; yes "GET /index.html 200" | head -c 200000000; echo LAST'
+    const flood = 'until [ -e /tmp/go ]; do sleep 0.1; done; cat $(yes /tmp/lines | head -n 200); echo LAST'
     await up(t, {
       a: { command: ['sh', '-c', `(${flood}) & exec httpd -f -h /etc`], run: `(${flood}) &` },
       b: {}
     })
-    await sh('a', ': >/tmp/go')
+    await sh('a', 'yes GET /index.html 200 | head -c 1000000 >/tmp/lines; : >/tmp/go')
     await sh('b', 'wget -q -O /dev/null a/hosts')
     await until(
       'the last line',
@@ -62,7 +61,7 @@ for (const driver of testedDrivers) {
     )
     await until(
       'the end of both',
-      () => sh('a', 'pidof head || :'),
+      () => sh('a', 'pidof cat || :'),
       (ids) => ids === ''
     )
     await sh('a', 'echo row >/root/db')
