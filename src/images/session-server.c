@@ -217,9 +217,9 @@ static int supervise(int program, struct pollfd events[event_count], const int p
                 copy_output(events + stream, ports[stream]);
         if (has_ended)
             return state & 127 ? 128 + (state & 127) : state >> 8;
-        /* The caller has disconnected. */
+        /* The caller has disconnected. The input stays open, so that no program takes a part of it for the whole. */
         if (signal.ssi_signo == SIGHUP)
-            for (int stream = input_pipe; stream <= errors_pipe; stream++)
+            for (int stream = output_pipe; stream <= errors_pipe; stream++)
                 stop_watching(events + stream);
     }
 }

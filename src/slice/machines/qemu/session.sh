@@ -36,7 +36,7 @@ release() {
 }
 
 # Only the copies have the ports open, so background programs cannot keep them in use.
-cat <&3 3<&- 4>&- 5>&- >"$pipes/in" &
+(trap '' HUP; exec cat) <&3 3<&- 4>&- 5>&- >"$pipes/in" &
 input_copy=$!
 copy_output "$pipes/out" 4 &
 copy_output "$pipes/err" 5 &
