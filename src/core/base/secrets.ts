@@ -6,7 +6,7 @@ const minSecretLength = 5
 /** Returns the values that a text must not contain, also as JSON spells them. A value precedes those that it contains. */
 export function secretsAmong(values: Iterable<string>): string[] {
   // A message can quote single lines of a key.
-  const parts = [...values].flatMap((value) => [value, ...value.split(/\r?\n/)])
+  const parts = [...values].flatMap((value) => [value, ...value.split(/\r?\n/).map((line) => line.trim())])
   const long = parts.filter((value) => value.length >= minSecretLength && value !== 'false')
   const spellings = new Set(long.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]))
   return [...spellings].toSorted((a, b) => b.length - a.length)
@@ -19,7 +19,20 @@ export function redactSecrets(text: string, secrets: readonly string[]): string 
 
 /** Redacts the output that a machine's failure or warning quotes after a colon. Other hosts interpret the words before it. */
 export function redactOutput(text: string, env: Readonly<Record<string, string>>): string {
-  return text.replace(/: .*/s, (output) => redactSecrets(output, secretsAmong(Object.values(env))))
+  const secrets = secretsAmong(Object.values(env))
+  return text.replace(/(?<=: ).*/s, (output) =>
+    secrets.reduce(redactCutSecret, redactSecrets(output, secrets))
+  )
+}
+
+/** A quotation is shortened before it leaves its machine, so it can begin or end inside a secret. */
+function redactCutSecret(quotation: string, secret: string): string {
+  let text = quotation
+  for (let length = Math.min(secret.length, text.length); length >= minSecretLength; length--) {
+    if (text.startsWith(secret.slice(-length))) text = `[secret]${text.slice(length)}`
+    if (text.endsWith(secret.slice(0, length))) text = `${text.slice(0, -length)}[secret]`
+  }
+  return text
 }
 
 /** Returns a key without the value that a typing mistake has joined to it, as in `PASSWORD=value`. */

@@ -1,6 +1,7 @@
 /** Attempts one check: sends its probe, or runs its command. */
 import { addAbortSignal, type Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
+import { redactOutput } from '#core/base/secrets.ts'
 import { encodeSessionFrame, readSession, sessionFrameType } from '#core/base/session.ts'
 import { maxOutputBytes, type Output } from '#core/checks/output.ts'
 import { queryOf } from '#core/checks/queries.ts'
@@ -40,7 +41,8 @@ export async function attemptCheck(
   const { argv, judge } = queryOf(check, toolsOf(entity), { ports: portsByMac(violin, statuses, check.from) })
   const stream = await openSession(parts, violin, host, { entity: entity.name, argv })
   const timeoutMs = Math.ceil(Math.max(minCommandMs, endsAt - performance.now()))
-  return judge(await readOutput(addAbortSignal(signal, stream), timeoutMs))
+  const verdict = judge(await readOutput(addAbortSignal(signal, stream), timeoutMs))
+  return check.kind === 'run' ? { ...verdict, detail: redactOutput(verdict.detail, entity.env) } : verdict
 }
 
 /** Reads a session, and ends it after `timeoutMs`. Throws ViolinError. */
