@@ -9329,8 +9329,8 @@ components:
             absent: none."
           type: number
         cannotStart:
-          description: It has kept failing since the start of its machine, which stays `booting` until the program stays
-            up.
+          description: It has failed during the start of its machine, which stays `booting` until the program stays up
+            and is ready.
           const: true
         state:
           description: "`restarting`: it has ended, and starts again after a pause. `exited`: it has ended, and does not

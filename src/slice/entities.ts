@@ -13,6 +13,7 @@ import { defaultDiskRule } from '#core/files/kept-files.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
 import { faultProgram } from '#core/status/machine-faults.ts'
+import { hasEnded } from '#core/status/program.ts'
 import { afterFailure, restartDelayMs } from '#core/run/restarts.ts'
 import {
   bootQueueReason,
@@ -565,7 +566,10 @@ export class Entities {
     return {
       failed: (failure) => this.#handleDiagnosis(entry, run(), failure),
       scriptFailed: (reason) => this.#handleScriptFailure(entry, run(), reason),
-      program: (report) => health.setProgram(report),
+      program: (report) => {
+        if (hasEnded(report) && !isDeepEqual(report, health.report)) output.endLines(['program'])
+        health.setProgram(report)
+      },
       programFails: () => this.#handleFailingProgram(entry, run()),
       output: (source, bytes) => output.write(source, bytes),
       diskFull: (isFull) => health.setDiskFull('space', isFull),
@@ -633,7 +637,8 @@ export class Entities {
   ): void {
     if (entry.run !== run) return
     if (entry.hasFailed && !(entry.canEnter && state === 'failed')) return
-    if (entry.health !== null) entry.health.cannotStart = reason.startsWith(programNotice)
+    if (entry.health !== null)
+      entry.health.cannotStart = state === 'booting' && reason.startsWith(programNotice)
     switch (state) {
       case 'failed':
         return this.#handleFailure(entry, run, run.output.explain(reason))
@@ -672,11 +677,12 @@ export class Entities {
     this.#reconcilePending(entry)
   }
 
-  /** Keeps the machine, whose program restarts in place. Only a move fails, because the former machine can continue. */
+  /** Keeps the machine, with its files and its log. Only a move fails, because the former machine can continue. */
   #handleFailingProgram(entry: EntityEntry, run: MachineRun | null): void {
     if (run === null || entry.run !== run || entry.health?.cannotStart !== false) return
-    const status = entry.health.status.program?.exitStatus ?? 'unknown'
-    const reason = run.output.quote(`${programNotice}, last with status ${status}`, 'program')
+    const { state, exitStatus } = entry.health.report ?? {}
+    const how = state === 'exited' ? 'ended' : 'keeps failing, last'
+    const reason = run.output.quote(`${programNotice}${how} with status ${exitStatus}`, 'program')
     if (hasMovedHere(this.#options.moved, entry.name)) this.#handleScriptFailure(entry, run, reason)
     else this.#handleState(entry, run, 'booting', reason)
   }

@@ -37,6 +37,10 @@ export class RunHealth {
     }
   }
 
+  get report(): ProgramReport | null {
+    return this.#program
+  }
+
   get faults(): MachineFaults | null {
     return activeFaults(this.#program, this.clockOffsetS)
   }

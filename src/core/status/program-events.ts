@@ -1,5 +1,5 @@
 /** Derives the starts and ends of a machine's program from two of its reports. */
-import { loopRestarts, type ProgramStatus } from './program.ts'
+import { hasEnded, loopRestarts, type ProgramStatus } from './program.ts'
 
 const programEventKinds = ['program-started', 'program-ended', 'program-looping'] as const
 
@@ -35,8 +35,4 @@ export function programEvents(before: ProgramStatus | undefined, after: ProgramS
 
 function isLooping(status: ProgramStatus | undefined): boolean {
   return status?.state !== 'exited' && (status?.recentRestarts ?? 0) >= loopRestarts
-}
-
-function hasEnded({ state }: ProgramStatus): boolean {
-  return state === 'exited' || state === 'restarting'
 }

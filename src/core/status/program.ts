@@ -22,10 +22,14 @@ export interface ProgramReport {
   readonly restarts: number
 }
 
+export function hasEnded({ state }: ProgramReport): boolean {
+  return state === 'exited' || state === 'restarting'
+}
+
 export interface ProgramStatus extends ProgramReport {
   /** Its restarts since it last ran for {@link settledMs}, without those during the start of the machine; absent: none. */
   readonly recentRestarts?: number
-  /** It has kept failing since the start of its machine, which stays `booting` until the program stays up. */
+  /** It has failed during the start of its machine, which stays `booting` until the program stays up and is ready. */
   readonly cannotStart?: true
 }
 

@@ -16,8 +16,8 @@ export const scriptNotice = 'its `run:` script has not ended'
 export const readyNotice = 'waits for its `ready:` check'
 /** The reason of a booting machine whose programs wait for a pass of the mirror. */
 export const mirrorNotice = "waits for the files of the lab's folder"
-/** The start of the reason of a booting machine whose `command:` keeps failing. */
-export const programNotice = 'its program keeps failing'
+/** The start of the reason of a booting machine whose program cannot start. */
+export const programNotice = 'its program '
 export const bootQueueReason = 'waits for other machines to boot'
 /** The starts of the reasons for which a machine waits on its new host. */
 export const fetchingReason = 'fetches its files'
@@ -72,7 +72,7 @@ export function isScriptFailure(reason: string): boolean {
 /** Returns whose output explains the failure of a machine; null: the reason is complete. */
 export function failedPart(reason: string): 'script' | 'program' | null {
   if (reason.startsWith('run ')) return 'script'
-  return /^(?:ready .*: its program|its init) ended with status \d+$/.test(reason) ? 'program' : null
+  return reason.startsWith('its init ended ') ? 'program' : null
 }
 
 /** Returns whether a member has refused a request to join because it does not know the format. */

@@ -3,7 +3,7 @@ import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nullOn } from '#core/base/errors.ts'
-import type { OutputSource } from '#core/run/machine-output.ts'
+import { type OutputSource, outputSources } from '#core/run/machine-output.ts'
 import { decodeLogRecords, logFileBytes, logFilesOf, type LogRecord } from '#slice/logs/log-format.ts'
 
 /** A longer line is split, because a program may never end it. */
@@ -60,7 +60,9 @@ export class LogReader {
       else records = [...(older?.records ?? []), ...records]
       if (newer === null || older?.end.file === newer.end.file) this.#position = older?.end ?? null
     }
-    const lines = this.#split(records.slice(startOfTail(records, tail)))
+    const start = startOfTail(records, tail)
+    const begun = outputSources.flatMap((source) => unfinishedLine(records, start, source))
+    const lines = this.#split([...begun, ...records.slice(start)], start === 0)
     if (withUnfinished) {
       for (const { timeUs, bytes } of this.#unfinished.values())
         if (bytes.length > 0) lines.push({ timeUs, text: bytes.toString() })
@@ -73,25 +75,26 @@ export class LogReader {
   async next(): Promise<StoredLine[] | null> {
     const position = this.#position
     let part = await readPart(this.#newer, position, stepBytes)
+    let followsGap = false
     if (part?.end.file !== position?.file) {
       const older = await readPart(this.#older, position, stepBytes)
       if (older !== null && older.records.length > 0) part = older
-      // The files that this reader has missed had the ends of these lines.
-      if (older !== null && older.end.file !== position?.file) this.#unfinished.clear()
+      followsGap = older !== null && older.end.file !== position?.file
     }
     if (part === null || part.records.length === 0) return null
     this.#position = part.end
-    return this.#split(part.records)
+    return this.#split(part.records, followsGap)
   }
 
-  #split(records: readonly LogRecord[]): StoredLine[] {
+  /** `followsGap`: the ring may have lost what preceded the records, and so parts of lines. */
+  #split(records: readonly LogRecord[], followsGap: boolean): StoredLine[] {
+    if (followsGap) this.#unfinished.clear()
     const lines: StoredLine[] = []
     for (const { timeUs, source, continuesLine, bytes } of records) {
       const former = this.#unfinished.get(source)
       const all = Buffer.concat(former === undefined ? [bytes] : [former.bytes, bytes])
       let start = 0
-      // The ring has lost the start of this line.
-      if (continuesLine && former === undefined && all.includes(lineFeed)) start = all.indexOf(lineFeed) + 1
+      if (followsGap && continuesLine && timeUs === records[0]?.timeUs) start = all.indexOf(lineFeed) + 1
       for (let end = endOfLine(all, start); end !== null; end = endOfLine(all, start)) {
         lines.push({ timeUs, text: all.toString('utf8', start, end).replace(/\r?\n$/, '') })
         start = end
@@ -124,6 +127,21 @@ function startOfTail(records: readonly LogRecord[], tail: LogTail): number {
     if (lineFeeds > tail.lines || size > tail.bytes) return index
   }
   return 0
+}
+
+/** Returns the parts of the line that a source has begun before the record `end`. */
+function unfinishedLine(records: readonly LogRecord[], end: number, source: OutputSource): LogRecord[] {
+  const parts: LogRecord[] = []
+  let size = 0
+  for (let index = end - 1; index >= 0 && size < maxLineBytes; index--) {
+    const record = records[index] as LogRecord
+    if (record.source !== source) continue
+    const start = record.bytes.lastIndexOf(lineFeed) + 1
+    parts.push({ ...record, bytes: record.bytes.subarray(start) })
+    size += record.bytes.length
+    if (start > 0 || !record.continuesLine) break
+  }
+  return parts.reverse()
 }
 
 /** Reads a file from a position in it, or else from its start. Null: it is missing or empty. */

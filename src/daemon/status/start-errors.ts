@@ -61,8 +61,9 @@ function sliceFailureOn(violin: ViolinView, host: HostId, statuses: StatusMap): 
 
 /** Returns an entity in a new generation if its start has failed. Its hosts then try again at once, from the first one. */
 export function withRetry(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): SpecEntity {
-  const { state } = entityState(violin, entity, statuses)
+  const { state, program } = entityState(violin, entity, statuses)
   const hasFailed =
+    (program?.cannotStart === true && program.state === 'exited') ||
     state === 'failed' ||
     state === 'refused' ||
     (state === 'pending' && sliceFailureOf(violin, entity, statuses) !== null)
@@ -92,7 +93,7 @@ export function bootError(
   return new ViolinError('boot-failed', `${name} did not start: ${reason.replace(/: ?$/, '')}`, remedy)
 }
 
-/** Returns the error for a machine that stays up, because its program keeps failing. */
+/** Returns the error for a machine that stays up, although its program cannot start. */
 export function programError(violin: string, { name }: SpecEntity, reason: string): ViolinError {
   const target = `${violin}/${name}`
   const remedy = `see \`violin logs ${target}\`; mend it with \`violin console ${target}\`, or change the file and run \`violin up FILE\` again`

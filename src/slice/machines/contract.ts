@@ -128,7 +128,7 @@ export interface MachineEvents {
   /** Replaces `running` if `run:` or the start of the services has failed. The machine stays up, and serves sessions. */
   scriptFailed(reason: string): void
   program(report: ProgramReport): void
-  /** Its `command:` keeps failing. The start of the machine continues when that program stays up. */
+  /** Its program cannot start. The start of the machine continues when the program stays up and is ready. */
   programFails(): void
   /** Output precedes the reports of all that happened after it was written. */
   output(source: OutputSource, bytes: Uint8Array): void

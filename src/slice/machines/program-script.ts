@@ -25,6 +25,9 @@ const patienceSeconds = 15
 const earlyEndMs = 300
 const pollMs = 100
 
+/** A check of the start exits with this status while the program cannot start. src/guest/first repeats the number. */
+export const failingStatus = 75
+
 export const pidPath = '/run/violin/program.pid'
 /** Exists while the program is to stay paused. */
 export const pausedPath = '/run/violin/program.paused'
@@ -50,7 +53,8 @@ export function commandCheck(entity: SpecEntity, program: ImageProgram | null): 
     state_file: statePath,
     phase_file: phasePath,
     proven_seconds: provenSeconds,
-    patience_seconds: patienceSeconds
+    patience_seconds: patienceSeconds,
+    failing_status: failingStatus
   })
   return `${script}\n`
 }
@@ -67,7 +71,8 @@ export function readyScript(entity: SpecEntity): string {
     violin_poll_us: readyPollMs * 1_000,
     violin_state_file: statePath,
     violin_output_file: healthPath,
-    violin_reports: reportsPath
+    violin_reports: reportsPath,
+    violin_failing_status: failingStatus
   })
   return `${script}\n`
 }

@@ -1,7 +1,7 @@
-# Waits until a program without `respawn:` has run for $proven_seconds, or has ended for good. Fails with the program's status if
+# Waits until a program without `respawn:` has run for $proven_seconds, or has ended for good. Exits with $failing_status if
 # that takes longer than $patience_seconds. The driver then repeats this script.
 # shellcheck shell=dash
-: "${tools:?}" "${state_file:?}" "${phase_file:?}" "${proven_seconds:?}" "${patience_seconds:?}"
+: "${tools:?}" "${state_file:?}" "${phase_file:?}" "${proven_seconds:?}" "${patience_seconds:?}" "${failing_status:?}"
 
 # Unlike the date, this time never jumps.
 read_clock() { IFS=. read -r now _ </proc/uptime; }
@@ -9,7 +9,7 @@ read_clock() { IFS=. read -r now _ </proc/uptime; }
 stays_up() {
   read -r first_state _ first_restarts <"$state_file"
   "$tools/sleep" "$proven_seconds"
-  read -r state status restarts <"$state_file"
+  read -r state _ restarts <"$state_file"
   [ "$first_state" != restarting ] && [ "$state" != restarting ] && [ "$restarts" = "$first_restarts" ]
 }
 
@@ -22,6 +22,6 @@ until stays_up; do
   read_clock
   [ "$now" -ge "$end" ] || continue
   end_start
-  exit $((status > 0 ? status : 1))
+  exit "$failing_status"
 done
 end_start

@@ -18,7 +18,7 @@ import { machineSpecOf } from '#core/run/reconcile.ts'
 import { startScript } from '#process/services/start-script.ts'
 import type { TopologyEntity, Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import type { RoutingMode } from '#core/spec/words.ts'
-import { entity, lan, nobody, router, topologies, topology } from '../topologies.ts'
+import { entity, lan, nobody, router, specEntity, topologies, topology } from '../topologies.ts'
 
 const macOf = (name: string): Mac => `02:00:00:00:00:0${name.length}` as Mac
 const images = new Map([['router', 'ab'.repeat(32) as ImageHash]])
@@ -329,7 +329,7 @@ test('a configuration file in the topology replaces the generated one, and its d
   assert.deepEqual(Object.keys(made).toSorted(), ['/etc/frr/vtysh.conf', 'start'])
   assert.match(
     made['start'] ?? '',
-    /mgmtd\) zebra staticd bgpd; do \/usr\/lib\/frr\/\$daemon -d \$profile -u root -g root --log file:\/run\/frr\/frr\.log --log-level informational >\/run\/frr\/start\.log 2>&1/
+    /mgmtd\) zebra staticd bgpd; do \/usr\/lib\/frr\/\$daemon -d \$profile -u root -g root --log file:\/run\/violin\/output\.service --log-level informational >\/run\/frr\/start\.log 2>&1/
   )
 })
 
@@ -596,9 +596,16 @@ test('the blocks `router pim` and `router pim6` of FRR 10 start their daemons', 
   assert.deepEqual(frrDaemons('router pim6\n rp fd00::1\nexit\n'), ['zebra', 'pim6d'])
 })
 
-test('a router keeps the log of FRR small', () => {
+test("a router adds the log files of its own FRR configuration to the machine's log", () => {
+  const files = [
+    {
+      path: '/etc/frr/bgpd.conf',
+      mode: 0o644,
+      data: Buffer.from('log file /var/log/bgpd.log\r\nlog file /dev/null\n')
+    }
+  ]
   assert.match(
-    given(resolve(chain('ospf')), 'r')['start'] ?? '',
-    /while sleep .*tail -n 500 \/run\/frr\/frr\.log/
+    startScript(specEntity('r', { files })),
+    /^tail .* -F '?\/var\/log\/bgpd\.log'? .*>>\/run\/violin\/output\.service /m
   )
 })

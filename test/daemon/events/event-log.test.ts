@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import {
   appendFileSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -73,6 +74,7 @@ test('keeps the latest 1,000 events in at most 2,000 lines', (t) => {
 test('writes the events of a full disk when there is space again', (t) => {
   const dir = createFolder(t)
   const eventLog = start(dir)
+  mkdirSync(join(dir, 'events'))
   symlinkSync('/dev/full', join(dir, 'events/current'))
   eventLog.add('created', net, 'one')
   rmSync(join(dir, 'events/current'))

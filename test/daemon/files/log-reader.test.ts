@@ -88,6 +88,19 @@ test('the lines of two sources and of two starts do not mix', async (t) => {
   assert.deepEqual(await last(2), ['last', 'again'])
 })
 
+test('a line that began long before the last ones is whole, also for a reader that follows', async (t) => {
+  const { folder, open, last } = logOf(t)
+  const output = open()
+  output.write('program', Buffer.from('started\nmigrating'))
+  output.write('program', Buffer.from('... '))
+  for (let count = 0; count < 300; count++) output.write('script', Buffer.from('request\n'))
+  const reader = new LogReader(folder, 'm')
+  await reader.last({ lines: 1, bytes: Infinity }, false)
+  output.write('program', Buffer.from('FAILED\n'))
+  assert.deepEqual(await last(2), ['request', 'migrating... FAILED'])
+  assert.deepEqual(await rest(reader), ['migrating... FAILED'])
+})
+
 test('an endless line is split between characters', async (t) => {
   const { open, last } = logOf(t)
   const output = open()

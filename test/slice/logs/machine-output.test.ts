@@ -14,7 +14,6 @@ function printed(): MachineOutput {
 test('a failure quotes only the output of what has failed', () => {
   const explain = (reason: string): string => printed().explain(reason).slice(reason.length)
   assert.equal(explain('run ended with status 3'), String.raw`: violin: marked | three | four\x1b`)
-  assert.equal(explain('ready ended with status 1: its program ended with status 2'), ': bad option')
   assert.equal(explain('its init ended with status 1'), ': bad option')
   assert.equal(explain('ready ended with status 1: the check has not succeeded in 120 s'), '')
 })

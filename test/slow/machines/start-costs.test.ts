@@ -12,7 +12,7 @@ const timeoutMs = 300_000
 const announcements = 4
 /** The first four machines of a host get all frames of each other, until a fifth starts. */
 const maxFrames = 3
-/** Three stay, and five end after a few system calls in the namespaces of the machine. */
+/** Three stay, and six end after a few system calls in the namespaces of the machine. */
 const maxProcesses = 10
 /** A machine gets the settings in which its host differs from the defaults. Debian has about 25. */
 const maxSysctls = 60

@@ -114,13 +114,20 @@ for (const driver of testedDrivers) {
     assert.equal(await problems(), 'program-failed: the program of a ended with status 3; violin logs net/a')
   })
 
-  test(`${driver}: \`ready:\` fails as soon as the program has failed, and the log stays`, async (t) => {
-    const words = { command: ['sh', '-c', 'echo bad option; exit 2'], respawn: 'never', restart: 'never' }
+  test(`${driver}: \`ready:\` fails \`up\` as soon as the program has failed, and the machine stays until the next \`up\``, async (t) => {
+    const words = {
+      command: ['sh', '-c', 'echo bad option; exit 2'],
+      respawn: 'never',
+      restart: 'on-failure'
+    }
     refused(
       await up(t, { a: { ...words, ready: 'test -e /none' } }),
       /its program ended with status 2.*bad option/
     )
+    await sh('a', ': >/root/work; sleep 7; test -e /root/work')
     assert.equal(await logs('a'), 'bad option')
+    refused(await change({ a: { ...words, ready: 'test -e /none' } }), /its program ended with status 2/)
+    assert.equal(await logs('a'), 'bad option\nbad option')
   })
 
   test(`${driver}: \`wait --for exit\` ignores failures that the start forgives, and has the status of a program that cannot start`, async (t) => {
@@ -139,7 +146,7 @@ for (const driver of testedDrivers) {
   })
 
   test(`${driver}: a program that keeps failing keeps its machine, its files and its log, and floods no events`, async (t) => {
-    const script = 'if [ -e /etc/bad ]; then echo bad config >&2; exit 1; fi; exec sleep 600'
+    const script = 'if [ -e /etc/bad ]; then printf "bad config" >&2; exit 1; fi; exec sleep 600'
     succeeded(await up(t, { a: { command: ['sh', '-c', script] } }))
     await sh('a', 'echo work >/root/data; : >/etc/bad')
     await kill('a')

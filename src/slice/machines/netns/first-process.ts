@@ -12,7 +12,7 @@ const openIdlePipe = 'exec <<END\nEND\nexec 3<>/proc/self/fd/0'
  */
 export function firstProcessScript(tools: string, isKept: boolean): string {
   // Programs of other users open their output again as /dev/stdout.
-  const createPipes = `${tools}/mkdir -p /run/violin && ${tools}/mkfifo -m 666 ${outputSources.map(outputPipe).join(' ')}`
+  const createPipes = `${tools}/mkfifo -m 666 ${outputSources.map(outputPipe).join(' ')}`
   // While this process reads and writes the pipes, no program gets SIGPIPE, and the slice no end of file.
   const holdPipes = outputSources.map((source, index) => `${4 + index}<>${outputPipe(source)}`).join(' ')
   return [

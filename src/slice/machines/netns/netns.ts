@@ -49,6 +49,7 @@ import { keptSetup } from '../kept-setup.ts'
 import { hostFolders } from '../stored-files.ts'
 import {
   commandCheck,
+  failingStatus,
   pausedPath,
   programScript,
   programScriptPath,
@@ -305,21 +306,22 @@ class NetnsMachine implements Machine {
       program === null ? '' : await this.#runScript(jail, 'program', programScript(entity, program))
     this.#hasProgram = program !== null
     await this.#runScript(jail, 'run', runScriptOf(entity, folder))
-    await this.#awaitProgram(jail, commandCheck(entity, program))
+    await this.#awaitCheck(jail, 'command', commandCheck(entity, program))
     if (entity.container?.ready !== undefined) events.state('booting', readyNotice)
-    await this.#runScript(jail, 'ready', readyScript(entity))
+    await this.#awaitCheck(jail, 'ready', readyScript(entity))
     return warningsFrom(
       [...earlyWarnings, problem, ownersWarning(jail), warnings, programWarnings].join('\n')
     )
   }
 
-  /** Repeats the check of the program until it succeeds, or the machine ends. */
-  async #awaitProgram(jail: Jail, check: string): Promise<void> {
+  /** Runs a check of the start, and repeats it while the program cannot start. */
+  async #awaitCheck(jail: Jail, name: 'command' | 'ready', check: string): Promise<void> {
     for (;;) {
       try {
-        return void (await this.#runScript(jail, 'command', check))
+        return void (await this.#runScript(jail, name, check))
       } catch (error: unknown) {
-        if (this.#stopping || this.#failed || !isScriptFailure(errorData(error).message)) throw error
+        if (this.#stopping || errorData(error).message !== `${name} ended with status ${failingStatus}`)
+          throw error
       }
       this.checkProgram()
       this.#flushOutput()

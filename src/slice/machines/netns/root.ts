@@ -79,7 +79,7 @@ export function jailArguments(options: JailOptions): string[] {
     ['--cap-add', 'ALL'],
     ['--as-pid-1', '--die-with-parent', '--new-session', '--hostname', options.hostname, '--info-fd', '3'],
     ['--size', String(bytes), '--tmpfs', '/', '--proc', '/proc', '--dev', '/dev', '--dir', '/run'],
-    ['--chmod', '1777', '/dev/shm'],
+    ['--dir', '/run/violin', '--chmod', '1777', '/dev/shm'],
     tunMount,
     ['--perms', '1777', '--dir', '/tmp', '--dir', '/sys', '--chdir', '/'],
     options.memory === null ? [] : memoryMounts(options.memory),
