@@ -186,6 +186,7 @@ export class Entities {
         // Changes of other entities must not end a machine that its user is mending.
         if (asksForStart) this.#resetRetries(entry, true)
       } else if (changed || entry.failedVersion !== version) this.#resetRetries(entry, changed)
+      if (asksForStart) this.#endHopelessStart(entry)
       if (spec.claim > (entry.superseded?.claim ?? 0)) entry.superseded = null
       this.#ports.setLinks(entry)
       if (entry.run?.isNetworkUp === true) this.#ports.open(entry, entry.run)
@@ -313,6 +314,13 @@ export class Entities {
     if (changed) entry.failures = 0
     if (entry.retryTimer !== null) clearTimeout(entry.retryTimer)
     entry.retryTimer = null
+  }
+
+  /** Restarts a machine whose start waits for a program that has ended for good. */
+  #endHopelessStart(entry: EntityEntry): void {
+    if (entry.health?.cannotStart !== true || entry.health.report?.state !== 'exited') return
+    entry.hasFailed = true
+    this.#setState(entry, 'pending', 'waits until its failed machine has shut down')
   }
 
   /** Brings one entity to its desired state, step by step. One such loop runs at a time. */
