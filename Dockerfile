@@ -2,7 +2,7 @@
 # options.
 
 # Builds the Debian package from the sources.
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends git kmod
 WORKDIR /violin
 COPY .npmrc package.json package-lock.json ./

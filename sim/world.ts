@@ -215,7 +215,7 @@ export class VirtualWorld implements World {
 
   suspendGossip(): () => void {
     this.#gossipSuspensions++
-    return () => void this.#gossipSuspensions--
+    return () => this.#gossipSuspensions--
   }
 
   timerPhase(hostIndex: number): number {

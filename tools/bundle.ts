@@ -118,8 +118,7 @@ const options: BuildOptions = {
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node22.15',
-  inject: [join(root, 'tools/older-node.ts')],
+  target: 'node26',
   minifySyntax: true,
   minifyWhitespace: true,
   // Node prints the line that threw an uncaught error, also in a user's program that calls the library.
@@ -135,15 +134,13 @@ const options: BuildOptions = {
   logLevel: 'warning'
 }
 
-/** Replaces a module by the values of its exports. It is bundled first, since an older Node cannot read the sources. */
+/** Replaces a module by the values of its exports. */
 function evaluated(file: RegExp): Plugin {
   return {
     name: 'evaluated',
     setup(builder) {
       builder.onLoad({ filter: file }, async ({ path }) => {
-        const outfile = join(out, `evaluated-${process.pid}.js`)
-        await build({ ...options, entryPoints: [path], outfile })
-        const values = (await import(pathToFileURL(outfile).href).finally(() => rm(outfile))) as object
+        const values = (await import(pathToFileURL(path).href)) as object
         const lines = Object.entries(values).map(
           ([name, value]) => `export const ${name} = ${JSON.stringify(value)}`
         )

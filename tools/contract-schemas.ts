@@ -8,7 +8,7 @@ import {
   type Type,
   TypeFlags,
   type TypeReference
-} from 'typescript/unstable/sync'
+} from 'typescript/sync'
 
 type Schema = Readonly<Record<string, unknown>>
 
@@ -32,7 +32,7 @@ const ofRequests: ReadonlySet<string> = new Set(['Topology'])
 export function readContract(): Contract {
   const compiler = new API({ cwd: folder })
   try {
-    const [project] = compiler.updateSnapshot({ openProjects: [join(folder, 'tsconfig.json')] }).getProjects()
+    const [project] = compiler.createSnapshot({ openProjects: [join(folder, 'tsconfig.json')] }).getProjects()
     const { checker, program } = required(project, 'the project')
     const file = required(program.getSourceFile(join(folder, 'contract.ts')), 'contract.ts')
     const exported = checker.getMemberInModuleExports(

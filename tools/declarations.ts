@@ -33,7 +33,7 @@ export async function writeDeclarations(root: string, entry: string, out: string
   try {
     // `npm run types` checks the sources.
     const flags = '--ignoreConfig --noCheck --declaration --emitDeclarationOnly'.split(' ')
-    const target = '--module nodenext --target es2024 --strict --allowImportingTsExtensions'.split(' ')
+    const target = '--module nodenext --target es2026 --strict --allowImportingTsExtensions'.split(' ')
     const tsc = join(root, 'node_modules/typescript/bin/tsc')
     const args = [tsc, ...flags, ...target, '--rootDir', '.', '--outDir', emitted, entry]
     execFileSync(process.execPath, args, { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] })

@@ -932,7 +932,7 @@ paths:
                             pattern: ^(?:(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])$
                           - type: string
                             format: ipv6
-                            pattern: ^(([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,7}:|([0-9a-fA-F]{1,4}:){1,6}:[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,5}(:[0-9a-fA-F]{1,4}){1,2}|([0-9a-fA-F]{1,4}:){1,4}(:[0-9a-fA-F]{1,4}){1,3}|([0-9a-fA-F]{1,4}:){1,3}(:[0-9a-fA-F]{1,4}){1,4}|([0-9a-fA-F]{1,4}:){1,2}(:[0-9a-fA-F]{1,4}){1,5}|[0-9a-fA-F]{1,4}:((:[0-9a-fA-F]{1,4}){1,6})|:((:[0-9a-fA-F]{1,4}){1,7}|:))$
+                            pattern: ^((([0-9a-fA-F]{1,4}:){6}|:(:[0-9a-fA-F]{1,4}){0,5}:|([0-9a-fA-F]{1,4}:){1,5}:|([0-9a-fA-F]{1,4}:){1,4}:[0-9a-fA-F]{1,4}:|([0-9a-fA-F]{1,4}:){1,3}(:[0-9a-fA-F]{1,4}){1,2}:|([0-9a-fA-F]{1,4}:){1,2}(:[0-9a-fA-F]{1,4}){1,3}:|[0-9a-fA-F]{1,4}:(:[0-9a-fA-F]{1,4}){1,4}:)([0-9a-fA-F]{1,4}:[0-9a-fA-F]{1,4}|((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])\.){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9]))|([0-9a-fA-F]{1,4}:){1,7}:|([0-9a-fA-F]{1,4}:){1,6}:[0-9a-fA-F]{1,4}|::([0-9a-fA-F]{1,4})?)$
                       port:
                         type: integer
                         minimum: 1
@@ -7517,24 +7517,14 @@ components:
     AccessExplanation:
       type: object
       required:
-        - allowed
-        - rule
-        - reason
         - name
         - from
         - to
         - port
+        - allowed
+        - rule
+        - reason
       properties:
-        allowed:
-          type: boolean
-        rule:
-          description: "Number of the deciding rule, from 1; null: no rule of the owner decides."
-          anyOf:
-            - type: number
-            - type: "null"
-        reason:
-          description: The rule in one line, or the reason why none decides.
-          type: string
         name:
           description: "Default: the only private network of this host."
           type: string
@@ -7546,6 +7536,16 @@ components:
           type: string
         port:
           description: Such as `22`, `53/udp` or `icmp`.
+          type: string
+        allowed:
+          type: boolean
+        rule:
+          description: "Number of the deciding rule, from 1; null: no rule of the owner decides."
+          anyOf:
+            - type: number
+            - type: "null"
+        reason:
+          description: The rule in one line, or the reason why none decides.
           type: string
     AdminRow:
       type: object
@@ -7716,14 +7716,11 @@ components:
     Check:
       type: object
       required:
-        - remedy
         - name
         - ok
         - detail
+        - remedy
       properties:
-        remedy:
-          description: "One line: what to do. Empty if there is nothing to do."
-          type: string
         name:
           type: string
         ok:
@@ -7793,6 +7790,9 @@ components:
             - violin-warning
         detail:
           description: "One line: what is wrong."
+          type: string
+        remedy:
+          description: "One line: what to do. Empty if there is nothing to do."
           type: string
     CheckReport:
       description: "`violin check` prints this with `--json`, so its fields must stay."
@@ -9230,15 +9230,12 @@ components:
     Problem:
       type: object
       required:
-        - remedy
         - code
         - severity
         - name
         - detail
+        - remedy
       properties:
-        remedy:
-          description: "One line: what to do. Empty if there is nothing to do."
-          type: string
         code:
           enum:
             - apparmor-profile-missing
@@ -9301,6 +9298,9 @@ components:
           type: string
         detail:
           description: "One line: what is wrong."
+          type: string
+        remedy:
+          description: "One line: what to do. Empty if there is nothing to do."
           type: string
     ProblemReport:
       type: object

@@ -153,7 +153,8 @@ async function runDemo(): Promise<void> {
       await lab.foundMesh()
       return `test mesh ${lab.plan.name}`
     })
-    await Promise.race([play(await making, image as unknown as HostImage), interrupted])
+    const playing = play(await making, image as unknown as HostImage)
+    await Promise.race([playing, interrupted])
   } finally {
     const lab = await making.catch(() => null)
     await lab?.[Symbol.asyncDispose]()

@@ -141,7 +141,7 @@ async function applyTopology(
 async function remove(service: Service, lifecycle: Lifecycle, name: string): Promise<void> {
   try {
     await withTrashNotice(service, async () => {
-      for await (const progress of await lifecycle.delete({ name, timeoutMs: deleteTimeoutMs })) void progress
+      await Array.fromAsync(await lifecycle.delete({ name, timeoutMs: deleteTimeoutMs }))
     })
   } catch (error: unknown) {
     // A VIOLIN that was refused has never existed.

@@ -20,6 +20,7 @@ export const hostImage: DebianImage = {
     'bubblewrap',
     'coreutils',
     'util-linux',
+    'libatomic1',
     'libstdc++6',
     'ca-certificates'
   ],

@@ -55,7 +55,13 @@ export async function startCapture(
     stopping.abort()
     return ended
   }
-  return { wait: () => ended, stop, [Symbol.asyncDispose]: async () => void (await stop()) }
+  return {
+    wait: () => ended,
+    stop,
+    [Symbol.asyncDispose]: async () => {
+      await stop()
+    }
+  }
 }
 
 async function intoFile<T>(path: string, work: (write: Write) => Promise<T>): Promise<T> {

@@ -44,7 +44,9 @@ export class Resources {
       next: () => rows.next(),
       return: close,
       [Symbol.asyncIterator]: () => subscription,
-      [Symbol.asyncDispose]: async () => void (await close())
+      [Symbol.asyncDispose]: async () => {
+        await close()
+      }
     }
     this.add(subscription, ended.promise)
     return subscription

@@ -119,7 +119,9 @@ export class Violin implements AsyncDisposable {
     const watched: Capture = {
       wait: () => report(capture.wait()),
       stop: () => report(capture.stop()),
-      [Symbol.asyncDispose]: async () => void (await watched.stop())
+      [Symbol.asyncDispose]: async () => {
+        await watched.stop()
+      }
     }
     this.#resources.add(watched, reported.promise)
     return checkMethods(watched, { wait: [], stop: [] })

@@ -1,7 +1,7 @@
 /** Changes between states of a VIOLIN: what the events say, and that a reader ends with the same state as the daemon. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { applyWatchRow, watchRow } from '#api/changes.ts'
 import type { Show, ShowEntity, ShowLan } from '#api/results.ts'
 
@@ -77,7 +77,7 @@ test('reports moves and changed links of entities', () => {
   ])
 })
 
-test('a reader of all rows has the state of the daemon', () => {
+test('a reader of all rows has the state of the daemon', async () => {
   const hosts = fc.constantFrom('a', 'b')
   const states = fc.constantFrom('pending', 'running', 'unreachable')
   const shows = fc
@@ -95,7 +95,7 @@ test('a reader of all rows has the state of the daemon', () => {
         stale
       )
     )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(shows, { minLength: 1 }), (all) => {
       let sent: Show | null = null
       let read: Show | null = null

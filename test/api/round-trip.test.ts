@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Duplex } from 'node:stream'
 import { afterEach, beforeEach, describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { errorCodes, type ErrorCode, ViolinError } from '#core/base/errors.ts'
 import {
   encodeSessionFrame,
@@ -406,7 +406,7 @@ describe('the socket', () => {
       'GET /session HTTP/1.1\r\nUpgrade: violin-session\r\nConnection: Upgrade\r\n\r\n'
     )
     await fc.assert(
-      fc.asyncProperty(begin, fc.uint8Array({ maxLength: 300, size: 'max' }), async (head, noise) => {
+      fc.property(begin, fc.uint8Array({ maxLength: 300, size: 'max' }), async (head, noise) => {
         const socket = createConnection(path)
         socket.on('error', () => {})
         socket.write(head)

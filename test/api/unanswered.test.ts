@@ -61,7 +61,9 @@ test('a request outlasts its time-out while the daemon computes', async () => {
       while (!fs.existsSync(process.argv[1] + '.done'));
     })`
   const daemon = spawn(process.execPath, ['-e', script, path], { stdio: ['ignore', 'pipe', 'inherit'] })
-  stack.defer(async () => void (daemon.kill('SIGKILL') && (await once(daemon, 'exit'))))
+  stack.defer(async () => {
+    if (daemon.kill('SIGKILL')) await once(daemon, 'exit')
+  })
   await once(daemon.stdout, 'data')
   const giveUpMs = 2_000
   const finishLater = (): void => void setTimeout(() => writeFileSync(`${path}.done`, ''), 2 * giveUpMs)

@@ -50,7 +50,10 @@ function delayed(transport: ReturnType<typeof memory>): ReturnType<typeof memory
   const slow = (connection: MultiaddrConnection): MultiaddrConnection => {
     const target = connection as MultiaddrConnection & { onData(data: unknown): void }
     const onData = target.onData.bind(target)
-    target.onData = (data) => void (way.isSlow ? setTimeout(() => onData(data), delayMs) : onData(data))
+    target.onData = (data) => {
+      if (way.isSlow) setTimeout(() => onData(data), delayMs)
+      else onData(data)
+    }
     return connection
   }
   const slowed = (upgrader: Upgrader): Upgrader =>
@@ -291,6 +294,6 @@ const values = readOptions({
 })
 const result = await compare(values.long ? 200 : 30)
 const lines = result.rows.map(summarize)
-if (process.send !== undefined) process.send(result, () => process.disconnect())
+if (process.send !== undefined) process.send(result, () => process.disconnect?.())
 else if (values.json) process.stdout.write(`${JSON.stringify({ rows: lines, machine: machine() })}\n`)
 else process.stdout.write(formatTable(lines))

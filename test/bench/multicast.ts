@@ -37,7 +37,9 @@ const values = readOptions({
     plots: path('where plots are written', 'FOLDER'),
     nice
   },
-  check: ({ plots }) => void (plots === null ? null : mkdirSync(plots, { recursive: true }))
+  check: ({ plots }) => {
+    if (plots !== null) mkdirSync(plots, { recursive: true })
+  }
 })
 // What is started from here has the same.
 if (values.nice !== 0) setPriority(values.nice)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseGlobalOptions } from '#cli/base/context.ts'
 import { parseDuration } from '#client/base/duration.ts'
@@ -28,9 +28,9 @@ describe('global options', () => {
     })
   }
 
-  it('leave all other arguments unchanged', () => {
+  it('leave all other arguments unchanged', async () => {
     const word = fc.string({ maxLength: 8 }).filter((text) => !/^--(json|debug|dir(=.*)?)$/s.test(text))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word), (words) => {
         assert.deepEqual(parseGlobalOptions(['--dir', '/x', ...words], {}).args, words)
       })

@@ -1,7 +1,7 @@
 /** What the examples' programs put into packets, and take from them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Arrivals } from '../../examples/arrivals.ts'
 import { decode, encode, groupOf } from '../../examples/pubsub/topics.ts'
 import { asText, bytesPerLine, ppm, testPicture } from '../../examples/streaming/picture.ts'
@@ -50,10 +50,10 @@ test('a report says when, what and how much, to less than a microsecond', () => 
   }
 })
 
-test('bytes that are no packet of theirs are nothing to the programs', () => {
+test('bytes that are no packet of theirs are nothing to the programs', async () => {
   const [packet] = videoPackets(testPicture(0), 0, 0, 7) as [Buffer]
   const cut = fc.integer({ min: 0, max: packet.length - 1 }).map((length) => packet.subarray(0, length))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array({ maxLength: 2_000, size: 'max' }), cut), (bytes) => {
       assert.equal(readVideo(bytes), null)
       assert.equal(decode(bytes), null)
@@ -63,12 +63,14 @@ test('bytes that are no packet of theirs are nothing to the programs', () => {
   assert.equal(readReport(packet), null)
 })
 
-test('a message comes out of its packet as it went in, and each topic has a group of an organisation', () => {
+test('a message comes out of its packet as it went in, and each topic has a group of an organisation', async () => {
   const message = { topic: 'news', publisher: 'agency', number: 3, wallMs: 12.5, text: 'story', isLast: true }
   assert.deepEqual(decode(encode(message)), message)
   assert.throws(() => encode({ ...message, text: 'x'.repeat(1_400) }), RangeError)
   assert.notEqual(groupOf('news'), groupOf('weather'))
-  fc.assert(fc.property(fc.string(), (topic) => assert.match(groupOf(topic), /^239\.19[2-5](\.\d{1,3}){2}$/)))
+  await fc.assert(
+    fc.property(fc.string(), (topic) => assert.match(groupOf(topic), /^239\.19[2-5](\.\d{1,3}){2}$/))
+  )
 })
 
 test('arrivals tell what is missing, what came again, and how late the rest was', () => {

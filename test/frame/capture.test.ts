@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Worker } from 'node:worker_threads'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { captureMemory, CaptureReader, CaptureWriter, maxInterfaces } from '#frame/capture-ring.ts'
 import {
   parseBlocks,
@@ -27,11 +27,11 @@ const frame = fc.uint8Array({ minLength: 14, maxLength: 1600, size: 'max' })
 const mac = fc.record({ high: fc.nat(0xffff), low: u32 })
 const name = fc.stringMatching(/^[a-z0-9:-]{1,64}$/)
 
-test('writes pcapng that a strict reader returns unchanged', () => {
+test('writes pcapng that a strict reader returns unchanged', async () => {
   const counts = fc.record({ received: fc.maxSafeNat(), dropped: fc.maxSafeNat() })
   const interfaces = fc.array(fc.record({ name, mac, counts }), { minLength: 1, maxLength: 5 })
   const frames = fc.array(fc.record({ of: fc.nat(), stamp, direction, frame }), { maxLength: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(interfaces, frames, stamp, (vnics, all, now) => {
       const parts = [sectionBlock('violin 1.2.3'), ...vnics.map((one) => interfaceBlock(one.name, one.mac))]
       for (const one of all) {
@@ -65,7 +65,7 @@ test('writes pcapng that a strict reader returns unchanged', () => {
   )
 })
 
-test('splits and renumbers blocks, and rejects invalid ones with RangeError only', () => {
+test('splits and renumbers blocks, and rejects invalid ones with RangeError only', async () => {
   const block = new Uint8Array(frameBlockBytes(20))
   writeFrameBlock(block, 0, 7, { seconds: 1, nanoseconds: 2 }, captureDirection.inbound, new Uint8Array(20))
   const statistics = statisticsBlock(7, { seconds: 1, nanoseconds: 2 }, { received: 9, dropped: 4 })
@@ -82,7 +82,7 @@ test('splits and renumbers blocks, and rejects invalid ones with RangeError only
   }
   assert.deepEqual(parseStatistics(blocks[2] ?? assert.fail()), { received: 9, dropped: 4 })
   const changes = fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { maxLength: 4 })
-  fc.assert(
+  await fc.assert(
     fc.property(changes, fc.nat(bytes.length), (bad, length) => {
       const hostile = Uint8Array.from(bytes.subarray(0, length))
       for (const [at, value] of bad) if (at < length) hostile[at] = value
@@ -97,7 +97,7 @@ test('splits and renumbers blocks, and rejects invalid ones with RangeError only
   assert.throws(() => parseBlocks(sectionBlock('another')), RangeError)
 })
 
-test('a capture ring returns frames in order and counts dropped ones', () => {
+test('a capture ring returns frames in order and counts dropped ones', async () => {
   const operations = fc.array(
     fc.oneof(
       { weight: 3, arbitrary: fc.record({ put: fc.integer({ min: 14, max: 9216 }), many: fc.nat(80) }) },
@@ -105,7 +105,7 @@ test('a capture ring returns frames in order and counts dropped ones', () => {
     ),
     { maxLength: 40 }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(operations, (all) => {
       const memory = captureMemory()
       const writer = new CaptureWriter(memory)

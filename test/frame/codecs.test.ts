@@ -21,8 +21,8 @@ const items = fc.array(
   { maxLength: 20 }
 )
 
-test('decodes encoded control items', () => {
-  fc.assert(
+test('decodes encoded control items', async () => {
+  await fc.assert(
     fc.property(items, (list) => {
       let end = 64
       for (const item of list) end = writeControlItem(memory, view, end, item)
@@ -31,8 +31,8 @@ test('decodes encoded control items', () => {
   )
 })
 
-test('rejects a truncated list of control items', () => {
-  fc.assert(
+test('rejects a truncated list of control items', async () => {
+  await fc.assert(
     fc.property(items, fc.nat(), (list, cut) => {
       let end = 64
       const ends = [end]
@@ -44,8 +44,8 @@ test('rejects a truncated list of control items', () => {
   )
 })
 
-test('decodes random control bytes to a list or null', () => {
-  fc.assert(
+test('decodes random control bytes to a list or null', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 1440, size: 'max' }), (bytes) => {
       memory.set(bytes, 64)
       const read = readControlItems(memory, view, 64, bytes.length)
@@ -55,8 +55,8 @@ test('decodes random control bytes to a list or null', () => {
   )
 })
 
-test('decodes encoded rekeys only', () => {
-  fc.assert(
+test('decodes encoded rekeys only', async () => {
+  await fc.assert(
     fc.property(
       fc.nat({ max: 255 }),
       fc.boolean(),
@@ -67,7 +67,7 @@ test('decodes encoded rekeys only', () => {
     )
   )
   const rekeyBytes = 34
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(3),
       fc.uint8Array({ minLength: rekeyBytes - 1, maxLength: rekeyBytes + 1 }),
@@ -95,9 +95,9 @@ test('accepts written headers, and rejects nearly all random bytes', () => {
   }
 })
 
-test('each counter has its own nonce', () => {
+test('each counter has its own nonce', async () => {
   memory.set([1, 2, 3, 4, 5, 6, 7, 8, 0xff, 0xff, 0xff, 0xff], 200)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat({ max: 0xffffffff }), fc.nat({ max: 0xffffffff }), (left, right) => {
       writeNonce(view, 300, 200, left)
       writeNonce(view, 320, 200, right)
@@ -107,10 +107,10 @@ test('each counter has its own nonce', () => {
   )
 })
 
-test('the replay window accepts each counter once and no old ones', () => {
+test('the replay window accepts each counter once and no old ones', async () => {
   const near = fc.integer({ min: 0, max: 300 })
   const far = fc.integer({ min: 0, max: 3 * replayWindow })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(near, far), { maxLength: 400, size: 'max' }), (counters) => {
       const window = new ReplayWindow()
       const seen = new Set<number>()
@@ -126,8 +126,8 @@ test('the replay window accepts each counter once and no old ones', () => {
   )
 })
 
-test('parses formatted MACs', () => {
-  fc.assert(
+test('parses formatted MACs', async () => {
+  await fc.assert(
     fc.property(fc.nat({ max: 0xffff }), fc.nat({ max: 0xffffffff }), (high, low) => {
       assert.deepEqual(parseMac(formatMac(high, low)), { high, low })
     })
@@ -136,8 +136,8 @@ test('parses formatted MACs', () => {
   assert.equal(parseMac('02:00:00:00:00:0g'), null)
 })
 
-test('completes a requested checksum and clears the virtio header', () => {
-  fc.assert(
+test('completes a requested checksum and clears the virtio header', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 40, maxLength: 100, size: 'max' }), (payload) => {
       const at = 500
       memory.fill(0, at, at + 12)
@@ -154,9 +154,9 @@ test('completes a requested checksum and clears the virtio header', () => {
   )
 })
 
-test('rejects a virtio header that points outside the frame', () => {
+test('rejects a virtio header that points outside the frame', async () => {
   const header = fc.uint8Array({ minLength: 12, maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(header, (bytes) => {
       const at = 500
       memory.fill(0xaa, at, at + 600)

@@ -154,7 +154,7 @@ test('rejects a frame whose MAC is announced behind another trunk', () => {
   assert.deepEqual(fromTrunk(fabric, 4, broadcast, 50), ['p1', 'p2'])
 })
 
-test('never returns a frame to its source', () => {
+test('never returns a frame to its source', async () => {
   const place = fc.record({ trunk: fc.boolean(), up: fc.boolean(), number: fc.integer({ min: 1, max: 2 }) })
   const step = fc.record({
     place,
@@ -162,7 +162,7 @@ test('never returns a frame to its source', () => {
     target: fc.nat({ max: 20 }),
     group: fc.boolean()
   })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 60, size: 'max' }),
       fc.integer({ min: 0, max: 2 }),

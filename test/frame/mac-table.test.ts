@@ -34,9 +34,9 @@ test('forgetting MACs behind trunks keeps local ones', () => {
   assert.equal(table.find(0x200, 1, 0), 4)
 })
 
-test('always knows the newest MAC and all static ones', () => {
+test('always knows the newest MAC and all static ones', async () => {
   const mac = fc.tuple(fc.nat({ max: 0xffff }), fc.nat({ max: 0xffffffff }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(mac, { minLength: 1, maxLength: 300, size: 'max' }), (macs) => {
       const table = new MacTable(16)
       table.setStatic(0x1ff, 0xffffffff, 42)

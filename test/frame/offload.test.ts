@@ -67,8 +67,8 @@ function tcpSum(start: number, length: number, ip: number, ip6: boolean): number
   return sumOf(pseudo, memory.subarray(start + tcp, start + length))
 }
 
-test('divides a long TCP frame into segments that continue each other', () => {
-  fc.assert(
+test('divides a long TCP frame into segments that continue each other', async () => {
+  await fc.assert(
     fc.property(
       fc.record({
         ip6: fc.boolean(),

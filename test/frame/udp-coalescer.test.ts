@@ -145,9 +145,9 @@ const packet: fc.Arbitrary<Packet> = fc.record({
   isComplete: fc.boolean()
 })
 
-test('a receiver gets the packets that were sent, in their order', () => {
+test('a receiver gets the packets that were sent, in their order', async () => {
   const repeated = fc.array(fc.tuple(packet, fc.integer({ min: 1, max: 9 })), { minLength: 1, maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(repeated, (runs) => {
       // Equal packets in sequence, so that many can be combined.
       const packets = runs.flatMap(([one, count]) =>

@@ -56,7 +56,7 @@ async function runShard(shard: number): Promise<void> {
       process.exitCode = 1
     }
   }
-  process.disconnect()
+  process.disconnect?.()
 }
 
 async function runAll(): Promise<void> {

@@ -4,7 +4,7 @@ import { lstatSync, mkdtempSync, readFileSync, readlinkSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import { busyboxPath } from '#process/guest-system.ts'
@@ -12,7 +12,7 @@ import { needs } from '../support/abilities.ts'
 
 const withBusybox = needs('the guest system')
 
-test('busybox unpacks an archive to the same files, modes and links', withBusybox, () => {
+test('busybox unpacks an archive to the same files, modes and links', withBusybox, async () => {
   const name = fc.string({
     unit: fc.constantFrom('a', 'Z', '0', '.', '_', '-', 'ü'),
     minLength: 1,
@@ -23,7 +23,7 @@ test('busybox unpacks an archive to the same files, modes and links', withBusybo
     mode: fc.integer({ min: 0, max: 0o777 }),
     data: fc.uint8Array({ maxLength: 300, size: 'max' })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(file, { selector: (one) => one.name, maxLength: 12 }), (files) => {
       const folder = mkdtempSync(join(tmpdir(), 'violin-newc-'))
       try {

@@ -32,7 +32,7 @@ test('a strict project accepts the declarations, and they reject mistakes', () =
   symlinkSync(root, join(project.path, 'node_modules/violin'))
   writeFileSync(join(project.path, 'main.mts'), program)
   const tsc = join(root, 'node_modules/typescript/bin/tsc')
-  const flags = ['--strict', '--noEmit', '--module', 'nodenext', '--target', 'es2022']
+  const flags = ['--strict', '--noEmit', '--module', 'nodenext']
   const { status, stdout } = spawnSync(process.execPath, [tsc, ...flags, 'main.mts'], {
     cwd: project.path,
     encoding: 'utf8'

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Clock } from '../../sim/clock.ts'
 import { Random } from '../../sim/random.ts'
 import { Thread } from '../../sim/thread.ts'
 
-test('runs events by time, and events of one instant in the order of scheduling', () => {
-  fc.assert(
+test('runs events by time, and events of one instant in the order of scheduling', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 60, size: 'max' }), (times) => {
       const clock = new Clock()
       const ran: (readonly [number, number])[] = []

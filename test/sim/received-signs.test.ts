@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { HostId } from '#core/base/ids.ts'
 import { ReceivedSigns, SignColumns } from '../../sim/received-signs.ts'
 
-test('reads each sign of life once, at the first poll after its arrival', () => {
+test('reads each sign of life once, at the first poll after its arrival', async () => {
   const signs = fc.array(fc.tuple(fc.nat(15), fc.nat(9)), { minLength: 40, maxLength: 80 })
-  fc.assert(
+  await fc.assert(
     fc.property(signs, fc.integer({ min: 1, max: 5 }), (sent, everyMs) => {
       const columns = new SignColumns(1)
       const received = new ReceivedSigns(columns, 0)

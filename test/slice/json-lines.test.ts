@@ -4,8 +4,8 @@ import * as fc from 'fast-check'
 import { maxLineBytes } from '#slice/contract.ts'
 import { decodeLine, encodeLine, LineSplitter } from '#slice/json-lines.ts'
 
-test('decodes encoded messages with byte arrays and Buffers', () => {
-  fc.assert(
+test('decodes encoded messages with byte arrays and Buffers', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.uint8Array({ maxLength: 300, size: 'max' }), (value, bytes) => {
       const line = encodeLine({ value, bytes, buffer: Buffer.from(bytes) })
       const { value: got, ...rest } = decodeLine(line) as Record<string, unknown>
@@ -15,8 +15,8 @@ test('decodes encoded messages with byte arrays and Buffers', () => {
   )
 })
 
-test('splits lines at any chunk boundary and keeps the rest', () => {
-  fc.assert(
+test('splits lines at any chunk boundary and keeps the rest', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.string(), { maxLength: 8 }),
       fc.string(),

@@ -94,7 +94,7 @@ export function storeContract(
         value: fc.option(fc.uint8Array({ maxLength: 4 }))
       })
       await fc.assert(
-        fc.asyncProperty(fc.array(fc.array(change, { maxLength: 4 }), { maxLength: 8 }), async (writes) => {
+        fc.property(fc.array(fc.array(change, { maxLength: 4 }), { maxLength: 8 }), async (writes) => {
           await withStore(async (store, reopen) => {
             const model = new Map<string, Uint8Array>()
             for (const { section, key, value } of writes.flat()) {

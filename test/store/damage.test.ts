@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { Level } from 'level'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Store } from '#store/contract.ts'
 import { openOrRepair, openStore, repairStore } from '#store/level.ts'
@@ -179,7 +179,7 @@ test('opens with any flipped bytes, and never returns a wrong value', () =>
         await again.store.close()
       }
     }
-    await fc.assert(fc.asyncProperty(flips, flipped), { numRuns: 25 })
+    await fc.assert(fc.property(flips, flipped), { numRuns: 25 })
   }))
 
 test('rejects a store without read permission and leaves it unchanged', needs('root'), async () => {

@@ -18,9 +18,9 @@ after(() => {
   free(memory)
 })
 
-test('seals like node:crypto, and opens sealed bytes', () => {
+test('seals like node:crypto, and opens sealed bytes', async () => {
   const nonce = fc.uint8Array({ minLength: 12, maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       nonce,
       fc.uint8Array({ minLength: 16, maxLength: 16 }),
@@ -41,9 +41,9 @@ test('seals like node:crypto, and opens sealed bytes', () => {
   )
 })
 
-test('rejects a changed bit in nonce, header, text or tag', () => {
+test('rejects a changed bit in nonce, header, text or tag', async () => {
   const place = fc.constantFrom(0, 16, text, text + 50)
-  fc.assert(
+  await fc.assert(
     fc.property(place, fc.nat({ max: 11 }), fc.nat({ max: 7 }), (from, offset, bit) => {
       bytes.fill(1, 0, 12)
       bytes.fill(2, 16, 32)

@@ -1,7 +1,7 @@
 /** The conditions of links on their way from files to records, and back. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { linkSettings } from '#api/link-schemas.ts'
 import { decodeCbor, encodeCbor, MalformedDataError } from '#core/base/cbor.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -157,8 +157,8 @@ test('a step sets the conditions of a direction with the seed of its experiment,
   refuses(() => actionOf("{ queue: 'a:eth7' }"), /a has no vNIC eth7/)
 })
 
-test('a trace of Mahimahi is written as it was read', () => {
-  fc.assert(
+test('a trace of Mahimahi is written as it was read', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(100_000)), (times) => {
       const text = `${[...times, ...times, 100_001].toSorted((a, b) => a - b).join('\n')}\n`
       assert.equal(formatTraceFile(parseTraceFile(Buffer.from(text), 't')), text)

@@ -55,7 +55,9 @@ export async function updateCopy(parts: Updating, student: Student, warn: Warn):
       if (pending !== undefined) records.set(name, { baseline, pending: { ...pending, isStopped: false } })
     return current.put((latest = { ...latest, version: current.number }), records)
   }
-  const onWarning: Warn = (text) => void (isFalseLoss(text, update) || warn(text))
+  const onWarning: Warn = (text) => {
+    if (!isFalseLoss(text, update)) warn(text)
+  }
   const failure = await stopMachines(parts, update)
     .then(() => applyCopy(service, update.topology, timeoutMs, onWarning, onSigned))
     .then(() => null, errorData)

@@ -134,7 +134,8 @@ export class WireGuard {
   async #retry(attempt: () => Promise<unknown>): Promise<void> {
     for (const until = performance.now() + startMs; ;) {
       try {
-        return void (await attempt())
+        await attempt()
+        return
       } catch (error: unknown) {
         if (this.isInKernel || performance.now() > until) throw error
       }

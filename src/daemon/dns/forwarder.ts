@@ -106,7 +106,9 @@ export async function exchange(
     device === undefined ? undefined : { fd: openDeviceSocket(transport, isIpv6(address), device) }
   const { promise, resolve } = Promise.withResolvers<Buffer | null>()
   const fail = (): void => resolve(null)
-  const accept = (message: Buffer): void => void (isResponseTo(query, message) && resolve(message))
+  const accept = (message: Buffer): void => {
+    if (isResponseTo(query, message)) resolve(message)
+  }
   using _timer = setTimeout(fail, forwardTimeoutMs)
   if (transport === 'tcp') {
     const socket = new Socket(bound).connect({ host: address, port }).on('error', fail).on('close', fail)

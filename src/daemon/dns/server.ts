@@ -105,7 +105,9 @@ function serveConnection(socket: Socket, currentSources: () => Sources | null): 
   const idle = setTimeout(() => socket.destroy(), idleMs)
   socket.once('close', () => clearTimeout(idle))
   let unanswered = 0
-  const endIfDone = (): void => void (socket.readableEnded && unanswered === 0 && socket.end())
+  const endIfDone = (): void => {
+    if (socket.readableEnded && unanswered === 0) socket.end()
+  }
   socket.once('end', endIfDone)
   onMessages(socket, (message) => {
     const sources = currentSources()

@@ -186,8 +186,9 @@ export class KeptHandover {
       const signal = AbortSignal.timeout(holdTimeoutMs)
       while (!(await isUnused(id))) await sleep(stoppedCheckMs, undefined, { signal })
     }
-    const stored = async (): Promise<void> =>
-      void (await firstLine(stream, AbortSignal.timeout(storeTimeoutMs)))
+    const stored = async (): Promise<void> => {
+      await firstLine(stream, AbortSignal.timeout(storeTimeoutMs))
+    }
     try {
       assertMoves()
       const copy = treeFormat(keptKindOf(entity)).pack(store.entryOf(id), { stored, freeze })

@@ -132,10 +132,7 @@ export class PortMappings {
   }
 }
 
-/** From Node 25 on, a program with `--permission` also needs a permission for the network. */
-const permissions = process.allowedNodeEnvironmentFlags.has('--allow-net')
-  ? ['--permission', '--allow-net']
-  : ['--permission']
+const permissions = ['--permission', '--allow-net']
 
 /**
  * The program that asks the router. It reads XML from devices of the network, so it can neither write files nor start

@@ -115,7 +115,9 @@ function NewViolin({
     void show(name).catch((error: unknown) => report((error as Error).message))
   const draft = useDraft({ violin: '', name: '', version: 0, isOpen: true, report, applied })
   // An empty file has nothing to edit.
-  useEffect(() => void (draft.source?.text.trim() === '' && !draft.isEdited && left()), [draft.source])
+  useEffect(() => {
+    if (draft.source?.text.trim() === '' && !draft.isEdited) left()
+  }, [draft.source])
   const discard = (): void => {
     // The first Discard returns to the user's file.
     if (draft.isEdited && draft.source?.file !== undefined) return draft.discard()

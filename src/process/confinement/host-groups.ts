@@ -15,7 +15,10 @@ export function groupsOfHost(host: HostId): readonly string[] {
 /** Removes a group whose processes have ended. Those of systemd are units that it has to stop. */
 export async function removeControlGroup(folder: string): Promise<void> {
   const name = basename(folder)
-  if (!name.endsWith('.slice')) return void (await removeGroup(folder))
+  if (!name.endsWith('.slice')) {
+    await removeGroup(folder)
+    return
+  }
   await removeSliceUnit(name)
 }
 

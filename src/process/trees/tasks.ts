@@ -65,7 +65,9 @@ export async function removeTree(folder: string, name: string): Promise<void> {
     // An empty folder needs no permission to enter it.
     enter: async (path: Buffer) =>
       (await remains(unlink(path), 'EISDIR')) && remains(rmdir(path), 'ENOTEMPTY'),
-    leave: async (path: Buffer) => void (await remains(rmdir(path), 'ENOTEMPTY'))
+    leave: async (path: Buffer) => {
+      await remains(rmdir(path), 'ENOTEMPTY')
+    }
   }
   for (let walk = 0; walk < maxWalks; walk++) {
     await walkTree(root, name, visitor)

@@ -2,7 +2,7 @@
  * The ML-KEM-768 part (FIPS 203) of a trunk's key agreement. With it, recorded traffic stays secret from an attacker
  * who breaks X25519 later. The offered key share contains an encapsulation key; the answering key share contains a ciphertext.
  */
-import crypto, { generateKeyPairSync, type KeyObject } from 'node:crypto'
+import { decapsulate, encapsulate, generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { unhex } from '#core/base/derive.ts'
 import { ViolinError } from '#core/base/errors.ts'
 
@@ -11,9 +11,6 @@ const keyDigits = 2 * 1184
 const ciphertextDigits = 2 * 1088
 /** A key or ciphertext, in hex. */
 export const kemText: RegExp = new RegExp(`^(?:[0-9a-f]{${keyDigits}}|[0-9a-f]{${ciphertextDigits}})$`)
-
-/** False on Node 22: trunks of this host then use X25519 alone. */
-export const hasKem: boolean = 'encapsulate' in crypto
 
 export interface KemPart {
   /** Sent to the peer. */
@@ -43,7 +40,7 @@ export function answerKem(offered: string): KemPart {
 function encapsulateFor(offered: string): { readonly ciphertext: Buffer; readonly sharedKey: Uint8Array } {
   try {
     const key = Buffer.from(offered, 'hex')
-    return crypto.encapsulate({ key, format: 'raw-public', asymmetricKeyType: 'ml-kem-768' })
+    return encapsulate({ key, format: 'raw-public', asymmetricKeyType: 'ml-kem-768' })
   } catch (error: unknown) {
     throw new ViolinError(
       'refused',
@@ -57,5 +54,5 @@ function encapsulateFor(offered: string): { readonly ciphertext: Buffer; readonl
 function openSecret(privateKey: KeyObject, ciphertext: string): Uint8Array | null {
   const bytes = unhex(ciphertext)
   if (bytes === null || ciphertext.length !== ciphertextDigits) return null
-  return crypto.decapsulate(privateKey, bytes)
+  return decapsulate(privateKey, bytes)
 }

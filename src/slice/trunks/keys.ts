@@ -9,7 +9,7 @@ import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
 import type { KeyShare } from '../status.ts'
 import type { TrunkSessionParams } from '../forwarder/base/contract.ts'
 import { expandPhase, generateDhKey, keysOfSide, sharedSecret } from '../forwarder/crypto/key-schedule.ts'
-import { answerKem, hasKem, type KemPart, offerKem } from './kem.ts'
+import { answerKem, type KemPart, offerKem } from './kem.ts'
 
 /** This side's key share and its private keys, which never leave the process. */
 export interface LocalHalf {
@@ -37,7 +37,6 @@ export function createKeyShare(candidates: KeyShare['candidates'], answers?: Key
 }
 
 function createKemPart(answers: KeyShare | null | undefined): KemPart | null {
-  if (!hasKem) return null
   if (answers === null) return offerKem()
   return answers?.kem === undefined ? null : answerKem(answers.kem)
 }

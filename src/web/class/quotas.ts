@@ -32,6 +32,6 @@ export class Quotas {
     use.startsMs = [...recent, nowMs]
     use.open++
     this.#uses.set(key, use)
-    return { [Symbol.dispose]: () => void use.open-- }
+    return { [Symbol.dispose]: () => use.open-- }
   }
 }

@@ -25,7 +25,7 @@ export class Program implements AsyncDisposable {
       bundle: true,
       format: 'esm',
       platform: 'node',
-      target: 'node24',
+      target: 'node26',
       banner: {
         js: `import { createRequire as $createRequire } from 'node:module'
 const require = $createRequire(import.meta.url)`

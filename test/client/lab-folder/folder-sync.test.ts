@@ -65,7 +65,7 @@ function session(run: string, { argv }: SessionRequest): Promise<Duplex> {
   child.on('close', (status) =>
     readable.end(encodeSessionFrame(sessionFrameType.exit, Uint8Array.of(0, 0, 0, status ?? 1)))
   )
-  return Promise.resolve(Duplex.from({ readable, writable }).on('error', () => undefined))
+  return Promise.resolve(Duplex.from({ readable, writable } as never).on('error', () => undefined))
 }
 
 function write(folder: string, texts: Texts): void {

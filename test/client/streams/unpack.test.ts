@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { needs, program } from '../../support/abilities.ts'
@@ -155,7 +155,7 @@ describe('a damaged archive is rejected', () => {
   it('when bytes are changed', async () => {
     let round = 0
     await fc.assert(
-      fc.asyncProperty(fc.nat(whole.length - 1), fc.nat(255), async (at, byte) => {
+      fc.property(fc.nat(whole.length - 1), fc.nat(255), async (at, byte) => {
         const place = join(folder, `round-${round++}`)
         await mkdir(place)
         const changed = Buffer.from(whole)

@@ -60,7 +60,7 @@ test('derives the same peer id as libp2p, and the key from the peer id', async (
   }
 })
 
-test('rejects any other text as a peer id', () => {
+test('rejects any other text as a peer id', async () => {
   const id = hostIdOf(signerFor('a').publicKey)
   for (const text of [
     '',
@@ -74,7 +74,7 @@ test('rejects any other text as a peer id', () => {
   ]) {
     assert.equal(isHostId(text), false, text)
   }
-  fc.assert(fc.property(fc.string({ maxLength: 60 }), (text) => !isHostId(text)))
+  await fc.assert(fc.property(fc.string({ maxLength: 60 }), (text) => !isHostId(text)))
 })
 
 test('chains of hosts, invites and owner keys verify without other data', () => {
@@ -144,8 +144,8 @@ test('rejects a chain of another mesh', () => {
   refused(issueFoundingChain(other, first.signer.publicKey, after(yearMs), crypto).bytes)
 })
 
-test('rejects arbitrary bytes as a chain without throwing', () => {
-  fc.assert(
+test('rejects arbitrary bytes as a chain without throwing', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400, size: 'max' }), (bytes) =>
       isInvalidChain(verifyChain(bytes, root.publicKey, crypto))
     )

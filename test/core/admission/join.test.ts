@@ -142,8 +142,8 @@ test('decodes encoded join answers, and replaces control characters in them', ()
   assert.deepEqual(evil, { kind: 'refused', error: { code: 'refused', message: ' [2Jx ', remedy: 'y' } })
 })
 
-test('rejects arbitrary bytes as a join request or answer without throwing', () => {
-  fc.assert(
+test('rejects arbitrary bytes as a join request or answer without throwing', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200, size: 'max' }), (bytes) => {
       assert.equal(decodeJoinAnswer(bytes).kind, 'refused')
       assert.ok(parseJoinRequest(bytes, crypto) instanceof ViolinError)

@@ -83,8 +83,8 @@ test('rejects a token with any single bit flipped', () => {
   }
 })
 
-test('the token parser rejects arbitrary text without throwing', () => {
-  fc.assert(
+test('the token parser rejects arbitrary text without throwing', async () => {
+  await fc.assert(
     fc.property(fc.string(), fc.base64String(), (a, b) => {
       assert.ok(parseToken(a) instanceof ViolinError)
       assert.ok(parseToken(tokenPrefix + b) instanceof ViolinError)

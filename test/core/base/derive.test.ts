@@ -9,9 +9,9 @@ const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(by
 const hash = { sha256 }
 const violin = 'ab'.repeat(32) as ViolinId
 
-test('decodes encoded hex, and lower-case hex only', () => {
-  fc.assert(fc.property(fc.uint8Array(), (bytes) => assert.deepEqual(unhex(hex(bytes)), bytes)))
-  fc.assert(
+test('decodes encoded hex, and lower-case hex only', async () => {
+  await fc.assert(fc.property(fc.uint8Array(), (bytes) => assert.deepEqual(unhex(hex(bytes)), bytes)))
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       const bytes = unhex(text)
       assert.equal(bytes === null ? null : hex(bytes), /^([0-9a-f]{2})*$/.test(text) ? text : null)

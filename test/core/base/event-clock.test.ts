@@ -6,8 +6,8 @@ import type { WallTime } from '#core/base/ids.ts'
 
 const wall = fc.integer({ min: 0, max: 600_000 }).map((ms) => (1_800_000_000_000 + ms) as WallTime)
 
-test('event timestamps always increase, and exceed those received', () => {
-  fc.assert(
+test('event timestamps always increase, and exceed those received', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.record({ now: wall, remote: fc.option(wall) })), (steps) => {
       const clock = new EventClock()
       let last = 0

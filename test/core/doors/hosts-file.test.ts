@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { withHostsRows } from '#core/doors/hosts-file.ts'
 
 const own = '127.0.0.1 localhost\n192.168.1.4\tnas printer # upstairs\n'
@@ -40,7 +40,7 @@ test('a member cannot take a short name that has a meaning', () => {
   assert.deepEqual(short, ['free'])
 })
 
-test('every other byte of the file stays, whatever it contains', () => {
+test('every other byte of the file stays, whatever it contains', async () => {
   const line = fc.constantFrom(
     '',
     '10.0.0.1 a',
@@ -50,7 +50,7 @@ test('every other byte of the file stays, whatever it contains', () => {
     '#',
     '::1 b\r'
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line), fc.boolean(), (lines, isEnded) => {
       const before = lines.join('\n') + (isEnded || lines.length === 0 ? '\n' : '')
       const rows = [row('10.84.3.1', 'purdue')]

@@ -74,12 +74,14 @@ const message: fc.Arbitrary<ElectionMessage> = fc.oneof(
   })
 )
 
-test('decodes what it encoded', () => {
-  fc.assert(fc.property(message, (sent) => assert.deepEqual(decodeMessage(encodeMessage(sent)), { ...sent })))
+test('decodes what it encoded', async () => {
+  await fc.assert(
+    fc.property(message, (sent) => assert.deepEqual(decodeMessage(encodeMessage(sent)), { ...sent }))
+  )
 })
 
-test('rejects truncated messages and trailing bytes', () => {
-  fc.assert(
+test('rejects truncated messages and trailing bytes', async () => {
+  await fc.assert(
     fc.property(message, fc.nat(), (sent, at) => {
       const bytes = encodeMessage(sent)
       assert.equal(decodeMessage(bytes.subarray(0, at % bytes.length)), null)
@@ -88,7 +90,7 @@ test('rejects truncated messages and trailing bytes', () => {
   )
 })
 
-test('arbitrary bytes are rejected or decode to a message that encodes to the same bytes', () => {
+test('arbitrary bytes are rejected or decode to a message that encodes to the same bytes', async () => {
   const random = fc.uint8Array({ maxLength: 200, size: 'max' }).map((array) => {
     if (array.length > 0) array[0] = (array[0] as number) % 6
     return array
@@ -99,7 +101,7 @@ test('arbitrary bytes are rejected or decode to a message that encodes to the sa
     return bytes.with(at % bytes.length, byte)
   })
   let accepted = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(random, damaged), (hostile) => {
       const decoded = decodeMessage(hostile)
       if (decoded === null) return
@@ -111,8 +113,8 @@ test('arbitrary bytes are rejected or decode to a message that encodes to the sa
   assert.ok(accepted > 100, `${accepted} of 2000 were accepted`)
 })
 
-test('a changed byte gives null or a different message, and never throws', () => {
-  fc.assert(
+test('a changed byte gives null or a different message, and never throws', async () => {
+  await fc.assert(
     fc.property(message, fc.nat(), fc.integer({ min: 1, max: 255 }), (sent, at, change) => {
       const bytes = encodeMessage(sent)
       const index = at % bytes.length

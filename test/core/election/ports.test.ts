@@ -25,9 +25,9 @@ function network(seed: number, active: number, owners: readonly number[] = [0, 1
   return made
 }
 
-test('after a partition the port with the lower claim is closed within a beat of contact', () => {
+test('after a partition the port with the lower claim is closed within a beat of contact', async () => {
   for (const active of [0, 1, 2, 3]) {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 9_999 }), fc.boolean(), (seed, swap) => {
         const [low, high] = swap ? [1, 0] : [0, 1]
         const net = network(seed, active)
@@ -116,7 +116,7 @@ test('earlier announcements take effect as soon as the record permits them', () 
   }
 })
 
-test('a MAC belongs to at most one host: the highest valid claim, then the first in the record', () => {
+test('a MAC belongs to at most one host: the highest valid claim, then the first in the record', async () => {
   const hosts = [0, 1, 2, 3].map(keyOf)
   const macs = [1, 2, 3].map(macOf)
   const ports: fc.Arbitrary<Port[]> = fc.uniqueArray(
@@ -126,7 +126,7 @@ test('a MAC belongs to at most one host: the highest valid claim, then the first
   const owner = fc.record({ hosts: fc.subarray(hosts), maxClaim: fc.nat({ max: 3 }) })
   const owners = fc.tuple(...macs.map(() => owner))
   const steps = fc.array(fc.tuple(fc.constantFrom(...hosts), ports), { maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(owners, steps, (lists, all) => {
       const table = new PortTable(hosts[0] as HostKey)
       table.setOwners(new Map(macs.map((mac, index) => [mac, lists[index] as (typeof lists)[number]])))

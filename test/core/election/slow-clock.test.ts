@@ -42,8 +42,8 @@ test('a slow election sends that many times fewer messages, and still replaces i
   slow.until('another active', 8 * 1_000, () => slow.actives.some((host) => host !== active))
 })
 
-test('hosts at full speed and slow hosts keep one active', () => {
-  fc.assert(
+test('hosts at full speed and slow hosts keep one active', async () => {
+  await fc.assert(
     fc.property(seeds, fc.array(fc.constantFrom(1, 8), { minLength: 2, maxLength: 5 }), (seed, slowdowns) => {
       const network = settled(seed, slowdowns)
       const terms = termsOf(network)

@@ -77,9 +77,9 @@ const input: fc.Arbitrary<ElectionInput<ElectionMessage>> = fc.oneof(
   fc.constant({ kind: 'tick' as const })
 )
 
-test('any sequence of inputs neither throws, leaks tags, nor leaves a past deadline', () => {
+test('any sequence of inputs neither throws, leaks tags, nor leaves a past deadline', async () => {
   const steps = fc.array(fc.record({ input, afterMs: fc.nat({ max: 900 }) }), { maxLength: 120, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       let now = 5_000
       const given = new Set<string>()

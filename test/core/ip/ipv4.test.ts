@@ -6,11 +6,11 @@ import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4
 
 const addresses = fc.integer({ min: 0, max: 2 ** 32 - 1 })
 
-test('parses formatted IPv4 addresses', () => {
-  fc.assert(fc.property(addresses, (address) => assert.equal(parseIpv4(formatIpv4(address)), address)))
+test('parses formatted IPv4 addresses', async () => {
+  await fc.assert(fc.property(addresses, (address) => assert.equal(parseIpv4(formatIpv4(address)), address)))
 })
 
-test('accepts exactly the IPv4 addresses that Node accepts', () => {
+test('accepts exactly the IPv4 addresses that Node accepts', async () => {
   const octet = fc.oneof(
     fc.nat({ max: 300 }).map(String),
     fc.constantFrom('', '00', '01', '-1', ' 1', '1e1', '0x1')
@@ -19,7 +19,7 @@ test('accepts exactly the IPv4 addresses that Node accepts', () => {
     fc.array(octet, { minLength: 3, maxLength: 5 }).map((octets) => octets.join('.')),
     fc.string()
   )
-  fc.assert(fc.property(text, (written) => assert.equal(parseIpv4(written) !== null, isIPv4(written))))
+  await fc.assert(fc.property(text, (written) => assert.equal(parseIpv4(written) !== null, isIPv4(written))))
 })
 
 test('a subnet has no host bits and room for two hosts', () => {
@@ -39,8 +39,8 @@ test('a subnet has no host bits and room for two hosts', () => {
     assert.equal(parseSubnet(wrong), null, wrong)
 })
 
-test('all addresses of a subnet but the first and the last are host addresses', () => {
-  fc.assert(
+test('all addresses of a subnet but the first and the last are host addresses', async () => {
+  await fc.assert(
     fc.property(addresses, fc.integer({ min: 0, max: 30 }), addresses, (any, prefix, other) => {
       const size = 2 ** (32 - prefix)
       const subnet = parseSubnet(`${formatIpv4(any - (any % size))}/${prefix}`)

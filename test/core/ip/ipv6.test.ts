@@ -9,8 +9,8 @@ const addresses = fc
   .array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 0xffff })), { minLength: 8, maxLength: 8 })
   .map((groups) => groups.reduce((value, group) => (value << 16n) | BigInt(group), 0n))
 
-test('parses formatted IPv6 addresses, and formats them like Node', () => {
-  fc.assert(
+test('parses formatted IPv6 addresses, and formats them like Node', async () => {
+  await fc.assert(
     fc.property(addresses, (address) => {
       const text = formatIpv6(address)
       assert.equal(parseIpv6(text), address)
@@ -23,13 +23,13 @@ test('parses formatted IPv6 addresses, and formats them like Node', () => {
   )
 })
 
-test('accepts the IPv6 addresses that Node accepts, without zones and dotted quads', () => {
+test('accepts the IPv6 addresses that Node accepts, without zones and dotted quads', async () => {
   const group = fc.constantFrom('0', '1', 'ffff', '', '00000', 'g', '0db8', '-1', ' 1')
   const text = fc.oneof(
     fc.array(group, { minLength: 1, maxLength: 9 }).map((groups) => groups.join(':')),
     fc.string()
   )
-  fc.assert(
+  await fc.assert(
     fc.property(text, (written) => {
       const plain = isIPv6(written) && !written.includes('.') && !written.includes('%')
       assert.equal(parseIpv6(written) !== null, plain)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import {
   type ResourceClaim,
@@ -129,8 +129,8 @@ const anyLimits: fc.Arbitrary<Limits> = fc.record({
   jetways: fc.constant([])
 })
 
-test('accepted entities never exceed the limits of the operator nor belong to blocked owners', () => {
-  fc.assert(
+test('accepted entities never exceed the limits of the operator nor belong to blocked owners', async () => {
+  await fc.assert(
     fc.property(anyClaims, anyLimits, (claims, limits) => {
       const refused = refusals(claims, limits)
       assert.deepEqual(refusals(claims.toReversed(), limits), refused)
@@ -154,8 +154,8 @@ test('accepted entities never exceed the limits of the operator nor belong to bl
   )
 })
 
-test('the free memory that a host reports is exactly what an owner can use', () => {
-  fc.assert(
+test('the free memory that a host reports is exactly what an owner can use', async () => {
+  await fc.assert(
     fc.property(anyClaims, anyLimits, fc.constantFrom(...owners), (claims, limits, owner) => {
       const asking = claimOf('ffff0', owner, [])
       const free = freeMemoryMiB(claims, asking, limits)

@@ -130,8 +130,8 @@ test('adding and removing a vNIC keeps the settings of the VIOLIN', () => {
   }
 })
 
-test('a spec survives the way through a file, and the addition and removal of a vNIC', () => {
-  fc.assert(
+test('a spec survives the way through a file, and the addition and removal of a vNIC', async () => {
+  await fc.assert(
     fc.property(topologies, meshes, fc.nat(), fc.nat(), (wanted, hosts, at, lanAt) => {
       fc.pre(wanted.entities.length > 0)
       const spec = settle(wanted, hosts)

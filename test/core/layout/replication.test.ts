@@ -52,10 +52,10 @@ test('hosts stay neighbours while their round trip varies', () => {
   )
 })
 
-test('every host is in one site at most, whatever hosts report', () => {
+test('every host is in one site at most, whatever hosts report', async () => {
   const hosts = keys('abcdefgh')
   const some = fc.subarray(hosts).map((list) => new Set(list))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(some, { minLength: 8, maxLength: 8 }),
       some,

@@ -32,8 +32,8 @@ test('vNICs without an address get the first free ones in the order of the file'
   assert.deepEqual(of(spec, 'x').nics[0]?.ips, ['10.0.0.1/24'])
 })
 
-test('each vNIC gets one unique address of its vLAN, or the one in the file', () => {
-  fc.assert(
+test('each vNIC gets one unique address of its vLAN, or the one in the file', async () => {
+  await fc.assert(
     fc.property(topologies, (wanted) => {
       const spec = resolve(wanted)
       const taken = new Set<string>()
@@ -55,8 +55,8 @@ test('each vNIC gets one unique address of its vLAN, or the one in the file', ()
   )
 })
 
-test('equal files resolve to equal specs on every host, also when applied again', () => {
-  fc.assert(
+test('equal files resolve to equal specs on every host, also when applied again', async () => {
+  await fc.assert(
     fc.property(topologies, meshes, (wanted, hosts) => {
       const spec = settle(wanted, hosts)
       assert.deepEqual(settle(wanted, hosts), spec)
@@ -65,8 +65,8 @@ test('equal files resolve to equal specs on every host, also when applied again'
   )
 })
 
-test('adding or removing a machine changes no other address', () => {
-  fc.assert(
+test('adding or removing a machine changes no other address', async () => {
+  await fc.assert(
     fc.property(topologies, fc.nat(), (wanted, at) => {
       const before = resolve(wanted)
       const entities = wanted.entities.toSpliced(
@@ -169,8 +169,8 @@ test('a router has the shortest route to every reachable vLAN', () => {
   ])
 })
 
-test('the routes of all routers lead to every reachable vLAN without loops', () => {
-  fc.assert(
+test('the routes of all routers lead to every reachable vLAN without loops', async () => {
+  await fc.assert(
     fc.property(topologies, (wanted) => {
       const spec = resolve(wanted)
       const routers = spec.entities.filter(({ kind }) => kind === 'router')

@@ -10,8 +10,8 @@ const lans = (...names: string[]) => names.map((name) => lan(name, '10.0.0.0/24'
 const specLans = (threads: Readonly<Record<string, number>>): SpecLan[] =>
   Object.entries(threads).map(([name, thread]) => ({ name, hosts: [], ...(thread === 0 ? {} : { thread }) }))
 
-test('the vLANs of a new VIOLIN are distributed evenly over its forwarding threads', () => {
-  fc.assert(
+test('the vLANs of a new VIOLIN are distributed evenly over its forwarding threads', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: maxThreads }),
       fc.integer({ min: 1, max: 40 }),

@@ -249,7 +249,7 @@ test('reports how long contact has been lost from its own evidence only', () => 
   assert.ok((watcher.liveness.lostForMs(victim.id, world.instant) ?? 0) >= 3_500)
 })
 
-test('any sequence of messages neither throws nor leaves state about non-members', () => {
+test('any sequence of messages neither throws nor leaves state about non-members', async () => {
   const small = fc.integer({ min: 0, max: 5 })
   const step = fc.record({
     who: small,
@@ -259,7 +259,7 @@ test('any sequence of messages neither throws nor leaves state about non-members
     published: fc.boolean(),
     ms: fc.constantFrom(0, 1, 250, 3_000)
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const world = new VirtualMesh(5)
       // The sixth host signs correctly, but is no member.

@@ -24,8 +24,8 @@ const host = hostIdOf(accused.publicKey)
 const refutation = signRefutation(accused, 7, mesh)
 const accusation = signAccusation(accuser, host, refutation, 1, mesh)
 
-test('signed messages open to the same content, fit the limit, and differ from records', () => {
-  fc.assert(
+test('signed messages open to the same content, fit the limit, and differ from records', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: maxIncarnation }), fc.boolean(), (incarnation, refuted) => {
       const first = signRefutation(accused, incarnation, mesh)
       const second = signAccusation(accuser, host, refuted ? first : null, 1, mesh)
@@ -39,9 +39,9 @@ test('signed messages open to the same content, fit the limit, and differ from r
   assert.ok(!isLivenessMessage(encodeCbor([1, 0, 0, 0, 0, 0, 0, 0, 0, 0])))
 })
 
-test('rejects a changed byte, another mesh, and trailing bytes', () => {
+test('rejects a changed byte, another mesh, and trailing bytes', async () => {
   const all = [refutation.bytes, accusation.bytes]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...all), fc.nat(), fc.integer({ min: 1, max: 255 }), (bytes, at, flip) => {
       const changed = Uint8Array.from(bytes)
       changed[at % bytes.length] = (bytes[at % bytes.length] as number) ^ flip
@@ -53,7 +53,7 @@ test('rejects a changed byte, another mesh, and trailing bytes', () => {
   )
 })
 
-test('arbitrary bytes never make it throw', () => {
+test('arbitrary bytes never make it throw', async () => {
   const anything = fc.oneof(
     fc.uint8Array({ maxLength: 400, size: 'max' }),
     fc.anything().map((value) => {
@@ -64,7 +64,7 @@ test('arbitrary bytes never make it throw', () => {
       }
     })
   )
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (bytes) => {
       assert.equal(openMessage(bytes, mesh, crypto), null)
       const batch = decodeBatch(bytes)

@@ -13,8 +13,8 @@ function ringOf(hosts: readonly HostId[]): Ring {
   return ring
 }
 
-test('the relation between watchers is mutual, whichever hosts are skipped', () => {
-  fc.assert(
+test('the relation between watchers is mutual, whichever hosts are skipped', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 40 }), fc.array(fc.nat({ max: 39 })), (count, out) => {
       const hosts = names(count)
       const ring = ringOf(hosts)
@@ -31,8 +31,8 @@ test('the relation between watchers is mutual, whichever hosts are skipped', () 
   )
 })
 
-test('the ring does not depend on the order in which members join and leave', () => {
-  fc.assert(
+test('the ring does not depend on the order in which members join and leave', async () => {
+  await fc.assert(
     fc.property(fc.shuffledSubarray(names(30)), fc.shuffledSubarray(names(30)), (joined, removed) => {
       const remaining = joined.filter((host) => !removed.includes(host))
       const ring = ringOf(joined)

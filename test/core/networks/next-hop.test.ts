@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   chooseNextHop,
   type Move,
@@ -73,15 +73,15 @@ function assertOneMove(moves: ReturnType<typeof movesOf>, sinceMs: number, [leas
   assert.ok(afterMs >= least && afterMs <= most, `moved after ${afterMs} ms`)
 }
 
-test('a route leaves a silent router within 4.6 s, and does not return', () => {
+test('a route leaves a silent router within 4.6 s, and does not return', async () => {
   const property = fc.property(faultAt, between(5_000, 60_000), phase, (atMs, lengthMs, firstTestMs) => {
     const used: Router = { silences: [[atMs, atMs + lengthMs]] }
     assertOneMove(movesOf({ used, spare: { silences: [], firstTestMs } }), atMs, [probeTimeoutMs, 4_600])
   })
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })
 
-test('an outage of all routers moves nothing, also if the one in use returns up to 10 s later', () => {
+test('an outage of all routers moves nothing, also if the one in use returns up to 10 s later', async () => {
   const lengths = fc.oneof(between(2_000, 7_000), between(7_000, 90_000))
   const property = fc.property(
     faultAt,
@@ -94,10 +94,10 @@ test('an outage of all routers moves nothing, also if the one in use returns up 
       assert.deepEqual(movesOf({ used, spare }), [])
     }
   )
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })
 
-test('a suspension of the host moves nothing, also if a spare answers at once afterwards', () => {
+test('a suspension of the host moves nothing, also if a spare answers at once afterwards', async () => {
   const lengths = between(3_000, 90_000)
   const property = fc.property(
     faultAt,
@@ -109,25 +109,25 @@ test('a suspension of the host moves nothing, also if a spare answers at once af
       assert.deepEqual(movesOf({ used, spare: { silences: [], firstTestMs } }, [atMs, atMs + lengthMs]), [])
     }
   )
-  fc.assert(property, runs)
+  await fc.assert(property, runs)
 })
 
-test('a router that does not answer when the tests begin keeps its route for 15 s', () => {
+test('a router that does not answer when the tests begin keeps its route for 15 s', async () => {
   const property = fc.property(between(0, 14_000), phase, (lateMs, firstTestMs) => {
     const spare: Router = { silences: [], firstTestMs }
     assert.deepEqual(movesOf({ used: { silences: [[0, lateMs]] }, spare }), [])
     assertOneMove(movesOf({ used: { silences: [[0, Infinity]] }, spare }), 0, [15_000, 20_000])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
-test('a router that does not return from a common outage loses its route', () => {
+test('a router that does not return from a common outage loses its route', async () => {
   const property = fc.property(faultAt, between(2_000, 90_000), phase, (atMs, lengthMs, firstTestMs) => {
     const spare: Router = { silences: [[atMs, atMs + lengthMs]], firstTestMs }
     const moves = movesOf({ used: { silences: [[atMs, Infinity]] }, spare })
     assertOneMove(moves, atMs + lengthMs, [10_000, 21_000])
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('one lost probe moves nothing, but two do', () => {

@@ -23,8 +23,8 @@ function plan(before: Spec | null, wanted: Topology, on: readonly PlacementHost[
 const summary = (changes: readonly Change[]): string[] =>
   changes.map(({ kind, what, name, why }) => `${kind} ${what} ${name}: ${why}`)
 
-test('planning an unchanged topology keeps everything', () => {
-  fc.assert(
+test('planning an unchanged topology keeps everything', async () => {
+  await fc.assert(
     fc.property(topologies, meshes, (wanted, on) => {
       const before = settle(wanted, on)
       const changes = plan(before, wanted, on)
@@ -34,9 +34,9 @@ test('planning an unchanged topology keeps everything', () => {
   )
 })
 
-test('an unchanged topology changes nothing, wherever its machines run and however full their hosts are', () => {
-  fc.assert(
-    fc.property(topologies, meshes, fc.infiniteStream(fc.nat()), (wanted, mesh, draws) => {
+test('an unchanged topology changes nothing, wherever its machines run and however full their hosts are', async () => {
+  await fc.assert(
+    fc.property(topologies, meshes, fc.iterator(fc.nat(), { minLength: Infinity }), (wanted, mesh, draws) => {
       const before = settle(wanted, mesh)
       const draw = (count: number): number => (draws.next().value as number) % count
       const runners = new Map(before.entities.map((one) => [one.name, one.hosts[draw(one.hosts.length)]]))
@@ -66,10 +66,10 @@ test('a machine that grows or is pinned takes no memory from one that runs', () 
   assert.ok(settle(topology(lans, [pinned, machine('x')]), full, before))
 })
 
-test('after moves, an unchanged topology keeps everything', () => {
+test('after moves, an unchanged topology keeps everything', async () => {
   const mesh = ['A', 'B', 'C', 'D', 'E'].map((name) => host(name))
   const moves = fc.array(fc.tuple(fc.constantFrom('x', 'y'), fc.constantFrom(...mesh)), { maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(moves, fc.constantFrom([], ['A'], ['B', 'A']), (all, vswitch) => {
       const two = [lan('a', '10.0.0.0/24', { vswitch }), lan('b', '10.0.1.0/24')]
       const wanted = topology(two, [entity('x', ['a']), entity('y', ['a', 'b'])])
@@ -80,8 +80,8 @@ test('after moves, an unchanged topology keeps everything', () => {
   )
 })
 
-test('a first plan adds each item once, and a last one removes each once', () => {
-  fc.assert(
+test('a first plan adds each item once, and a last one removes each once', async () => {
+  await fc.assert(
     fc.property(topologies, meshes, (wanted, on) => {
       const names = [...wanted.lans, ...wanted.entities].map(({ name }) => name)
       const first = plan(null, wanted, on)
@@ -185,12 +185,12 @@ test('a vLAN changes with its subnet and with its vSwitch candidates', () => {
   )
 })
 
-test('compares values without regard to the order of keys, and bytes by content', () => {
+test('compares values without regard to the order of keys, and bytes by content', async () => {
   assert.ok(isDeepEqual({ a: 1, b: [{ c: 2, d: 3 }] }, { b: [{ d: 3, c: 2 }], a: 1 }))
   assert.ok(!isDeepEqual({ a: [1, 2] }, { a: [2, 1] }))
   assert.ok(!isDeepEqual({ a: '1' }, { a: 1 }))
   assert.ok(!isDeepEqual(null, {}))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array(), fc.uint8Array(), (a, b) => {
       assert.ok(isDeepEqual({ data: a }, { data: a.slice() }))
       assert.equal(isDeepEqual({ data: a }, { data: b }), Buffer.compare(a, b) === 0)

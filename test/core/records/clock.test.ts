@@ -45,9 +45,9 @@ class SimulatedClocks {
   }
 }
 
-test('estimates the median clock of the neighbours within half a round trip', () => {
+test('estimates the median clock of the neighbours within half a round trip', async () => {
   const ms = fc.integer({ min: -20 * minuteMs, max: 20 * minuteMs })
-  fc.assert(
+  await fc.assert(
     fc.property(
       ms,
       fc.array(fc.record({ ahead: ms, roundTrip: fc.nat(9000), away: fc.nat(100) }), {

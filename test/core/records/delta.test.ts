@@ -94,9 +94,9 @@ const first = signed(spec, 1)
 const second = signed(cut(spec, 900), 2)
 const gossiped = gossipMessageOf(setWith(first, second), second) as GossipMessage
 
-test('a patch rebuilds any bytes from any base', () => {
+test('a patch rebuilds any bytes from any base', async () => {
   const pieces = fc.array(fc.uint8Array({ maxLength: 80, max: 3, size: 'max' }), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(pieces, fc.array(fc.nat()), fc.uint8Array({ minLength: 1 }), (parts, order, added) => {
       const base = Uint8Array.from(parts.flatMap((part) => [...part]))
       const target = Uint8Array.from([

@@ -20,8 +20,8 @@ function hopsToAll(holders: ReadonlySet<HostId>): number {
   }
 }
 
-test('neighbours among holders are mutual, and each holder has at most six', () => {
-  fc.assert(
+test('neighbours among holders are mutual, and each holder has at most six', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 80 }), (count) => {
       const holders = hostsOf(count)
       for (const host of holders) {
@@ -34,8 +34,8 @@ test('neighbours among holders are mutual, and each holder has at most six', () 
   )
 })
 
-test('whichever holders are dead, the living ones are connected, also when they are quiet', () => {
-  fc.assert(
+test('whichever holders are dead, the living ones are connected, also when they are quiet', async () => {
+  await fc.assert(
     fc.property(fc.subarray([...hostsOf(60)], { minLength: 2 }), (living) => {
       const holders = hostsOf(60)
       const isDead = (host: HostId): boolean => !living.includes(host)

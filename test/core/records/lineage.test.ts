@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { HostId, WallTime } from '#core/base/ids.ts'
 import {
   type Bodies,
@@ -56,14 +56,14 @@ interface OwnerHost {
   readonly signed: number | null
 }
 
-test('a host detects each version that was not based on its own latest one', () => {
+test('a host detects each version that was not based on its own latest one', async () => {
   const act = fc.oneof(
     fc.record({ kind: fc.constant('sign' as const), host: fc.nat(2) }),
     fc.record({ kind: fc.constant('meet' as const), host: fc.nat(2), other: fc.nat(2) }),
     fc.record({ kind: fc.constantFrom('keep' as const, 'restore' as const), host: fc.nat(2) })
   )
   let losses = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(act, { minLength: 20, maxLength: 60 }), (acts) => {
       const records = [version(1, one, 0, null)]
       /** The versions on which each version is based, including itself. */

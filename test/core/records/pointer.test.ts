@@ -94,7 +94,7 @@ test('the longest pointer of an owner far from the root fits into the DHT', () =
   assert.ok(sealed(whole, far).length <= maxPointerBytes / 2)
 })
 
-test('rejects a pointer with any bit flipped, and arbitrary bytes', () => {
+test('rejects a pointer with any bit flipped, and arbitrary bytes', async () => {
   const bytes = sealed()
   for (let index = 0; index < bytes.length; index++) {
     const altered = Uint8Array.from(bytes)
@@ -102,7 +102,7 @@ test('rejects a pointer with any bit flipped, and arbitrary bytes', () => {
     assert.equal(verifyPointer(altered, root.publicKey, crypto), null, `byte ${index}`)
   }
   const none = (any: Uint8Array): boolean => verifyPointer(any, root.publicKey, crypto) === null
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 400, size: 'max' }), none))
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 400, size: 'max' }), none))
   assert.ok(none(new Uint8Array(maxPointerBytes + 1)))
 })
 

@@ -125,8 +125,8 @@ test('rejects truncated records, trailing bytes, and records of another mesh', (
   }
 })
 
-test('rejects arbitrary bytes as a record without throwing', () => {
-  fc.assert(
+test('rejects arbitrary bytes as a record without throwing', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 500, size: 'max' }), (bytes) =>
       isInvalidRecord(verifyRecord(bytes, root.publicKey, crypto))
     )
@@ -136,7 +136,7 @@ test('rejects arbitrary bytes as a record without throwing', () => {
   why(Uint8Array.of(0x9b, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff))
 })
 
-test('decodes a record with any field replaced completely or rejects it', () => {
+test('decodes a record with any field replaced completely or rejects it', async () => {
   const anything = fc.oneof(
     fc.integer(),
     fc.string({ maxLength: 20 }),
@@ -148,7 +148,7 @@ test('decodes a record with any field replaced completely or rejects it', () => 
   )
   const authors = [member.signer, first.signer, root, first.owner, member.owner, member.signer, first.signer]
   const which = fc.integer({ min: 0, max: samples.length - 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(
       which,
       fc.integer({ min: 0, max: 8 }),
@@ -338,7 +338,7 @@ test('environment variables can have any valid name, even `__proto__`', () => {
   assert.equal(read.size, 2)
 })
 
-test('decodes encoded specs with any content', () => {
+test('decodes encoded specs with any content', async () => {
   const ids = Array.from({ length: 6 }, (_, i) => hostRecordId(`h${i}`))
   const someHosts = fc.shuffledSubarray(ids, { minLength: 1 })
   const entity = fc.record({
@@ -350,7 +350,7 @@ test('decodes encoded specs with any content', () => {
     run: fc.string({ maxLength: 30, unit: 'grapheme' }).filter((text) => !text.includes('\0')),
     data: fc.uint8Array({ maxLength: 40 })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entity, { maxLength: 6 }), someHosts, (entities, lanHosts) => {
       const spec: Spec = {
         name: 'any',
@@ -399,7 +399,9 @@ function hostRecordId(label: string): HostId {
   return founder(label).chain.host as HostId
 }
 
-test('orders the keys of a map as RFC 8949 and all releases do', () => {
+test('orders the keys of a map as RFC 8949 and all releases do', async () => {
   const maps = fc.dictionary(fc.string({ unit: 'binary', maxLength: 30, size: 'max' }), fc.nat())
-  fc.assert(fc.property(maps, (map) => assert.deepEqual(encodeCbor(map), encode(map, rfc8949EncodeOptions))))
+  await fc.assert(
+    fc.property(maps, (map) => assert.deepEqual(encodeCbor(map), encode(map, rfc8949EncodeOptions)))
+  )
 })

@@ -277,7 +277,7 @@ test('a host rejects a renewal for another host, with an earlier end, or with an
   for (const { bytes } of bad) assert.ok(verifyRenewal(plain.chain, bytes, crypto) instanceof ViolinError)
 })
 
-test('distinguishes renewal requests from join requests, and rejects arbitrary bytes without throwing', () => {
+test('distinguishes renewal requests from join requests, and rejects arbitrary bytes without throwing', async () => {
   const join = encodeJoinRequest(
     tokenOfMember,
     signerOf(tokenOfMember.seed),
@@ -287,7 +287,7 @@ test('distinguishes renewal requests from join requests, and rejects arbitrary b
   )
   assert.ok(!isRenewRequest(join))
   assert.ok(isRenewRequest(encodeRenewRequest(plain.chain)))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300, size: 'max' }), (bytes) => {
       isRenewRequest(bytes)
       const from = hostIdOf(plain.signer.publicKey)

@@ -29,13 +29,13 @@ const renewed = hostFrom(
   issueFoundingChain(root, first.signer.publicKey, after(300 * dayMs), crypto)
 )
 
-test('signs a record again before half of its lifetime is over', () => {
+test('signs a record again before half of its lifetime is over', async () => {
   const pauses = fc.array(fc.oneof(fc.constant(minuteMs), fc.integer({ min: 1, max: 3 * dayMs })), {
     minLength: 1,
     maxLength: 30,
     size: 'max'
   })
-  fc.assert(
+  await fc.assert(
     fc.property(pauses, (list) => {
       let now = start
       let own = runsRecord(first, id)

@@ -84,9 +84,9 @@ const pools: Readonly<Record<string, readonly SignedRecord[]>> = {
 const everything = Object.values(pools).flat()
 
 for (const [kind, pool] of [...Object.entries(pools), ['any', everything] as const]) {
-  test(`merging ${kind} records is commutative, associative and idempotent, and so is their view`, () => {
+  test(`merging ${kind} records is commutative, associative and idempotent, and so is their view`, async () => {
     const some = fc.array(fc.constantFrom(...pool), { maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(some, some, some, (a, b, c) => {
         const abc = setOf([...a, ...b, ...c])
         for (const order of [

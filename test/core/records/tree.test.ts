@@ -34,8 +34,8 @@ const steps = fc.array(fc.record({ put: fc.boolean(), which: fc.nat(records.leng
   size: 'max'
 })
 
-test('a tree returns the same records as a sorted list after any changes', () => {
-  fc.assert(
+test('a tree returns the same records as a sorted list after any changes', async () => {
+  await fc.assert(
     fc.property(
       steps,
       fc.nat(50),
@@ -76,8 +76,8 @@ test('a tree returns the same records as a sorted list after any changes', () =>
   )
 })
 
-test('equal sets of records share all nodes of the tree', () => {
-  fc.assert(
+test('equal sets of records share all nodes of the tree', async () => {
+  await fc.assert(
     fc.property(steps, (list) => {
       const share = nodeCache(10_000)
       const whole = records.slice(0, maxLeaf + 20)

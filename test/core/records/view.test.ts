@@ -86,7 +86,7 @@ test('a used slot is not free again after a revocation, and belongs to the host 
   assert.deepEqual([...viewRecords(setOf([hostRecord(winner), record]), start).members.keys()], [idOf(loser)])
 })
 
-test('an invite never admits more hosts than it has slots, in any partition', () => {
+test('an invite never admits more hosts than it has slots, in any partition', async () => {
   const names = Array.from({ length: 7 }, (_, i) => `joiner ${i}`)
   const attempts = fc.array(
     fc.record({ name: fc.constantFrom(...names), side: fc.integer({ min: 0, max: 2 }) }),
@@ -94,7 +94,7 @@ test('an invite never admits more hosts than it has slots, in any partition', ()
       maxLength: 14
     }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(attempts, fc.array(fc.nat({ max: 2 }), { maxLength: 6 }), (attempts, heals) => {
       const sides = [0, 1, 2].map(() => setOf([hostRecord(first)]))
       for (const { name, side } of attempts) joinAt(sides[side] as RecordSet, name)

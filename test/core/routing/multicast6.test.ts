@@ -128,8 +128,8 @@ const networks: fc.Arbitrary<Spec> = fc
     )
   })
 
-test('an IPv6 multicast reaches every routed vLAN with listeners exactly once', () => {
-  fc.assert(
+test('an IPv6 multicast reaches every routed vLAN with listeners exactly once', async () => {
+  await fc.assert(
     fc.property(networks, fc.nat({ max: 6 }), fc.array(fc.nat({ max: 6 })), (spec, source, listeners) => {
       const from = spec.lans[source % spec.lans.length]?.name as string
       const all = flood(spec, from, null)

@@ -523,9 +523,9 @@ test('adding a machine changes only the DHCP hosts and options of the server', (
   }
 })
 
-test('neighbouring routers are configured for the same protocol in both directions', () => {
+test('neighbouring routers are configured for the same protocol in both directions', async () => {
   const routings = fc.constantFrom<RoutingMode>('ospf', 'bgp', 'rip', 'isis', 'static')
-  fc.assert(
+  await fc.assert(
     fc.property(topologies, fc.array(routings, { minLength: 12, maxLength: 12 }), (wanted, words) => {
       const entities = wanted.entities.map((one, index) =>
         one.kind === 'router' ? { ...one, routing: words[index] as RoutingMode } : one

@@ -418,8 +418,8 @@ const hostViews: fc.Arbitrary<HostView> = fc
     })
   )
 
-test('only listed hosts run an entity, and a new claim is higher than all valid known ones', () => {
-  fc.assert(
+test('only listed hosts run an entity, and a new claim is higher than all valid known ones', async () => {
+  await fc.assert(
     fc.property(claimInputs, hostViews, (input, view) => {
       const decision = decide(input, view)
       if (decision.kind === 'stand-down')
@@ -434,8 +434,8 @@ test('only listed hosts run an entity, and a new claim is higher than all valid 
   )
 })
 
-test('ignores claims of unlisted hosts and of future generations', () => {
-  fc.assert(
+test('ignores claims of unlisted hosts and of future generations', async () => {
+  await fc.assert(
     fc.property(claimInputs, hostViews, fc.constantFrom(...hosts), row, (input, view, liar, lie) => {
       const listed = input.hosts.includes(liar)
       if (listed && generationOf(lie.claim) <= input.generation) return
@@ -449,8 +449,8 @@ test('ignores claims of unlisted hosts and of future generations', () => {
   )
 })
 
-test('hosts with equal records make at most one new claim', () => {
-  fc.assert(
+test('hosts with equal records make at most one new claim', async () => {
+  await fc.assert(
     fc.property(claimInputs, (input) => {
       // All hosts see the same claims, including their own, and no host is lost.
       const decisions = input.hosts.map((self) => {
@@ -472,8 +472,8 @@ test('hosts with equal records make at most one new claim', () => {
   )
 })
 
-test('boots at most two entities at once during a takeover', () => {
-  fc.assert(
+test('boots at most two entities at once during a takeover', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom<RunState | null>('pending', 'booting', 'running', null), { maxLength: 12 }),
       (owns) => {
@@ -633,8 +633,8 @@ const faults = fc.array(
   { maxLength: 15 }
 )
 
-test('after any kills and partitions exactly one host runs the entity, and keeps it', () => {
-  fc.assert(
+test('after any kills and partitions exactly one host runs the entity, and keeps it', async () => {
+  await fc.assert(
     fc.property(faults, fc.subarray([A, B, C], { minLength: 2 }), (events, living) => {
       const simulation = new ClaimSimulation()
       for (const { kind, host, forMs } of events) {
@@ -660,8 +660,8 @@ test('after any kills and partitions exactly one host runs the entity, and keeps
   )
 })
 
-test('without failover, an entity runs on its own host only, after any kills and partitions', () => {
-  fc.assert(
+test('without failover, an entity runs on its own host only, after any kills and partitions', async () => {
+  await fc.assert(
     fc.property(faults, (events) => {
       const simulation = new ClaimSimulation('on-failure')
       const pass = (forMs: number): void => {

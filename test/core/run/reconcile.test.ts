@@ -61,8 +61,8 @@ test('reconciles each difference with one step, and none if nothing differs', ()
   assert.deepEqual(summary(reconcile([{ violin, part: shut, deleted: false }], at(2))), ['run ab 2'])
 })
 
-test('no steps remain after all steps were taken', () => {
-  fc.assert(
+test('no steps remain after all steps were taken', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(topologies, meshes, fc.boolean()), { maxLength: 4 }), (all) => {
       for (const self of ['h0', 'h1', 'h5'].map(id)) {
         const wanted = all.map(([each, on, ended], i): DesiredViolin => ({
@@ -126,8 +126,8 @@ test("a host's part has its entities, their vLANs, and the hosts that it needs f
   assert.deepEqual(namedHosts(spec), [id('A'), id('B'), id('C')])
 })
 
-test('the parts of all hosts contain each entity exactly once', () => {
-  fc.assert(
+test('the parts of all hosts contain each entity exactly once', async () => {
+  await fc.assert(
     fc.property(topologies, meshes, (wanted, on) => {
       const whole = settle(wanted, on)
       const parts = namedHosts(whole).map((self) => part(self, 1, whole))

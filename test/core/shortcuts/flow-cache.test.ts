@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   cachingLans,
   FlowCache,
@@ -58,7 +58,7 @@ function createHost(size: number, hasCache = true) {
   return { ports, port, clock, log, kernel, cache, send, run }
 }
 
-test('delivers and counts the same frames with and without the cache', () => {
+test('delivers and counts the same frames with and without the cache', async () => {
   const index = fc.nat(2)
   const step = fc.oneof(
     { weight: 8, arbitrary: fc.record({ from: index, to: index }) },
@@ -67,7 +67,7 @@ test('delivers and counts the same frames with and without the cache', () => {
     fc.record({ changed: index, condition: fc.option(fc.constantFrom(...conditions), { freq: 2 }) })
   )
   let cachedFrames = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 100 }), (steps) => {
       const [withCache, without] = [true, false].map((hasCache) => {
         const host = createHost(3, hasCache)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { findCycle, Schedule, type StartCondition } from '#core/spec/experiment.ts'
 
 interface Timed {
@@ -38,12 +38,12 @@ test('steps that wait for a failed step never start', () => {
   assert.deepEqual(names(schedule.neverStarted), ['b', 'c'])
 })
 
-test('starts each step once, never early, and all of them if none fails', () => {
+test('starts each step once, never early, and all of them if none fails', async () => {
   const plan = fc.array(fc.tuple(fc.nat(1_000), fc.option(fc.nat(100), { nil: null }), fc.nat(300)), {
     minLength: 1,
     maxLength: 12
   })
-  fc.assert(
+  await fc.assert(
     fc.property(plan, (rows) => {
       const steps = rows.map(([ms, before], index) =>
         before === null || index === 0 ? at(`s${index}`, ms) : after(`s${index}`, `s${before % index}`, ms)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   contentBytesOf,
   decodeManifest,
@@ -89,9 +89,9 @@ test('rejects a manifest with a wrong number of pieces or too much content', () 
   assert.throws(() => decodeManifest(encodeCbor([2, [], new Uint8Array(0)])), MalformedDataError)
 })
 
-test('decodes a manifest with a changed byte or rejects it as malformed', () => {
+test('decodes a manifest with a changed byte or rejects it as malformed', async () => {
   const good = encoded([folder('bin'), file('bin/sh', 10), link('sbin', 'bin')])
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(good.length - 1), fc.nat(255), (at, byte) => {
       const bytes = Uint8Array.from(good)
       bytes[at] = byte
@@ -104,11 +104,11 @@ test('decodes a manifest with a changed byte or rejects it as malformed', () => 
   )
 })
 
-test('the pieces cover every byte of every file once and in order', () => {
+test('the pieces cover every byte of every file once and in order', async () => {
   const sizes = fc.array(fc.oneof(fc.nat(100), fc.nat(3 * pieceBytes), fc.constant(pieceBytes)), {
     maxLength: 12
   })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, (lengths) => {
       const entries = lengths.map((bytes, index) => file(String.fromCharCode(97 + index), bytes))
       const extents = new Extents(entries)

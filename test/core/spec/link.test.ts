@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   mergeLinkSettings,
   formatLinkSettings,
@@ -54,8 +54,8 @@ test('link settings are numbers with a unit', () => {
     assert.equal(parseLinkParameter(word, text), value, `${word} ${text}`)
 })
 
-test('parses formatted link settings', () => {
-  fc.assert(
+test('parses formatted link settings', async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(...words), fc.double({ min: 0, max: 1, noNaN: true }), (word, share) => {
       const { least, max } = linkParameters[word]
       const value = Math.round(least + share ** 4 * (max - least))

@@ -34,10 +34,10 @@ function longLinks(spec: Spec, baseMs: number, { recentMs = baseMs } = {}) {
 
 const realMs = (...args: Parameters<typeof longLinks>) => longLinks(...args)[0]?.realMs ?? 'faithful'
 
-test('each direction gives the path as much of its delay as it has, at whichever end', () => {
+test('each direction gives the path as much of its delay as it has, at whichever end', async () => {
   const ms = fc.nat({ max: 100 })
   const delays = fc.record({ sendMs: ms, receiveMs: ms })
-  fc.assert(
+  await fc.assert(
     fc.property(delays, delays, ms, (a, b, oneWayMs) => {
       const replacedMs =
         replacedByPath(a, b, 2 * oneWayMs).sendMs + replacedByPath(b, a, 2 * oneWayMs).receiveMs
@@ -146,9 +146,9 @@ const loadsOf = ({ entities }: Spec): number[] =>
     (a, b) => a - b
   )
 
-test('a placement crosses hosts only on cables that hide the path, and still uses all hosts', () => {
+test('a placement crosses hosts only on cables that hide the path, and still uses all hosts', async () => {
   const sizes = fc.array(fc.integer({ min: 9, max: 14 }), { minLength: 3, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat({ max: 1e6 }), sizes, fc.constantFrom(4, 10, 20, 100), (seed, regions, ms) => {
       const spec = backbone(seed, regions, ms)
       assert.deepEqual(longLinks(spec, ms), [])

@@ -86,7 +86,7 @@ class Network {
   }
 }
 
-test('after any faults, the highest claims find each other, all others are closed, and the wire is silent', () => {
+test('after any faults, the highest claims find each other, all others are closed, and the wire is silent', async () => {
   const host = fc.constantFrom(...hosts)
   const steps = fc.array(
     fc.oneof(
@@ -96,7 +96,7 @@ test('after any faults, the highest claims find each other, all others are close
     ),
     { maxLength: 60, size: 'max' }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(steps, host, host, (all, leftHost, rightHost) => {
       const network = new Network()
       let claim = 0

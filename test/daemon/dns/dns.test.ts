@@ -7,7 +7,7 @@ import { connect } from 'node:net'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import * as dns from 'dns-packet'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { HostId } from '#core/base/ids.ts'
 import { zoneOf } from '#core/doors/zone.ts'
 import { namesOf } from '#core/layout/addresses.ts'
@@ -207,7 +207,7 @@ test('a damaged query gets a well-formed response or none, and a response never 
   const edns = { type: 'OPT', name: '.', options: [{ code: 8, ip: '192.0.2.0' }] } as dns.OptAnswer
   const valid = dns.encode({ questions: [{ name: 'purdue.home.violin', type: 'A' }], additionals: [edns] })
   const changes = fc.array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { maxLength: 4 })
-  const property = fc.asyncProperty(changes, fc.nat(8), async (all, cut) => {
+  const property = fc.property(changes, fc.nat(8), async (all, cut) => {
     const message = Buffer.from(valid)
     for (const [at, value] of all) message[at] = value
     const sources = { zone, forward: null }

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { defaultDiskRule, type DiskRule } from '#core/files/kept-files.ts'
 import { LogReader, maxLineBytes } from '#daemon/files/log-reader.ts'
 import { logFileBytes, logFilesOf } from '#slice/logs/log-format.ts'
@@ -65,7 +65,7 @@ test('the last lines are the same however the output was cut into pieces', async
     fc.constantFrom('\n', '\r\n')
   ] as const
   await fc.assert(
-    fc.asyncProperty(...inputs, async (lines, pieceBytes, tail, end) => {
+    fc.property(...inputs, async (lines, pieceBytes, tail, end) => {
       const { open, last } = logOf(t)
       const output = open()
       const bytes = Buffer.from(lines.map((one) => one + end).join(''))
@@ -168,7 +168,7 @@ test('the reader follows no link, waits for no pipe, and survives any bytes', as
   assert.deepEqual(await last(), [])
   rmSync(join(folder, newer))
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
+    fc.property(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
       writeFileSync(join(folder, newer), bytes)
       assert.ok((await last()).length <= bytes.length)
     })

@@ -20,7 +20,8 @@ async function ask(Server: new (parts: never) => object, request: object): Promi
   const view = { violins: new Map([[violin, { spec }]]), members: new Map([['peer', {}]]) }
   const serveStream = (_name: string, serve: (stream: Duplex, from: string) => void): void =>
     serve(server, 'peer')
-  void new Server({
+  // oxlint-disable-next-line no-new -- The server registers with the mesh.
+  new Server({
     mesh: { serve() {}, serveStream },
     records: { view, runsOfHolders: () => [] },
     slices: { get: () => ({ session }) },

@@ -10,11 +10,11 @@ import { collect, meshOf, oneLan, type TestHost, until } from '../hosts.ts'
 
 const at = (ms: number): string => new Date(1_700_000_000_000 + ms).toISOString()
 
-test('merged events are ordered by time, and equal for any order of hosts', () => {
+test('merged events are ordered by time, and equal for any order of hosts', async () => {
   const history = fc
     .array(fc.nat(50), { maxLength: 12 })
     .map((times): HostEvents => times.map((ms, i) => ({ at: at(ms), kind: 'k', text: `${i}` })))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(history, { maxLength: 5 }), (histories) => {
       const hostEvents = histories.map((one, i) => ({ host: `host-${i}`, history: one }))
       const rows = mergeEvents(hostEvents, 'v')

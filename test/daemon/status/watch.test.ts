@@ -17,7 +17,9 @@ test('watch reports a change on another host, and ends with the VIOLIN', limit, 
   const [a, b] = (await meshOf(['a', 'b'], stack)) as [TestHost, TestHost]
   await collect(a.topologies.apply(oneLan('net', ['a', 'b']), true, 20_000))
   const rows = watchViolin(a, 'net')
-  stack.defer(async () => void (await rows.return?.()))
+  stack.defer(async () => {
+    await rows.return?.()
+  })
   const first = await next(rows)
   assert.equal(first.kind, 'state')
   assert.deepEqual(
@@ -56,7 +58,9 @@ test('watch reports a changed link without a restart of its entity', limit, asyn
   const topology = oneLan('net', ['a', 'b'])
   await collect(a.topologies.apply(topology, true, 20_000))
   const rows = watchViolin(a, 'net')
-  stack.defer(async () => void (await rows.return?.()))
+  stack.defer(async () => {
+    await rows.return?.()
+  })
   await next(rows)
   const [first, second] = topology.entities as [TopologyEntity, TopologyEntity]
   const slow = first.nics.map((nic) => ({ ...nic, link: { delayUs: 20_000 } }))

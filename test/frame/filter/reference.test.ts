@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { BlockList } from 'node:net'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Access, AccessRule } from '#core/spec/access/words.ts'
 import type { Verdict } from '#frame/filter/policy.ts'
 import {
@@ -151,9 +151,9 @@ function pass(
 
 const runs = { numRuns: 1_000 }
 
-test('a first packet passes only from its own port, to its own port, and if the rules allow it', () => {
+test('a first packet passes only from its own port, to its own port, and if the rules allow it', async () => {
   const port = fc.option(fc.constantFrom(...names), { freq: 2 })
-  fc.assert(
+  await fc.assert(
     fc.property(access, fc.array(fc.tuple(connection, port, port, form)), (rules, attempts) => {
       for (const [one, otherSender, otherReceiver, shape] of attempts) {
         const sender = otherSender ?? one.client.port ?? 'a'
@@ -173,11 +173,11 @@ test('a first packet passes only from its own port, to its own port, and if the 
   )
 })
 
-test('answers pass exactly while the current rules allow their connection', () => {
+test('answers pass exactly while the current rules allow their connection', async () => {
   const used = connection.filter(({ client, server }) => client.kind === 'member' && server.port !== null)
   const step = fc.oneof(access, fc.record({ kind: fc.constantFrom('request', 'answer'), shape: form }))
   let answers = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       access,
       used,
@@ -214,14 +214,14 @@ test('answers pass exactly while the current rules allow their connection', () =
   assert.ok(answers > 100, `only ${answers} answers passed`)
 })
 
-test('no damaged frame makes the filter read beyond it, or passes to a closed port', () => {
+test('no damaged frame makes the filter read beyond it, or passes to a closed port', async () => {
   const rules: Access = { rules: [{ from: ['a'], to: ['b'], ports: ['80'] }] }
   const lan = new FilteredLan(rules)
   const change = fc.tuple(
     fc.integer({ min: 12, max: 110 }),
     fc.constantFrom(0, 1, 6, 8, 17, 43, 44, 58, 60, 135, 255)
   )
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.boolean(),
       form,

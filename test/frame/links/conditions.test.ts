@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { LinkImpairment } from '#frame/links/settings.ts'
 import { delayOf, mean, TestLink, timesOf } from './link.ts'
 
@@ -40,8 +40,8 @@ describe('a link', () => {
     assert.deepEqual(timesOf(new TestLink({ delayMs: 20 }).stream(3, 1)), [20, 21, 22])
   })
 
-  test('with jitter keeps the order and the limits', () => {
-    fc.assert(
+  test('with jitter keeps the order and the limits', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 1e6 }), fc.nat(50), fc.nat(50), (seed, delayMs, jitterMs) => {
         for (const [index, { id, atMs }] of new TestLink({ delayMs, jitterMs }, seed)
           .stream(200, 1)
@@ -122,8 +122,8 @@ describe('a link', () => {
     assert.deepEqual(link.drops.report(), [{ reason: 'link-queue', frames: 2 }])
   })
 
-  test('never exceeds its rate', () => {
-    fc.assert(
+  test('never exceeds its rate', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 1_000 }),
         fc.integer({ min: 1, max: 50 }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { onesComplement } from '#frame/checksum.ts'
 import { markCongestion } from '#frame/links/ecn.ts'
 import type { LinkImpairment } from '#frame/links/settings.ts'
@@ -120,8 +120,8 @@ test('drop-tail with ECN marks the frames that waited longer than the target, if
   assert.deepEqual(marks(0), [false, false, false, false, false])
 })
 
-test('a mark keeps the checksum of IPv4 valid, and sets the bits of IPv6', () => {
-  fc.assert(
+test('a mark keeps the checksum of IPv4 valid, and sets the bits of IPv6', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 20, maxLength: 20 }), fc.boolean(), (header, hasTag) => {
       const head = [...new Uint8Array(12), ...(hasTag ? [0x81, 0, 0, 1] : []), 8, 0]
       const frame = Uint8Array.of(...head, ...header.fill(0, 10, 12))
@@ -160,7 +160,7 @@ test('a late forwarder makes the same decisions as a punctual one', () => {
   }
 })
 
-test('each frame arrives or is counted, and frees its memory, whatever changes', () => {
+test('each frame arrives or is counted, and frees its memory, whatever changes', async () => {
   const settings = fc.record({
     discipline: fc.constantFrom(...disciplines),
     rateBps: fc.constantFrom(80_000, rateBps, Infinity),
@@ -170,7 +170,7 @@ test('each frame arrives or is counted, and frees its memory, whatever changes',
   })
   const frame = fc.record({ bytes: fc.integer({ min: 60, max: 9_000 }), port: fc.nat(5), ecn: fc.nat(2) })
   const phase = fc.tuple(settings, fc.array(frame, { maxLength: 60, size: 'max' }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(phase, { maxLength: 5 }), (phases) => {
       const link = new TestLink({})
       let ms = 0

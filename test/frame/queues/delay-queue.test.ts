@@ -11,12 +11,12 @@ function push(queue: DelayQueue, dueMs: number, target: number, at: number, leng
   return slot >= 0
 }
 
-test('returns frames by due time, then by arrival, and none early', () => {
+test('returns frames by due time, then by arrival, and none early', async () => {
   const frame = fc.record({
     due: fc.integer({ min: 0, max: 20 }),
     length: fc.integer({ min: 14, max: 3 * frameSlotBytes })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(frame, { maxLength: 64, size: 'max' }), (frames) => {
       const base = 3 * frameSlotBytes
       const memory = new Uint8Array(base + frameStoreBytes(192))

@@ -71,7 +71,7 @@ test('a full queue drops frames of its longest flow', () => {
   assert.equal(left.length, slots)
 })
 
-test('every frame leaves once, in the order of its flow, or is counted as dropped', () => {
+test('every frame leaves once, in the order of its flow, or is counted as dropped', async () => {
   const step = fc.record({
     source: fc.integer({ min: 0, max: 3 }),
     port: fc.integer({ min: 0, max: 3 }),
@@ -79,7 +79,7 @@ test('every frame leaves once, in the order of its flow, or is counted as droppe
     pops: fc.integer({ min: 0, max: 2 }),
     waitMs: fc.integer({ min: 0, max: 30 })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300, size: 'max' }), (steps) => {
       const packets = new Packets()
       const received: number[] = []

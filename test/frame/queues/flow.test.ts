@@ -53,14 +53,14 @@ test('a short or unknown frame needs no IP header', () => {
   assert.equal(flowOf(new DataView(new ArrayBuffer(60)), 0, 60), 0)
 })
 
-test('reads no byte after a frame, whatever its headers contain', () => {
+test('reads no byte after a frame, whatever its headers contain', async () => {
   const start = fc.constantFrom(
     [0x08, 0x00, 0x4f],
     [0x86, 0xdd],
     [0x81, 0x00],
     [0x88, 0xa8, 0, 0, 0x86, 0xdd]
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 14, maxLength: 90, size: 'max' }), start, (bytes, type) => {
       bytes.set(type.slice(0, bytes.length - 12), 12)
       flowOf(new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0, bytes.length)

@@ -3,9 +3,9 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { FrameQueue } from '#frame/queues/frame-queue.ts'
 
-test('returns frames of any length whole and in order', () => {
+test('returns frames of any length whole and in order', async () => {
   const step = fc.oneof(fc.integer({ min: 1, max: 300 }), fc.constant(null))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const memory = new Uint8Array(512)
       const queue = new FrameQueue(memory, 8)

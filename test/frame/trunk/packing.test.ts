@@ -77,8 +77,8 @@ const frames = fc.array(
 )
 const plaintext = fc.integer({ min: dataHeaderBytes + 8, max: 600 })
 
-test('unpacks packed frames in order', () => {
-  fc.assert(
+test('unpacks packed frames in order', async () => {
+  await fc.assert(
     fc.property(frames, plaintext, (list, bytes) => {
       const bench = new Bench(bytes)
       const sent = list.map((frame) => {
@@ -104,9 +104,9 @@ test('the longest frame passes in reordered datagrams of the base size', () => {
   assert.deepEqual(bench.received.toSorted(), sent.toSorted())
 })
 
-test('datagrams reordered within the window deliver each frame once', () => {
-  fc.assert(
-    fc.property(frames, plaintext, fc.infiniteStream(fc.nat()), (list, bytes, order) => {
+test('datagrams reordered within the window deliver each frame once', async () => {
+  await fc.assert(
+    fc.property(frames, plaintext, fc.iterator(fc.nat(), { minLength: Infinity }), (list, bytes, order) => {
       const bench = new Bench(bytes, 2_048)
       const sent = list.map((frame) => bench.send(frame.bytes, frame.tag))
       bench.packer.flush()
@@ -142,8 +142,8 @@ test('parts of lost frames that fill the pool cost no other frame', () => {
   assert.equal(bench.received.length, 200)
 })
 
-test('a lost datagram loses only the frames with bytes in it', () => {
-  fc.assert(
+test('a lost datagram loses only the frames with bytes in it', async () => {
+  await fc.assert(
     fc.property(frames, plaintext, fc.nat(), (list, bytes, choice) => {
       const bench = new Bench(bytes)
       const spans: { text: string; from: number; to: number }[] = []
@@ -190,7 +190,7 @@ test('a small pool drops the oldest parts and continues', () => {
   assert.equal(bench.received.length, 10)
 })
 
-test('random plaintexts deliver no frame of invalid length and do not break later ones', () => {
+test('random plaintexts deliver no frame of invalid length and do not break later ones', async () => {
   // Random bytes almost never contain the header of a frame.
   const withHeader = fc
     .tuple(fc.nat(60), fc.uint8Array({ minLength: 80, maxLength: 80 }))
@@ -202,7 +202,7 @@ test('random plaintexts deliver no frame of invalid length and do not break late
     })
   const plaintext = fc.oneof(fc.uint8Array({ maxLength: 300, size: 'max' }), withHeader)
   let delivered = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(plaintext, { maxLength: 20 }), (datagrams) => {
       const bench = new Bench(256)
       for (const datagram of datagrams) bench.receive(datagram)
@@ -224,8 +224,8 @@ test('random plaintexts deliver no frame of invalid length and do not break late
   assert.ok(delivered > 100, `${delivered} frames were delivered`)
 })
 
-test('counts and skips invalid headers in valid streams', () => {
-  fc.assert(
+test('counts and skips invalid headers in valid streams', async () => {
+  await fc.assert(
     fc.property(frames, fc.nat(), fc.nat({ max: 255 }), (list, where, value) => {
       const bench = new Bench(128)
       for (const frame of list) bench.send(frame.bytes, frame.tag)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decodeSegment, encodeSegment, ReliableStream, type Segment } from '#frame/trunk/reliable-stream.ts'
 import { Random } from '../../../sim/random.ts'
 
@@ -39,14 +39,14 @@ function exchange(chunks: readonly Uint8Array[], path: Path, seed: number) {
 
 const numbered = (length: number): Uint8Array => Uint8Array.from({ length }, (_, index) => index % 251)
 
-test('both ends receive all bytes in order, although datagrams are lost, doubled and reordered', () => {
+test('both ends receive all bytes in order, although datagrams are lost, doubled and reordered', async () => {
   const path = fc.record({
     loss: fc.constantFrom(0, 0.02, 0.2),
     jitterMs: fc.constantFrom(0, 5, 300),
     doubled: fc.constantFrom(0, 0.2)
   })
   const chunks = fc.array(fc.nat(40_000).map(numbered), { maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(chunks, path, fc.nat(), (all, conditions, seed) => {
       for (const bytes of exchange(all, conditions, seed).received)
         assert.ok(bytes.equals(Buffer.concat(all)))
@@ -66,7 +66,7 @@ test('a stream fails after half a minute without an answer', () => {
   assert.equal(now, 29_500)
 })
 
-test('arbitrary datagrams throw nothing, and acknowledge nothing that was not sent', () => {
+test('arbitrary datagrams throw nothing, and acknowledge nothing that was not sent', async () => {
   const number = fc.oneof(fc.nat(20), fc.nat(2 ** 32 - 1))
   const segment = fc.record({
     kind: fc.nat(3),
@@ -76,7 +76,7 @@ test('arbitrary datagrams throw nothing, and acknowledge nothing that was not se
     payload: fc.uint8Array()
   })
   const datagram = fc.oneof(fc.uint8Array(), segment.map(encodeSegment))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(datagram), (datagrams) => {
       const stream = new ReliableStream(1, encodeSegment)
       stream.write(numbered(100_000), 0)

@@ -26,7 +26,7 @@ function place(bytes: Uint8Array): number {
   return maxBytes
 }
 
-test('lost datagrams of a block are computed from as many repairs, whichever are lost', () => {
+test('lost datagrams of a block are computed from as many repairs, whichever are lost', async () => {
   const body = fc.uint8Array({ minLength: 1, maxLength: maxBytes - repairExtraBytes - 4, size: 'max' })
   const blocks = fc.record({
     first: fc.oneof(fc.nat(1_000), fc.constant(2 ** 32 - 3)),
@@ -36,7 +36,7 @@ test('lost datagrams of a block are computed from as many repairs, whichever are
       maxLength: maxBlockDatagrams + maxRepairs
     })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(blocks, ({ first, bodies, order }) => {
       const encoder = new RepairEncoder(memory, view, maxBytes)
       const decoder = new RepairDecoder(memory, view, maxBytes)
@@ -69,9 +69,9 @@ test('lost datagrams of a block are computed from as many repairs, whichever are
   )
 })
 
-test('repairs with any content are ignored or give datagrams within the limit', () => {
+test('repairs with any content are ignored or give datagrams within the limit', async () => {
   const decoder = new RepairDecoder(memory, view, maxBytes)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: maxBytes + 20, size: 'max' }),
       fc.nat(maxBlockDatagrams + 1),

@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { type ImportedImage, importImage } from '#images/container/import.ts'
 import { FileTree, type FolderNode } from '#images/container/tree.ts'
@@ -296,7 +296,7 @@ test('rejects what is damaged, incomplete or for other machines, in one line', a
     await assert.rejects(world.import('x', name), /built-in|not a valid name/)
 })
 
-test('no sequence of entries and links leads out of the tree', () => {
+test('no sequence of entries and links leads out of the tree', async () => {
   const name = fc.constantFrom('a', 'b', 'c', '..', '.', '')
   const path = fc.array(name, { minLength: 1, maxLength: 4 }).map((names) => names.join('/'))
   const step = fc.tuple(
@@ -304,7 +304,7 @@ test('no sequence of entries and links leads out of the tree', () => {
     path,
     path
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const tree = new FileTree()
       for (const [verb, at, other] of steps)

@@ -43,7 +43,12 @@ test('a custom image has the packages and files of its base, and its own', async
   const copies: Copy[] = [{ from: join(work, 'tools'), to: '/opt/tools' }]
   let added = 0
   const image = customImage(
-    { ...base, addFiles: async () => void added++ },
+    {
+      ...base,
+      addFiles: async () => {
+        added++
+      }
+    },
     { name: 'lab', packages: ['python3', 'libstdc++6'], copies }
   )
   assert.deepEqual([image.name, image.packages], ['lab', ['frr', 'python3', 'libstdc++6']])

@@ -26,7 +26,13 @@ function workplace(t: TestContext, parent = tmpdir()) {
   shell('mkdir from')
   const start = (...args: string[]) => spawn(copyTreePath, args, { cwd })
   const send = (change: () => unknown = () => null) =>
-    buffer(copyTree(senderOf(start('send', 'from', '/run')), { freeze: async () => void (await change()) }))
+    buffer(
+      copyTree(senderOf(start('send', 'from', '/run')), {
+        freeze: async () => {
+          await change()
+        }
+      })
+    )
   const receive = (copy: Buffer) => receiveTree(start('receive', 'to', '/run'), Readable.from([copy]))
   const describe = (name: string): string[] => [
     shell(`find ${name} -printf '%P %M %n %T@ %l\\n' | sort`),
@@ -55,7 +61,7 @@ const edit = fc.tuple(path, path, fc.nat(40), fc.nat(9)).map(([one, other, pages
 const edits = fc.array(edit, { minLength: 8, maxLength: 16 }).map((all) => `${all.join('\n')}\n:`)
 
 test('any tree becomes equal to one that changed after it was copied ahead', async (t) => {
-  const property = fc.asyncProperty(edits, edits, edits, async (target, first, later) => {
+  const property = fc.property(edits, edits, edits, async (target, first, later) => {
     const { shell, send, receive, assertEqual } = workplace(t)
     shell(`mkdir to; cd to; ${target}; cd ../from; ${first}`)
     await receive(await send(() => shell(`cd from; ${later}`)))
@@ -136,7 +142,7 @@ test('a damaged copy neither crashes the receiver nor writes beside its tree', a
   }
   for (const [name, forged] of Object.entries({ '\x02.-': '\x02..', '..-f': '../f', '\x01b': '\x01a' }))
     assertHarmless(Buffer.from(copy.toString('latin1').replaceAll(name, forged), 'latin1'))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(copy.length - 1), fc.nat(255), (at, byte) =>
       assertHarmless(Buffer.from(copy.with(at, byte)))
     ),

@@ -113,7 +113,9 @@ test('a walk does not climb out of the tree after a deep folder was moved up', a
       if (path.includes('file')) renameSync(join(root, 'guest', 'd/'.repeat(10)), join(root, 'guest/up'))
       return true
     },
-    leave: () => Promise.resolve(void left++)
+    leave: async () => {
+      left++
+    }
   }
   assert.equal(await walkTree(top, 'guest', visitor), false)
   assert.equal(left, 30)

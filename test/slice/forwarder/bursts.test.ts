@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { PortImpairment } from '#slice/forwarder/base/contract.ts'
 import { fullFrame, fullSegmentBytes, TcpPair } from './tcp-pair.ts'
 
@@ -98,10 +98,10 @@ const longFrame = fc.record({
   flags: fc.constantFrom(0x10, 0x18, 0x99)
 })
 
-test('bursts deliver the same segments, drops and queues as single frames, each at most 0.1 ms later', () => {
+test('bursts deliver the same segments, drops and queues as single frames, each at most 0.1 ms later', async () => {
   const frames = fc.array(longFrame, { minLength: 10, maxLength: 40 })
   let savedWrites = 0
-  fc.assert(
+  await fc.assert(
     fc.property(conditions, frames, fc.boolean(), (link, sent, isAtSender) => {
       using bursts = new TcpPair(isAtSender ? [link] : [null, link])
       using single = new TcpPair(isAtSender ? [link] : [null, link])

@@ -176,7 +176,7 @@ export function call(
 ): Caller {
   const up = new PassThrough()
   const down = new PassThrough()
-  const far = Duplex.from({ readable: up, writable: down })
+  const far = Duplex.from({ readable: up, writable: down } as never)
   const out: Buffer[] = []
   const err: Buffer[] = []
   let status: number | null = null

@@ -252,7 +252,7 @@ test('ends the console of a guest that does not read control messages', () => {
 test(
   'corrupting running console rings ends at most the device and leaks nothing',
   { timeout: 240_000 },
-  () => {
+  async () => {
     const before = descriptors()
     const mutation = fc.record({
       ring: fc.nat(rings - 1),
@@ -265,7 +265,7 @@ test(
       control: fc.tuple(fc.nat(maxPorts), fc.constantFrom(0, 3, 6, 6, 6), fc.nat(1))
     })
     let downs = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(mutation, { minLength: 1, maxLength: 10 }), fc.nat(20), (mutations, cutAfter) => {
         withConsole((world) => {
           const { guest, device, reports, kick, pump } = world

@@ -161,9 +161,9 @@ test('transfers whole frames in order, also when indices wrap', () => {
   })
 })
 
-test('transfers frames that span several buffers', () => {
+test('transfers frames that span several buffers', async () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(cuts, fc.integer({ min: 14, max: 1514 }), (sizes, length) => {
       withPort(({ guest, port, frames }) => {
         guest.start(2, mergeBuffers)
@@ -451,11 +451,11 @@ const mutation = fc.record({
   )
 })
 
-test('corrupting running rings ends at most the port and leaks nothing', { timeout: 240_000 }, () => {
+test('corrupting running rings ends at most the port and leaks nothing', { timeout: 240_000 }, async () => {
   const before = descriptors()
   let downs = 0
   let ups = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(mutation, { minLength: 1, maxLength: 12 }), fc.nat(20), (mutations, cutAfter) => {
       withPort(({ guest, port, reports, frames }) => {
         guest.start(2, mergeBuffers)
@@ -481,14 +481,14 @@ test('corrupting running rings ends at most the port and leaks nothing', { timeo
   assert.doesNotMatch(readFileSync('/proc/self/maps', 'utf8'), /violin-guest/)
 })
 
-test('random bytes on the socket end the port or are incomplete', { timeout: 120_000 }, () => {
+test('random bytes on the socket end the port or are incomplete', { timeout: 120_000 }, async () => {
   const before = descriptors()
   const request32 = fc.record({
     number: fc.nat(30),
     payload: fc.array(fc.nat(300), { maxLength: 12 }),
     fds: fc.nat(2)
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(request32, { maxLength: 20 }), fc.uint8Array({ maxLength: 64 }), (asks, rest) => {
       withPort(({ guest, reports }) => {
         for (const { number, payload, fds } of asks)

@@ -26,8 +26,8 @@ function orFault<T>(work: () => T): T | null {
   }
 }
 
-test('rejects a random header or returns a valid payload length', () => {
-  fc.assert(
+test('rejects a random header or returns a valid payload length', async () => {
+  await fc.assert(
     fc.property(word, word, word, (request, flags, size) => {
       const bytes = new Uint8Array(Uint32Array.of(request, flags, size).buffer)
       const header = orFault(() => parseHeader(bytes))
@@ -37,7 +37,7 @@ test('rejects a random header or returns a valid payload length', () => {
   )
 })
 
-test('rejects a random payload or returns values within limits', () => {
+test('rejects a random payload or returns values within limits', async () => {
   const bytesOf = (words: readonly number[]): Uint8Array => new Uint8Array(Uint32Array.from(words).buffer)
   // A region of memory and the addresses of a ring are valid only with aligned numbers.
   const aligned = fc.oneof(
@@ -51,7 +51,7 @@ test('rejects a random payload or returns values within limits', () => {
   )
   const kinds = new Set<string>()
   let understood = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(fc.nat(45), fc.constantFrom(...Object.values(limited))),
       payload,

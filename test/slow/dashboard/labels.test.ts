@@ -10,7 +10,10 @@ import { exampleNetworks, randomNetwork, ring } from './shapes.ts'
 const stack = new AsyncDisposableStack()
 after(() => stack.disposeAsync())
 const browser = await openBrowser(stack)
-const networks = [...exampleNetworks(), ...[6, 10, 15, 20, 25, 30].map((nodes) => randomNetwork(nodes))]
+const networks = [
+  ...exampleNetworks(),
+  ...(await Promise.all([6, 10, 15, 20, 25, 30].map((nodes) => randomNetwork(nodes))))
+]
 
 /** Places that a user chose, with too little room for labels on the links. */
 const tight = ['pc1', 'lan:office', 'pc2', 'pc3', 'r1', 'r2', 'laptop', 'r4', 'r3'].map((id, at) => [
@@ -59,7 +62,7 @@ for (const size of [
         frame !== undefined && boxes.length >= 2 * nodes.length + links.flatMap(({ ports }) => ports).length
       )
       for (const [index, box] of boxes.entries()) {
-        const isInside =
+        const isInside: boolean =
           box.left >= frame.left &&
           box.right <= frame.right &&
           box.top >= frame.top &&

@@ -1,5 +1,5 @@
 /** Networks with well-known shapes, for tests and pictures of the map. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Show } from '#api/results.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { seed } from '../../support/seed.ts'
@@ -119,8 +119,8 @@ export function exampleNetworks(): Show[] {
 }
 
 /** Returns a network whose map has this number of nodes, with loops, parallel links, long names and conditions. */
-export function randomNetwork(nodes: number, variant = 0): Show {
-  const numbers = fc.sample(fc.noBias(fc.nat()), {
+export async function randomNetwork(nodes: number, variant = 0): Promise<Show> {
+  const numbers = await fc.sample(fc.noBias(fc.nat()), {
     seed: seed * 10_000 + variant * 100 + nodes,
     numRuns: 20 * nodes
   })

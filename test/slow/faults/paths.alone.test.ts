@@ -116,7 +116,7 @@ const cases = fc.record({
   faults: fc.uniqueArray(fault, { minLength: 3, maxLength: 3, selector: keyOf })
 })
 
-const samples = fc.sample(cases, { seed, numRuns: Number(process.env['TEST_RUNS'] ?? 3), unbiased: true })
+const samples = await fc.sample(fc.noBias(cases), { seed, numRuns: Number(process.env['TEST_RUNS'] ?? 3) })
 
 for (const [number, { network, ...drawn }] of samples.entries())
   test(`exactly the stated pairs are cut or delayed until \`heal\`: case ${number}, ${describeNetwork(network)}`, async () => {

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { LabHost, Outcome } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { isMeasuring } from '../../support/time-limits.ts'
@@ -52,7 +52,9 @@ async function allPairsPing(hosts: readonly LabHost[]): Promise<void> {
 }
 
 /** Each takes a minute or more. */
-const randomSubsets = fc.sample(fc.subarray(names, { minLength: 1, maxLength: 10 }), isMeasuring ? 9 : 1)
+const randomSubsets = await fc.sample(fc.subarray(names, { minLength: 1, maxLength: 10 }), {
+  numRuns: isMeasuring ? 9 : 1
+})
 const subsets = [names.slice(0, 3), ...randomSubsets]
 for (const subset of subsets)
   test(`all other hosts ping each other while ${subset.join(', ')} are off`, async () => {

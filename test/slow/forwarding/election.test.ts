@@ -49,8 +49,8 @@ test('a single candidate becomes the active at once, and members follow when the
   assertConnected(network)
 })
 
-test('becomes the active within 1.5 s when the other candidates never start', () => {
-  fc.assert(
+test('becomes the active within 1.5 s when the other candidates never start', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 12 }), fc.nat(), (seed, hosts, only) => {
       const candidates = hosts <= 8 ? hosts : 3
       const network = new Network({ hosts, seed, started: [only % candidates] })
@@ -68,8 +68,8 @@ test('any one of 60 hosts becomes the active within 14 s when no other starts', 
   }
 })
 
-test('hosts that start together agree on the first candidate, with never more than one active', () => {
-  fc.assert(
+test('hosts that start together agree on the first candidate, with never more than one active', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 9 }), (seed, hosts) => {
       const network = new Network({ hosts, seed })
       network.until('one active', 1_500, () => network.settled)
@@ -81,8 +81,8 @@ test('hosts that start together agree on the first candidate, with never more th
   )
 })
 
-test('a host that joins late follows the active and changes nothing', () => {
-  fc.assert(
+test('a host that joins late follows the active and changes nothing', async () => {
+  await fc.assert(
     fc.property(seeds, (seed) => {
       const network = new Network({ hosts: 4, seed, started: [1, 2, 3] })
       network.until('one active', 1_500, () => network.settled)
@@ -100,9 +100,9 @@ test('a host that joins late follows the active and changes nothing', () => {
   )
 })
 
-test("fails over within 300 ms, in the median within 125 ms, when the active's process dies", () => {
+test("fails over within 300 ms, in the median within 125 ms, when the active's process dies", async () => {
   const gaps: number[] = []
-  fc.assert(
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 20 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       network.broadcastAll(5, 2_000)
@@ -141,8 +141,8 @@ test('a silent edge of a large vLAN follows a new active with at most eight mess
   assertConnected(network)
 })
 
-test("a standby that lost the active together with one witness waits for the majority's votes", () => {
-  fc.assert(
+test("a standby that lost the active together with one witness waits for the majority's votes", async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 6, max: 12 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       const active = onlyActive(network)
@@ -160,8 +160,8 @@ test("a standby that lost the active together with one witness waits for the maj
   )
 })
 
-test('fails over within 700 ms when the active is cut off, or within a second without a witness', () => {
-  fc.assert(
+test('fails over within 700 ms when the active is cut off, or within a second without a witness', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 3, max: 12 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       network.broadcastAll(5, 3_000)
@@ -177,7 +177,7 @@ test('fails over within 700 ms when the active is cut off, or within a second wi
     }),
     { numRuns: 40 }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(seeds, (seed) => {
       const network = settledNetwork(2, seed)
       network.partition([[1]])
@@ -186,8 +186,8 @@ test('fails over within 700 ms when the active is cut off, or within a second wi
   )
 })
 
-test('another candidate takes over within a second when active and standby die together', () => {
-  fc.assert(
+test('another candidate takes over within a second when active and standby die together', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 3, max: 12 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       const standby = network.hosts.find((host) => host.view.role === 'standby') as VirtualHost
@@ -200,8 +200,8 @@ test('another candidate takes over within a second when active and standby die t
   )
 })
 
-test('a stall of 300 ms or 5 % packet loss causes no failover', () => {
-  fc.assert(
+test('a stall of 300 ms or 5 % packet loss causes no failover', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 6 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed, 1, 0.05)
       const before = onlyActive(network)
@@ -217,8 +217,8 @@ test('a stall of 300 ms or 5 % packet loss causes no failover', () => {
   )
 })
 
-test('a stalled active whose successor took over is fenced off and follows it', () => {
-  fc.assert(
+test('a stalled active whose successor took over is fenced off and follows it', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 3, max: 6 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       const old = onlyActive(network)
@@ -239,8 +239,8 @@ test('a stalled active whose successor took over is fenced off and follows it', 
   )
 })
 
-test('frames under tags of an ended term are rejected', () => {
-  fc.assert(
+test('frames under tags of an ended term are rejected', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 3, max: 6 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       const old = onlyActive(network)
@@ -257,8 +257,8 @@ test('frames under tags of an ended term are rejected', () => {
   )
 })
 
-test('each side of a partition elects an active, and one is left within a second of healing', () => {
-  fc.assert(
+test('each side of a partition elects an active, and one is left within a second of healing', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 4, max: 9 }), fc.nat(), (seed, hosts, cut) => {
       const network = settledNetwork(hosts, seed)
       const indices = network.hosts.map((host) => host.index)
@@ -281,8 +281,8 @@ test('each side of a partition elects an active, and one is left within a second
   )
 })
 
-test('ignores votes from hosts that have become unreachable', () => {
-  fc.assert(
+test('ignores votes from hosts that have become unreachable', async () => {
+  await fc.assert(
     fc.property(seeds, (seed) => {
       const network = new Network({ hosts: 5, seed, candidates: [0, 1, 2] })
       network.until('one active', 3_000, () => network.settled)
@@ -306,8 +306,8 @@ test('ignores votes from hosts that have become unreachable', () => {
   )
 })
 
-test('a planned handoff loses and duplicates no frame', () => {
-  fc.assert(
+test('a planned handoff loses and duplicates no frame', async () => {
+  await fc.assert(
     fc.property(
       seeds,
       fc.integer({ min: 2, max: 9 }),
@@ -335,8 +335,8 @@ test('a planned handoff loses and duplicates no frame', () => {
   )
 })
 
-test('an active that leaves is replaced within a few round trips', () => {
-  fc.assert(
+test('an active that leaves is replaced within a few round trips', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 9 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       network.leave(onlyActive(network).index)
@@ -347,8 +347,8 @@ test('an active that leaves is replaced within a few round trips', () => {
   )
 })
 
-test('returns the switch to the first candidate about a minute after a failover, without losing a frame', () => {
-  fc.assert(
+test('returns the switch to the first candidate about a minute after a failover, without losing a frame', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 3, max: 6 }), (seed, hosts) => {
       const network = settledNetwork(hosts, seed)
       network.kill(0)
@@ -367,8 +367,8 @@ test('returns the switch to the first candidate about a minute after a failover,
   )
 })
 
-test('an active that is no longer a candidate loses its followers within a second, also against its will', () => {
-  fc.assert(
+test('an active that is no longer a candidate loses its followers within a second, also against its will', async () => {
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 6 }), fc.boolean(), (seed, hosts, ignores) => {
       const network = settledNetwork(hosts, seed)
       const next = network.host(hosts - 1)
@@ -403,8 +403,8 @@ test('an unstable first candidate does not get the switch back', () => {
   }
 })
 
-test('a handoff to a host that dies keeps the switch in place or moves it on', () => {
-  fc.assert(
+test('a handoff to a host that dies keeps the switch in place or moves it on', async () => {
+  await fc.assert(
     fc.property(seeds, fc.nat({ max: 400 }), (seed, afterMs) => {
       const network = settledNetwork(5, seed, 10)
       network.handoff(3)
@@ -417,8 +417,8 @@ test('a handoff to a host that dies keeps the switch in place or moves it on', (
   )
 })
 
-test('a restarted host never reuses one of its earlier terms', () => {
-  fc.assert(
+test('a restarted host never reuses one of its earlier terms', async () => {
+  await fc.assert(
     fc.property(seeds, fc.nat({ max: 1_500 }), fc.integer({ min: 3, max: 5 }), (seed, downMs, hosts) => {
       const network = settledNetwork(hosts, seed)
       for (let round = 0; round < 3; round++) {
@@ -498,14 +498,14 @@ test('equal seeds give equal runs', () => {
   assert.equal(run(), run())
 })
 
-test('after any disturbances one active connects the whole vLAN, and no frame arrives twice', () => {
+test('after any disturbances one active connects the whole vLAN, and no frame arrives twice', async () => {
   const disturbance = fc.record({
     afterMs: fc.nat({ max: 1_500 }),
     index: fc.nat({ max: 5 }),
     kind: fc.constantFrom('kill', 'start', 'stall', 'partition', 'heal', 'handoff'),
     size: fc.nat({ max: 3_000 })
   })
-  fc.assert(
+  await fc.assert(
     fc.property(
       seeds,
       fc.integer({ min: 2, max: 6 }),

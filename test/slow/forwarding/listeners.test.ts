@@ -73,7 +73,11 @@ async function announce(): Promise<AsyncDisposable> {
     'sender',
     'ip link add link eth0 name new0 address 02:aa:00:12:34:56 type macvlan; ip link set new0 up'
   )
-  return { [Symbol.asyncDispose]: async () => void (await sh('sender', 'ip link del new0')) }
+  return {
+    [Symbol.asyncDispose]: async () => {
+      await sh('sender', 'ip link del new0')
+    }
+  }
 }
 const announcements = ['3333ff123456', '333300000002', '333300000016'].map((to) =>
   Buffer.from(`${to}02aa00123456`, 'hex')

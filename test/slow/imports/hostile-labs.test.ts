@@ -1,7 +1,7 @@
 /** Labs are written by strangers: whatever they hold is taken or refused, and what comes out is a topology. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ImageHash } from '#core/spec/image.ts'
@@ -99,7 +99,7 @@ const command = fc.oneof(
   word
 )
 
-test('any lab.conf, script or path is imported or rejected with a ViolinError', () => {
+test('any lab.conf, script or path is imported or rejected with a ViolinError', async () => {
   const line = fc.oneof(
     fc
       .tuple(fc.constantFrom('a', 'b', 'C', 'toString'), fc.nat(20), word)
@@ -113,7 +113,7 @@ test('any lab.conf, script or path is imported or rejected with a ViolinError', 
     word
   )
   const taken = { taken: 0, refused: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(line, { maxLength: 20 }),
       fc.array(command, { maxLength: 10 }),
@@ -132,7 +132,7 @@ test('any lab.conf, script or path is imported or rejected with a ViolinError', 
   assert.ok(taken.taken > 10, JSON.stringify(taken))
 })
 
-test('any containerlab file is imported or rejected with a ViolinError', () => {
+test('any containerlab file is imported or rejected with a ViolinError', async () => {
   const node = fc.record(
     {
       kind: fc.constantFrom('linux', 'bridge', 'srl', '__proto__'),
@@ -158,7 +158,7 @@ test('any containerlab file is imported or rejected with a ViolinError', () => {
     fc.record({ node: names, interface: word })
   )
   const taken = { taken: 0, refused: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.dictionary(names, node),
       fc.array(fc.record({ endpoints: fc.array(end, { maxLength: 2 }) })),
@@ -166,7 +166,10 @@ test('any containerlab file is imported or rejected with a ViolinError', () => {
       (nodes, links, name) => {
         const text = JSON.stringify({
           name,
-          topology: { nodes: { a: {}, b: {}, C: {}, switch: { kind: 'bridge' }, ...nodes }, links }
+          topology: {
+            nodes: Object.assign({ a: {}, b: {}, C: {}, switch: { kind: 'bridge' } }, nodes),
+            links
+          }
         })
         taken[outcome((notes) => readContainerlab(text, 'x.clab.yml', folderOf(containerlabFiles), notes))]++
       }
@@ -176,7 +179,7 @@ test('any containerlab file is imported or rejected with a ViolinError', () => {
   assert.ok(taken.taken > 10, JSON.stringify(taken))
 })
 
-test('valid labs with random edits are imported or rejected with a ViolinError', () => {
+test('valid labs with random edits are imported or rejected with a ViolinError', async () => {
   const samples = [
     [coreXml, (text: string, notes: Notes) => readCoreXml(text, 'x.xml', notes)],
     [coreImn, (text: string, notes: Notes) => readCoreImn(text, 'x.imn', notes)],
@@ -199,7 +202,7 @@ test('valid labs with random edits are imported or rejected with a ViolinError',
     ]
   ] as const
   const edit = fc.tuple(fc.nat(), fc.nat(40), fc.string({ maxLength: 6 }))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...samples),
       fc.array(edit, { minLength: 1, maxLength: 4 }),

@@ -139,7 +139,9 @@ test('a host without the TUN device, or whose kernel rejects rules, names the ca
     'read -r line; printf "Error: "; sleep 0.2; echo Operation not supported; cat >/dev/null'
   )
   const daemon = h2.spawn(withFault(`${withoutTun}; ${rejects}`, h2, 'daemon'))
-  context.after(async () => void (daemon.kill() && (await once(daemon, 'exit'))))
+  context.after(async () => {
+    if (daemon.kill()) await once(daemon, 'exit')
+  })
   await once(daemon.stdout as NodeJS.ReadableStream, 'data')
   const cause = /\/dev\/net\/tun cannot be opened; (on h2: )?modprobe tun/
   refused(await h2.runViolin(['network', 'create', 'home']), cause)

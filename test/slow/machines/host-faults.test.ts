@@ -36,7 +36,9 @@ for (const { call, error, text } of faults)
       ...strict.violinArgv(...args)
     ]
     const daemon = strict.spawn(withFault('daemon'))
-    context.after(async () => void (daemon.kill() && (await once(daemon, 'exit'))))
+    context.after(async () => {
+      if (daemon.kill()) await once(daemon, 'exit')
+    })
     await once(daemon.stdout as NodeJS.ReadableStream, 'data')
     await strict.violin('ping', 'healthy')
 

@@ -464,7 +464,7 @@ test('a command has one process inside and one outside, and Node does not fork',
   const { machine, settled } = await start(context)
   await settled
   let forks = 0
-  const countFork = (): void => void forks++
+  const countFork = (): number => forks++
   subscribe('child_process', countFork)
   context.after(() => unsubscribe('child_process', countFork))
   const earlier = childrenOf(process.pid)

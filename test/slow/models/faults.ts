@@ -36,7 +36,9 @@ export const faults: Readonly<Record<string, Fault>> = {
   'power-cut': {
     weight: 0.5,
     ends: 'all',
-    inject: async ({ lab }) => void (await Promise.all(lab.hosts.map((host) => host.killAll())))
+    inject: async ({ lab }) => {
+      await Promise.all(lab.hosts.map((host) => host.killAll()))
+    }
   },
   'full-disk': { weight: 3, ends: 'never', inject: ({ disks }, host) => disks.fill(host) },
   partition: { weight: 2, ends: 'if-long', inject: (world, host) => ofChaos('cut', world, host, host) },

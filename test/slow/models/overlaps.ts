@@ -57,7 +57,10 @@ async function disturb(machine: string): Promise<void> {
   }
   if (kind === 6) {
     log('apply')
-    return void (await owner.runViolin(['apply', '-', '--no-wait'], { input: topology }))
+    {
+      await owner.runViolin(['apply', '-', '--no-wait'], { input: topology })
+      return
+    }
   }
   log(`${host.name}: restart of the daemon`)
   await host.killDaemon()

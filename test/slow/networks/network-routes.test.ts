@@ -104,7 +104,11 @@ test('a device leaves a router that does not forward for the host of its own por
 test('a read-only hosts file stops no route, and is reported', async () => {
   const file = join(lap.folder, 'hosts')
   await sh(lap, `touch ${file}; mount --bind -o ro ${file} ${file}`)
-  await using _mount = { [Symbol.asyncDispose]: async () => void (await sh(lap, `umount ${file}`)) }
+  await using _mount = {
+    [Symbol.asyncDispose]: async () => {
+      await sh(lap, `umount ${file}`)
+    }
+  }
   await lap.violin('settings', 'set', 'hostsFile', file)
   try {
     const joined = await enter(lap, '--accept-routes', '--route', '192.168.6.0/24', '--site-to-site')

@@ -118,7 +118,9 @@ const failover: Step = {
     const [first, ...commands] = commandsIn(readTutorial('failover.md'))
     assert.equal(first?.command, 'npm run demo -- --keep')
     await using stack = new AsyncDisposableStack()
-    stack.defer(async () => void (await machine.attempt('violin lab down --all')))
+    stack.defer(async () => {
+      await machine.attempt('violin lab down --all')
+    })
     // The page says so for an installed package.
     const exports = (await machine.run('violin demo --keep')).match(/^ +export .*\n/gm) ?? []
     for (const { command, shown } of commands) {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { stringify } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseTopology } from '#topology/parse.ts'
@@ -80,20 +80,20 @@ const { tree } = fc.letrec<{ tree: unknown }>((tie) => ({
   )
 }))
 
-test('any text is parsed or rejected with a ViolinError', () => {
-  fc.assert(
+test('any text is parsed or rejected with a ViolinError', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 200, size: 'max' }), (text) => void outcome(text))
   )
 })
 
-test('any YAML with valid keys is parsed or rejected with a ViolinError', () => {
-  fc.assert(
+test('any YAML with valid keys is parsed or rejected with a ViolinError', async () => {
+  await fc.assert(
     fc.property(tree, (value) => void outcome(stringify(value))),
     { numRuns: 300 }
   )
 })
 
-test('any values are parsed or rejected with a ViolinError', () => {
+test('any values are parsed or rejected with a ViolinError', async () => {
   const entity = fc.dictionary(word, tree, { maxKeys: 5 })
   const entities = fc.dictionary(word, entity, { maxKeys: 4 })
   const file = fc.record(
@@ -106,17 +106,17 @@ test('any values are parsed or rejected with a ViolinError', () => {
     },
     { requiredKeys: ['name', 'lans'] }
   )
-  fc.assert(
+  await fc.assert(
     fc.property(file, (value) => void outcome(stringify(value))),
     { numRuns: 500 }
   )
 })
 
-test('a valid file with random edits is parsed or rejected with a ViolinError', () => {
+test('a valid file with random edits is parsed or rejected with a ViolinError', async () => {
   const good = 'name: net\nlans:\n  lan1: { subnet: 10.0.0.0/24 }\nhosts:\n  a: { lan: lan1, ip: 10.0.0.2 }\n'
   assert.equal(outcome(good), 'taken')
   const cut = fc.tuple(fc.nat(good.length), fc.nat(6), fc.string({ unit: 'binary', maxLength: 6 }))
-  fc.assert(
+  await fc.assert(
     fc.property(cut, ([at, gone, put]) => void outcome(good.slice(0, at) + put + good.slice(at + gone))),
     { numRuns: 500 }
   )

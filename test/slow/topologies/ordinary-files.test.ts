@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { readerOf } from '#topology/files.ts'
@@ -208,7 +208,7 @@ describe('no text of zod or yaml reaches the user', () => {
     variables: new Map()
   })
 
-  it('for changed examples', () => {
+  it('for changed examples', async () => {
     const messages = new Set<string>()
     const check = (example: string, changes: readonly ((text: string) => string)[]): void => {
       const text = changes.reduce((changed, change) => change(changed), example)
@@ -222,7 +222,7 @@ describe('no text of zod or yaml reaches the user', () => {
       assert.doesNotMatch(message, libraryText)
       messages.add(message.replace(/^\S+/, ''))
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...examples), fc.array(mutation, { minLength: 1, maxLength: 2 }), check),
       { numRuns: 2_000 }
     )

@@ -76,7 +76,7 @@ function sync(
   return { rounds, bytes }
 }
 
-test('a host of this release loses no record of unknown kinds between two newer hosts', () => {
+test('a host of this release loses no record of unknown kinds between two newer hosts', async () => {
   const unknown = fc.record({
     by: fc.integer({ min: 0, max: 50 }),
     kindNumber: fc.integer({ min: recordKinds.length, max: maxRecordKinds - 1 }),
@@ -85,7 +85,7 @@ test('a host of this release loses no record of unknown kinds between two newer 
     body: fc.dictionary(fc.string({ maxLength: 5 }), fc.integer(), { maxKeys: 5 })
   })
   const written = fc.array(unknown, { minLength: 1, maxLength: 80 })
-  fc.assert(
+  await fc.assert(
     fc.property(written, fc.subarray(records.slice(0, 51)), (drafts, members) => {
       const pool = drafts.map(({ by, violin, ...draft }) =>
         unknownRecord(hosts[by] as TestHost, violin === undefined ? draft : { ...draft, violin })
@@ -109,10 +109,10 @@ test('a host of this release loses no record of unknown kinds between two newer 
   )
 })
 
-test('one exchange leaves both hosts with the merged records', () => {
+test('one exchange leaves both hosts with the merged records', async () => {
   const pool = [...records.slice(0, 80), ...own, ...cut]
   const some = fc.subarray(pool)
-  fc.assert(
+  await fc.assert(
     fc.property(some, some, (left, right) => {
       const a = setOf(left)
       const b = setOf(right)
@@ -304,18 +304,18 @@ test('counts and ignores forged records in an answer', () => {
   assert.equal(accepted.length, 1)
 })
 
-test('rejects arbitrary bytes as a sync message', () => {
+test('rejects arbitrary bytes as a sync message', async () => {
   const set = setOf(records.slice(0, 3))
   const refused = (bytes: Uint8Array): void => {
     assert.throws(() => answerSync(set, bytes, start, accessToScopes(['mesh'])), ViolinError)
     assert.throws(() => applySync(set, bytes, start, accessToScopes(['mesh'])), ViolinError)
   }
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 300, size: 'max' }), refused))
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 300, size: 'max' }), refused))
   refused(new Uint8Array(maxSyncBytes + 1))
   refused(new Uint8Array(5000).fill(0x81))
 })
 
-test('a sync message with any byte changed causes a typed error at most', () => {
+test('a sync message with any byte changed causes a typed error at most', async () => {
   const request = syncRequest(setOf(records.slice(0, 40)), ['mesh', id], start)
   const { answer } = answerSync(
     setOf([...records.slice(20, 90), ...own]),
@@ -324,7 +324,7 @@ test('a sync message with any byte changed causes a typed error at most', () => 
     accessToScopes(['mesh', id])
   )
   for (const bytes of [request, answer]) {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(bytes.length - 1), fc.nat(255), (at, value) => {
         const altered = Uint8Array.from(bytes)
         altered[at] = value

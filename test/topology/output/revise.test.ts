@@ -1,7 +1,7 @@
 /** What renaming and deleting on the map do to the text of a topology. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseDocument, visit } from 'yaml'
 import type { Topology } from '#core/spec/spec.ts'
 import { withoutParts } from '#topology/output/remove.ts'
@@ -90,7 +90,7 @@ test('every kind of reference is followed, in both styles of YAML', () => {
 })
 
 for (const example of [...examples, ...references])
-  test(`any series of edits of ${example.name} leaves a valid topology with its comments`, () => {
+  test(`any series of edits of ${example.name} leaves a valid topology with its comments`, async () => {
     const steps = fc.array(fc.tuple(fc.nat(), fc.boolean()), { minLength: 5, maxLength: 7 })
     const property = fc.property(fc.noBias(steps), (series) => {
       let { text } = example
@@ -101,7 +101,7 @@ for (const example of [...examples, ...references])
         text = renames ? rename({ ...example, text }, part, `new${step}`) : remove({ ...example, text }, part)
       }
     })
-    fc.assert(property, { seed: seed + example.text.length, numRuns: 1 })
+    await fc.assert(property, { seed: seed + example.text.length, numRuns: 1 })
   })
 
 test('the note names what else was removed, and what still mentions the part', () => {

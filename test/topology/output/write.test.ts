@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { globSync, readFileSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
@@ -95,8 +95,8 @@ jetways: { in: { lan: lan1, mode: ports, ip: 10.0.0.9, ports: ['8080:web:80', '[
     assert.deepEqual([again.threads, spec.lans.map(({ thread }) => thread)], [2, [undefined, 1]])
   })
 
-  it('changes nothing of random topologies', () => {
-    fc.assert(
+  it('changes nothing of random topologies', async () => {
+    await fc.assert(
       fc.property(topologies, meshes, (wanted, mesh) => {
         // Files have hosts before routers, and virtual machines with enough memory.
         const entities = wanted.entities

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { stringify } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseTopology } from '#topology/parse.ts'
@@ -138,7 +138,7 @@ describe('a scenario', () => {
     assert.deepEqual(steps[0]?.action, { kind: 'exec', entity: 'a', run: 'ls', expect: 2, retryMs: null })
   })
 
-  it('with any content is parsed or rejected with a ViolinError', () => {
+  it('with any content is parsed or rejected with a ViolinError', async () => {
     const word = fc.constantFrom(
       'name',
       'at',
@@ -159,7 +159,7 @@ describe('a scenario', () => {
       fc.array(fc.constantFrom('/x', '..')),
       fc.dictionary(fc.constantFrom('delay', 'loss', 'toString'), fc.constantFrom('1ms', 0))
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.array(fc.tuple(word, value), { maxLength: 5 }), { minLength: 1, maxLength: 4 }),
         (steps) => {

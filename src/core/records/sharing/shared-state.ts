@@ -84,16 +84,11 @@ function mergeRecords(owners: readonly ViolinRecord[], operators: readonly Violi
   const latest = versions.filter((one) =>
     versions.every((other) => includesAll(one, other) || !includesAll(other, one))
   )
-  return (
-    operators
-      .filter(({ body }) => body.spec !== null)
-      // A version comes after those that it includes.
-      .toSorted((a, b) => countOf(historyOf(a)) - countOf(historyOf(b)))
-      .reduce(
-        (merged, one) => mergeLinks(merged, versionOf(one), signerOf(one)),
-        latest.reduce(mergeVersions)
-      )
-  )
+  return operators
+    .filter(({ body }) => body.spec !== null)
+    // A version comes after those that it includes.
+    .toSorted((a, b) => countOf(historyOf(a)) - countOf(historyOf(b)))
+    .reduce((merged, one) => mergeLinks(merged, versionOf(one), signerOf(one)), latest.reduce(mergeVersions))
 }
 
 /**

@@ -120,7 +120,10 @@ async function trackFlow(
     }
   }
   const isTracked = await conntrack('-I', '--timeout', '60')
-  if (isTracked) flows.defer(async () => void (await conntrack('-D')))
+  if (isTracked)
+    flows.defer(async () => {
+      await conntrack('-D')
+    })
   return isTracked
 }
 

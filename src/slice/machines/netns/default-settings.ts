@@ -26,7 +26,8 @@ class DefaultsWriter {
   ): Promise<void> {
     if (!canEnter) {
       const argv = [`${jail.tools}/sh`, '-ec', settingsScript([...defaults, ...own])]
-      return void (await runInside(jail, argv, { env: {}, timeoutMs: stepTimeoutMs }))
+      await runInside(jail, argv, { env: {}, timeoutMs: stepTimeoutMs })
+      return
     }
     const nowMs = performance.now()
     const isKnown = nowMs < this.#comparedAtMs + comparisonLifeMs

@@ -255,7 +255,8 @@ class NetnsMachine implements Machine {
     const { entity, sysfs } = this.#setup
     if (!canEnter) {
       const step = { env: this.#env, timeoutMs: stepTimeoutMs }
-      return void (await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step))
+      await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step)
+      return
     }
     using descriptors = new DisposableStack()
     const descriptor = await sysfs?.(openNetwork(jail, descriptors)).catch((error: unknown) => {
@@ -318,7 +319,8 @@ class NetnsMachine implements Machine {
   async #awaitCheck(jail: Jail, name: 'command' | 'ready', check: string): Promise<void> {
     for (;;) {
       try {
-        return void (await this.#runScript(jail, name, check))
+        await this.#runScript(jail, name, check)
+        return
       } catch (error: unknown) {
         if (this.#stopping || errorData(error).message !== `${name} ended with status ${failingStatus}`)
           throw error

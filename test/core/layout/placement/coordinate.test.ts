@@ -47,9 +47,9 @@ test('coordinates estimate the round trips of hosts in four cities and at home',
   assert.ok(Math.max(...errors) < 5, `largest error ${Math.max(...errors)} ms`)
 })
 
-test('a coordinate stays finite for any measurement', () => {
+test('a coordinate stays finite for any measurement', async () => {
   const measured = fc.array(fc.double({ min: -1e9, max: 1e9, noNaN: true }), { minLength: 1, maxLength: 50 })
-  fc.assert(
+  await fc.assert(
     fc.property(measured, fc.nat(), (roundTrips, seed) => {
       const random = randomNumbers(seed)
       let own = origin

@@ -71,9 +71,9 @@ test('chooses among equal hosts by rank, so that VIOLINs spread', () => {
   assert.equal(new Set(first).size, 4)
 })
 
-test('placement does not depend on the order of the hosts', () => {
-  fc.assert(
-    fc.property(topologies, meshes, fc.infiniteStream(fc.nat()), (wanted, hosts, keys) => {
+test('placement does not depend on the order of the hosts', async () => {
+  await fc.assert(
+    fc.property(topologies, meshes, fc.iterator(fc.nat(), { minLength: Infinity }), (wanted, hosts, keys) => {
       const shuffled = hosts
         .map((each) => [keys.next().value as number, each] as const)
         .toSorted(([a], [b]) => a - b)
@@ -83,7 +83,7 @@ test('placement does not depend on the order of the hosts', () => {
   )
 })
 
-test('places entities on available hosts with their driver and enough memory', () => {
+test('places entities on available hosts with their driver and enough memory', async () => {
   const small = fc.array(
     fc.record({
       freeMemoryMiB: fc.nat({ max: 400 }),
@@ -93,7 +93,7 @@ test('places entities on available hosts with their driver and enough memory', (
     { maxLength: 5 }
   )
   let placed = 0
-  fc.assert(
+  await fc.assert(
     fc.property(topologies, small, (wanted, each) => {
       const hosts = each.map((more, i) => host(`h${i}`, { ...more, unavailableWhy: 'is away' }))
       try {
@@ -118,8 +118,8 @@ test('places entities on available hosts with their driver and enough memory', (
   assert.ok(placed > 0)
 })
 
-test('a new host or a new entity moves no other', () => {
-  fc.assert(
+test('a new host or a new entity moves no other', async () => {
+  await fc.assert(
     fc.property(topologies, meshes, fc.nat(), (wanted, hosts, at) => {
       const before = settle(wanted, hosts)
       const used = (each: PlacementHost): number =>
@@ -205,8 +205,8 @@ test('a pinned entity stays on its unavailable host without delaying others', ()
   assert.throws(() => hostsOf(wanted, [left, host('B')], before), refusal('no-placement', /has left/))
 })
 
-test('an unpinned entity gets three different hosts that can run it', () => {
-  fc.assert(
+test('an unpinned entity gets three different hosts that can run it', async () => {
+  await fc.assert(
     fc.property(topologies, meshes, (wanted, hosts) => {
       for (const { hosts: list } of settle(wanted, hosts).entities) {
         assert.equal(list.length, Math.min(3, hosts.length))

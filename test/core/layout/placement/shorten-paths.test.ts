@@ -94,7 +94,7 @@ function costOf(
   return cost
 }
 
-test('small networks are placed as well as by trying everything, or nearly so', () => {
+test('small networks are placed as well as by trying everything, or nearly so', async () => {
   const names = ['p', 'q', 'r', 's', 't']
   let trials = 0
   let best = 0
@@ -137,6 +137,6 @@ test('small networks are placed as well as by trying everything, or nearly so', 
     if (found <= least + 0.1) best++
     assert.ok(found <= least * 1.25 + 1, `${found} ms instead of ${least} ms`)
   })
-  fc.assert(check, { numRuns: 200 })
+  await fc.assert(check, { numRuns: 200 })
   assert.ok(best >= 0.95 * trials, `${best} of ${trials} are optimal`)
 })

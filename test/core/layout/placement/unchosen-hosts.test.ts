@@ -14,8 +14,8 @@ const full = host('A', { freeMemoryMiB: 0 })
 for (const unchosen of ['refused', 'ephemeral', 'network'] as const) {
   const other = host('B', { unchosen, freeMemoryMiB: 1e6 })
 
-  test(`${unchosen}: an idle host gets no machine, failover or vSwitch`, () => {
-    fc.assert(
+  test(`${unchosen}: an idle host gets no machine, failover or vSwitch`, async () => {
+    await fc.assert(
       fc.property(topologies, (wanted) => {
         const spec = settle(wanted, [host('A', { load: 100, freeMemoryMiB: 1e5 }), other])
         assert.ok(![...spec.entities, ...spec.lans].some(({ hosts }) => hosts.includes(id('B'))))

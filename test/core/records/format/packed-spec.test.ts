@@ -1,7 +1,7 @@
 /** Records of large VIOLINs list only differences. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeCbor, MalformedDataError } from '#core/base/cbor.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { hostIdOf, keyFromBytes } from '#core/admission/host-id.ts'
@@ -72,7 +72,7 @@ test('a record that fits is not packed, because older hosts read it', () => {
   assert.deepEqual([largestPlain, smallestPacked].map(isLarge), [false, true])
 })
 
-test('a packed list is unpacked to the same items, whatever their fields are', () => {
+test('a packed list is unpacked to the same items, whatever their fields are', async () => {
   const scalar = fc.oneof(fc.integer(), fc.string({ maxLength: 3 }), fc.boolean(), fc.constant(null))
   const value = fc.oneof(
     scalar,
@@ -82,7 +82,7 @@ test('a packed list is unpacked to the same items, whatever their fields are', (
     fc.array(fc.dictionary(fc.constantFrom('x', 'y'), scalar), { maxLength: 3 })
   )
   const items = fc.array(fc.dictionary(fc.constantFrom('a', 'b', 'c', '__proto__'), value), { maxLength: 6 })
-  fc.assert(
+  await fc.assert(
     fc.property(items, (list) => {
       const plain = list.map((item) => ({ ...item }))
       assert.deepEqual(encodeCbor(unpackList(packList(plain), 'list')), encodeCbor(plain))

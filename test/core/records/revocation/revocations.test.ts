@@ -240,7 +240,7 @@ test('synchronisation brings handovers only to a host that asks for them', () =>
   )
 })
 
-test('hosts agree on who is revoked in any order of the records, and a decision of the root key holds', () => {
+test('hosts agree on who is revoked in any order of the records, and a decision of the root key holds', async () => {
   const admins = [first, senior, junior]
   const act = fc.record({
     by: fc.constantFrom(...admins),
@@ -248,20 +248,24 @@ test('hosts agree on who is revoked in any order of the records, and a decision 
     withRoot: fc.constantFrom(false, false, false, true),
     isPartitioned: fc.boolean()
   })
-  fc.assert(
-    fc.property(fc.array(act, { maxLength: 5 }), fc.infiniteStream(fc.nat()), (acts, ranks) => {
-      const records: SignedRecord[] = []
-      const done = acts.filter(({ by, target }) => by !== target)
-      for (const { by, target, withRoot, isPartitioned } of done)
-        records.push(...revoke(setOf(isPartitioned ? [] : records), by, target, { withRoot }))
-      const shuffled = records
-        .map((record) => ({ record, rank: ranks.next().value }))
-        .toSorted((a, b) => a.rank - b.rank)
-      const revoked = revokedIn(setOf(records))
-      assert.deepEqual(revokedIn(setOf(shuffled.map(({ record }) => record))), revoked)
-      for (const { by, target, withRoot } of done)
-        if (withRoot || !revoked.includes(by)) assert.ok(revoked.includes(target))
-    }),
+  await fc.assert(
+    fc.property(
+      fc.array(act, { maxLength: 5 }),
+      fc.iterator(fc.nat(), { minLength: Infinity }),
+      (acts, ranks) => {
+        const records: SignedRecord[] = []
+        const done = acts.filter(({ by, target }) => by !== target)
+        for (const { by, target, withRoot, isPartitioned } of done)
+          records.push(...revoke(setOf(isPartitioned ? [] : records), by, target, { withRoot }))
+        const shuffled = records
+          .map((record) => ({ record, rank: ranks.next().value ?? 0 }))
+          .toSorted((a, b) => a.rank - b.rank)
+        const revoked = revokedIn(setOf(records))
+        assert.deepEqual(revokedIn(setOf(shuffled.map(({ record }) => record))), revoked)
+        for (const { by, target, withRoot } of done)
+          if (withRoot || !revoked.includes(by)) assert.ok(revoked.includes(target))
+      }
+    ),
     { numRuns: 150 }
   )
 })

@@ -132,9 +132,9 @@ test('only a permanent admin can hand roles over', () => {
   assert.throws(() => b.handOver(b, [a.keys.owner.publicKey]), /only a permanent admin/)
 })
 
-test('nothing that a revoked creator or owner signs afterwards changes a role, whoever carries it', () => {
+test('nothing that a revoked creator or owner signs afterwards changes a role, whoever carries it', async () => {
   const step = fc.tuple(fc.constantFrom(1, 2, 3), fc.constantFrom(...shareRoles, null))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(step, { minLength: 1, maxLength: 4 }), (isCreator, steps) => {
       const hosts = sharedByTwo()
       const [a, b, c, accomplice] = hosts

@@ -90,13 +90,13 @@ test('a viewer changes nothing, not even after it became an owner', () => {
   assert.deepEqual(a.spec, base)
 })
 
-test('an operator changes only links, whatever it signs', () => {
+test('an operator changes only links, whatever it signs', async () => {
   const forgery = fc.record({
     count: fc.integer({ min: 3, max: 2 ** 31 }),
     asCreator: fc.boolean(),
     ends: fc.boolean()
   })
-  fc.assert(
+  await fc.assert(
     fc.property(forgery, ({ count, asCreator, ends }) => {
       const [a, b] = sharedWith('operator')
       const forged = withDelay(withoutEntity(withMemory({ ...base, name: 'taken' }, 'x', 99), 'z'), 'y', 5)
@@ -232,9 +232,9 @@ function edited(spec: Spec, { kind, name }: Edit, value: number): Spec {
   return kind === 'link' ? withDelay(spec, name, value) : withMemory(spec, name, value)
 }
 
-test('every concurrent change is in force or reported, and changes of different entities are all in force', () => {
+test('every concurrent change is in force or reported, and changes of different entities are all in force', async () => {
   const threeLists = fc.array(fc.array(edit, { maxLength: 3 }), { minLength: 3, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(threeLists, (lists) => {
       const hosts = sharedWith('owner', 'owner')
       const sides = lists.map((edits, index) => {
@@ -264,14 +264,14 @@ test('every concurrent change is in force or reported, and changes of different 
   )
 })
 
-test('the state depends only on the set of records, copies change nothing, and all owners stop copying', () => {
+test('the state depends only on the set of records, copies change nothing, and all owners stop copying', async () => {
   const index = fc.integer({ min: 0, max: 3 })
   const steps = fc.array(
     fc.record({ host: index, from: fc.option(index, { freq: 2 }), copies: fc.boolean(), edit }),
     { maxLength: 12 }
   )
-  fc.assert(
-    fc.property(steps, fc.infiniteStream(fc.nat()), (all, random) => {
+  await fc.assert(
+    fc.property(steps, fc.iterator(fc.nat(), { minLength: Infinity }), (all, random) => {
       const hosts = sharedWith('owner', 'owner', 'operator')
       const isDue = ({ view, id, keys: { owner } }: Replica): boolean =>
         needsCopy(view, id, owner.publicKey, id !== hosts[3].id)

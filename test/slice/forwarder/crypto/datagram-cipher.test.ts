@@ -46,8 +46,8 @@ for (const isSingle of [false, true]) {
   const seal = new DatagramBatch('seal', isSingle)
   const open = new DatagramBatch('open', isSingle)
 
-  test(`seals and opens ${way} like node:crypto, and rejects changed datagrams`, () => {
-    fc.assert(
+  test(`seals and opens ${way} like node:crypto, and rejects changed datagrams`, async () => {
+    await fc.assert(
       fc.property(
         fc.array(datagram, { minLength: 1, maxLength: maxBatchedDatagrams, size: 'max' }),
         fc.nat(),

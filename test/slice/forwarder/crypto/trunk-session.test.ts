@@ -156,11 +156,11 @@ test('rejects an invalid half', () => {
   }
 })
 
-test('opens a datagram once, unchanged, and only on the other side', () => {
+test('opens a datagram once, unchanged, and only on the other side', async () => {
   const [left, right] = pair()
   const datagram = seal(left, 'hello')
   assert.equal(open(left, datagram), null)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat({ max: datagram.length - 1 }), fc.integer({ min: 1, max: 255 }), (index, change) => {
       // All bytes are authenticated, including the type and the receiver's index, which are read first.
       const changed = datagram.slice()
@@ -292,9 +292,9 @@ test('phase numbers wrap after 255, with new keys each', () => {
   assert.equal(left.phase, 300 & 255)
 })
 
-test('ignores random rekeys', () => {
+test('ignores random rekeys', async () => {
   const [left, right] = pair()
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40, size: 'max' }), (body) => {
       right.handleRekey(body, 0)
       left.handleRekey(body, 0)

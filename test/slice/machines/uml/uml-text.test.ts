@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { PassThrough, Duplex } from 'node:stream'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import { Agent } from '#slice/machines/virtual/agent.ts'
@@ -67,8 +67,8 @@ test('omits variables whose names a shell cannot have, and accepts any value', w
   assert.ok(listing({ env: { A: `'"$(reboot)\n` } }).length > 0)
 })
 
-test('decodes encoded telnet input, however it is split', () => {
-  fc.assert(
+test('decodes encoded telnet input, however it is split', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 200, size: 'max' }),
       fc.integer({ min: 1, max: 7 }),
@@ -89,7 +89,7 @@ function agentOn(): { agent: Agent; output: string[]; guest: Duplex; sent: () =>
   const toGuest = new PassThrough()
   const fromGuest = new PassThrough()
   const output: string[] = []
-  const agent = new Agent(Duplex.from({ readable: fromGuest, writable: toGuest }), {
+  const agent = new Agent(Duplex.from({ readable: fromGuest, writable: toGuest } as never), {
     up: () => output.push('up'),
     ready: () => output.push('ready'),
     failed: (reason) => output.push(`failed ${reason}`),
@@ -97,7 +97,7 @@ function agentOn(): { agent: Agent; output: string[]; guest: Duplex; sent: () =>
     exit: (session, status) => output.push(`exit ${session} ${status}`),
     disconnected: () => output.push('lost')
   })
-  const guest = Duplex.from({ readable: toGuest, writable: fromGuest })
+  const guest = Duplex.from({ readable: toGuest, writable: fromGuest } as never)
   let text = ''
   guest.on('data', (chunk: Buffer) => (text += chunk.toString()))
   return { agent, output, guest, sent: () => text }
@@ -119,7 +119,7 @@ test('an invalid or endless line from the guest disconnects its agent once', asy
 
 test('arbitrary bytes from the guest neither throw nor give an invalid exit status', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 20 }), async (chunks) => {
+    fc.property(fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 20 }), async (chunks) => {
       const { output, guest } = agentOn()
       for (const chunk of chunks) if (!guest.destroyed) guest.write(chunk)
       guest.write('exit s1 99999\n')
