@@ -134,13 +134,15 @@ const options: BuildOptions = {
   logLevel: 'warning'
 }
 
-/** Replaces a module by the values of its exports. */
+/** Replaces a module by the values of its exports. It is bundled first, so that it knows the commit. */
 function evaluated(file: RegExp): Plugin {
   return {
     name: 'evaluated',
     setup(builder) {
       builder.onLoad({ filter: file }, async ({ path }) => {
-        const values = (await import(pathToFileURL(path).href)) as object
+        const outfile = join(out, `evaluated-${process.pid}.js`)
+        await build({ ...options, entryPoints: [path], outfile })
+        const values = (await import(pathToFileURL(outfile).href).finally(() => rm(outfile))) as object
         const lines = Object.entries(values).map(
           ([name, value]) => `export const ${name} = ${JSON.stringify(value)}`
         )
@@ -173,7 +175,7 @@ async function bundle(): Promise<void> {
   const sizes = await Promise.all(
     Object.keys(programs).map(async (name) => (await stat(join(out, `${name}.js`))).size)
   )
-  await writeManual()
+  writeManual()
   await writeDeclarations(root, programs.library, join(out, 'types'))
   const kilobytes = Math.round(sizes.reduce((sum, size) => sum + size, 0) / 1024)
   process.stdout.write(
@@ -207,12 +209,8 @@ async function bundleDashboard(): Promise<string[]> {
   return [...Object.keys(metafile.inputs), ...Object.keys(editor.metafile.inputs)]
 }
 
-/** Bundled first, since an older Node cannot read the sources. */
-async function writeManual(): Promise<void> {
-  const program = join(out, 'manual.js')
-  await build({ ...options, entryPoints: [join(root, 'tools/manual.ts')], outfile: program })
-  execFileSync(process.execPath, [program, join(out, 'man')])
-  await rm(program)
+function writeManual(): void {
+  execFileSync(process.execPath, [join(root, 'tools/manual.ts'), join(out, 'man')])
 }
 
 /** Returns the commit of the sources; a build without a repository reads it from VIOLIN_COMMIT. */
