@@ -28,7 +28,6 @@ import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
 import { withoutLateFrames } from './streams/late-frames.ts'
 import { withRoundRobin } from './streams/round-robin.ts'
-import { withFewWindowUpdates } from './streams/window-updates.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import type {
   Connection,
@@ -138,14 +137,13 @@ function createMuxer(): StreamMuxerFactory {
     maxInboundStreams: maxMuxedStreams,
     maxOutboundStreams: maxMuxedStreams,
     keepAliveInterval: muxerPingMs,
-    // yamux's default windows can grow larger than the read buffer. If the reader is paused, the buffer overflows and the
-    // stream is reset.
+    // The buffer of a paused reader must hold a whole window, or the stream is reset.
     streamOptions: {
       maxStreamWindowSize: maxStreamWindowBytes,
       maxReadBufferLength: 2 * maxStreamWindowBytes
     }
   })
-  return withRoundRobin(withFewWindowUpdates(withoutLateFrames(createFactory())))
+  return withRoundRobin(withoutLateFrames(createFactory()))
 }
 
 /**

@@ -29,7 +29,8 @@ test('a half-closed stream still receives the answer', async () => {
   await using a = await node('a')
   await using b = await node('b')
   b.mesh.serveStream('count', (stream, from) => {
-    void readText(stream).then((output) => stream.end(`${from} said ${output.length}`))
+    const input = stream.iterator({ destroyOnReturn: false })
+    void readText(input).then((output) => stream.end(`${from} said ${output.length}`))
   })
   await join(a, b)
   const stream = await a.mesh.openStream(b.id, 'count', timeoutSignal())
