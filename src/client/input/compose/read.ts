@@ -121,7 +121,7 @@ async function placementOf(
   if (running === null) reportFileNote(differences)
   if (running === null && chosen === undefined && self?.hasUsers !== true)
     reportFileNote('services are virtual machines here; namespaces start faster: docs/guides/without-root.md')
-  const driverOf = (machine: string, on: unknown): MachineDriver => {
+  const driverOf: ConvertOptions['driverOf'] = (machine, on) => {
     const former = findByName(running?.entities ?? [], machine)
     const candidates = hosts.filter((host) =>
       on === undefined ? host.state === 'alive' : host.name === on || host.id === on

@@ -1,16 +1,19 @@
 /** Converts a Compose project to the content of a topology file. */
-import { fnv1a } from '#core/base/derive.ts'
-import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { programStatePath } from '#core/routing/config-paths.ts'
+import type { Written } from '#core/spec/word-types.ts'
+import type { ContainerSettings } from '#core/spec/words.ts'
+import type { FileEntity, FileNic, FileSettings, TopologyFile } from '#topology/schema.ts'
 import type { Path } from '#topology/yaml/source.ts'
 import { imageReference } from '../../container.ts'
+import { contentOf, type Copied, Derived, type Draft, originOf, type Parts, withoutUnset } from './draft.ts'
 import { extensionKey } from './extension.ts'
 import type { ImageBuild } from './image-build.ts'
+import { lansOf } from './lans.ts'
 import { readAliases, chooseNames, type Names } from './names.ts'
-import type { Extension, Network, Port, Project, Service } from './project.ts'
+import type { Attachment, Port, Project, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 import { recordVolumes } from './running-volumes.ts'
 import { Storage, type StoragePlaces } from './storage.ts'
@@ -24,17 +27,26 @@ export interface ConvertOptions extends Omit<StoragePlaces, 'hostOf' | 'machineO
   /** The host of the services that name none; null: the topology names none for them. */
   readonly host: string | null
   /** Returns the driver of a machine whose file names none. */
-  readonly driverOf: (machine: string, on: unknown) => MachineDriver
+  readonly driverOf: (machine: string, on: string | null | undefined) => MachineDriver
 }
 
 export interface Converted {
-  readonly content: Readonly<Record<string, unknown>>
+  /** The values from `x-violin:` are not checked yet. */
+  readonly content: Written<TopologyFile>
   readonly storage: Pick<Storage, 'files' | 'folders'>
   readonly builds: readonly ImageBuild[]
   /** The published ports, in the form of a jetway, whose port of the host only stands for a free one. */
   readonly anyPorts: ReadonlySet<string>
   /** Returns the place in the Compose file from which a part of the content comes. */
   readonly originOf: (path: Path) => Path
+}
+
+/** A machine of a topology file, with the exact types of the keywords that the conversion writes. */
+interface Machine extends Omit<FileEntity, keyof ContainerSettings>, ContainerSettings {
+  readonly on?: string | null
+  readonly keep?: boolean
+  readonly after?: readonly string[]
+  readonly alias?: readonly string[]
 }
 
 /** The reader gets the problems of the conversion. */
@@ -76,37 +88,37 @@ class Conversion {
 
   result(): Converted {
     const { name, services, extension } = this.#project
-    const hosts = services.flatMap((service) =>
-      this.#machinesOf(service.name).map((machine) => [machine, this.#entityOf(service, machine)] as const)
+    const machines = services.flatMap((service) =>
+      this.#machinesOf(service.name).map((name) => [name, this.#machineOf(service, name)] as const)
     )
-    const content = {
-      ...extension,
-      name,
-      lans: { ...this.#lans(), ...mapOf(extension['lans']) },
-      hosts: { ...Object.fromEntries(hosts), ...mapOf(extension['hosts']) }
-    }
-    for (const [section, own] of [
-      ['hosts', hosts.map(([one]) => one)],
-      ['lans', Object.keys(this.#lans())]
-    ] as const)
-      for (const key of Object.keys(mapOf(extension[section])).filter((one) => own.includes(one)))
-        this.#reader.refuse(
-          [extensionKey, section, key],
-          `${key} is also a service or a network`,
-          'move its keywords to `x-violin:` there'
-        )
+    const hosts = this.#withEntries(Object.fromEntries(machines), extension.hosts)
+    const lans = this.#withEntries(lansOf(this.#project, this.#names), extension.lans)
+    const draft: Parts<TopologyFile> = { ...extension, name, lans, hosts }
     const builds = services.flatMap((service) =>
-      service.build === undefined || service.replicas === 0 || 'image' in service.extension
+      service.build === undefined || service.replicas === 0 || service.extension.image !== undefined
         ? []
         : { ...service.build, image: this.#builtImage(service) }
     )
     return {
-      content,
+      content: contentOf(draft) as Written<TopologyFile>,
       storage: this.#storage,
       builds,
       anyPorts: this.#anyPorts,
-      originOf: (path) => this.#originOf(path)
+      originOf: (path) => originOf(draft, path) ?? [extensionKey, ...path]
     }
+  }
+
+  /** Adds the user's own machines or vLANs to the converted ones. */
+  #withEntries<T>(converted: Record<string, T>, written: Copied | undefined): Record<string, T | Copied> {
+    const entries = written?.entries ?? {}
+    for (const [name, { path }] of Object.entries(entries))
+      if (Object.hasOwn(converted, name))
+        this.#reader.refuse(
+          path,
+          `${name} is also a service or a network`,
+          'move its keywords to `x-violin:` there'
+        )
+    return { ...converted, ...entries }
   }
 
   #machinesOf(service: string): readonly string[] {
@@ -114,35 +126,89 @@ class Conversion {
   }
 
   /** Returns a keyword that the user has written for a service, or for all machines. */
-  #written({ extension }: Service, word: string): unknown {
-    return extension[word] ?? mapOf(this.#project.extension['defaults'])[word]
+  #written({ extension }: Service, word: keyof FileSettings): Copied | undefined {
+    return withValue(extension[word]) ?? withValue(this.#project.extension.defaults?.entries[word])
   }
 
   /** Such a service asks for other hosts, and can therefore have no kept files. */
   #failsOver(service: Service): boolean {
     return (
-      this.#written(service, 'restart') === 'failover' || this.#written(service, 'snapshot') !== undefined
+      this.#written(service, 'restart')?.text === 'failover' ||
+      this.#written(service, 'snapshot') !== undefined
     )
   }
 
-  #hostOf(service: Service): unknown {
-    const isPlaced = this.#failsOver(service) || 'near' in service.extension || 'apart' in service.extension
-    return this.#written(service, 'on') ?? (isPlaced ? undefined : this.#options.host)
+  #hostOf(service: Service): string | null | undefined {
+    const { near, apart } = service.extension
+    const isPlaced = this.#failsOver(service) || near !== undefined || apart !== undefined
+    return this.#written(service, 'on')?.text ?? (isPlaced ? undefined : this.#options.host)
   }
 
-  #entityOf(service: Service, machine: string): Record<string, unknown> {
-    const { extension, hostname, environment } = service
+  #machineOf(service: Service, name: string): Draft<Machine> {
+    const { path, extension } = service
+    const { link, ...words } = extension
+    const from = <T>(key: string, value: T): Derived<T> => new Derived([...path, key], value)
     const on = this.#hostOf(service)
     const driver =
       this.#written(service, 'driver') ??
-      this.#project.extension['driver'] ??
-      this.#options.driverOf(machine, on)
+      withValue(this.#project.extension.driver) ??
+      this.#options.driverOf(name, on)
+    const memory = memoryOf(service, typeof driver === 'string' ? driver : driver.text)
     const { files, shared, volumes } = this.#storage.wordsOf(service)
-    const { link, ...words } = extension
+    const env = this.#environmentOf(service, name)
+    const keep = this.#keepOf(service, volumes)
+    const aliases = (this.#aliases.get(service) ?? []).filter((alias) => alias !== name)
+    const machine: Parts<Machine> = {
+      image: from('image', this.#imageOf(service)),
+      driver,
+      on: this.#written(service, 'on') ?? on,
+      keep,
+      memory: this.#written(service, 'memory') ?? from('mem_limit', memory),
+      entrypoint: from('entrypoint', service.entrypoint),
+      command: from('command', service.command),
+      user: from('user', service.user),
+      workdir: from('working_dir', service.workdir),
+      hostname: from('hostname', service.hostname),
+      respawn: service.respawn,
+      ready: from('healthcheck', this.#readyOf(service)),
+      // A file such as /etc/dnsmasq.conf is for the image's own program.
+      services: 'none',
+      nics: service.attachments.map((attachment) => this.#nicOf(attachment, link)),
+      ports: from(
+        'ports',
+        service.ports.flatMap((port) => this.#publish(port, service, name))
+      ),
+      ...words,
+      after: new Derived(words.after?.path ?? [...path, 'depends_on'], this.#predecessorsOf(service)),
+      alias: new Derived(words.alias?.path ?? path, [...aliases, ...(words.alias?.items ?? [])]),
+      volumes: new Derived(words.volumes?.path ?? [...path, 'volumes'], [
+        ...volumes,
+        ...(words.volumes?.items ?? [])
+      ]),
+      env: new Derived(words.env?.path ?? [...path, 'environment'], env),
+      files: new Derived(words.files?.path ?? path, { ...files, ...words.files?.entries }),
+      shared: new Derived(words.shared?.path ?? path, { ...shared, ...words.shared?.entries })
+    }
+    return new Derived(path, withoutUnset(machine, ['entrypoint', 'command']))
+  }
+
+  #nicOf({ network, ip, ipv6, path }: Attachment, link: Copied | undefined): Draft<FileNic> {
+    return new Derived(path, withoutUnset({ lan: this.#names.lans.get(network), ip, ipv6, link }))
+  }
+
+  #predecessorsOf({ dependencies, extension }: Service): (string | Copied)[] {
+    const all = [
+      ...dependencies.flatMap(({ service }) => this.#machinesOf(service)),
+      ...(extension.after?.items ?? [])
+    ]
+    return [...new Map(all.map((name) => [contentOf(name), name])).values()]
+  }
+
+  #environmentOf(service: Service, machine: string): Record<string, string | Copied> {
     const env = {
-      HOSTNAME: hostname ?? machine,
-      ...Object.fromEntries(environment),
-      ...mapOf(words['env']),
+      HOSTNAME: service.hostname ?? machine,
+      ...Object.fromEntries(service.environment),
+      ...service.extension.env?.entries,
       ...recordVolumes(service.mounts)
     }
     if (Object.keys(env).length > specLimits.env)
@@ -151,54 +217,19 @@ class Conversion {
         `${service.name} has over ${specLimits.env - 2} variables`,
         'remove those that it does not need'
       )
-    const keep = this.#written(service, 'keep') ?? !this.#failsOver(service)
-    if (
-      volumes.length > 0 &&
-      keep !== true &&
-      keep !== 'true' &&
-      this.#written(service, 'snapshot') === undefined
-    )
+    return env
+  }
+
+  #keepOf(service: Service, volumes: readonly string[]): boolean | Copied {
+    const written = this.#written(service, 'keep')
+    const keeps = written === undefined ? !this.#failsOver(service) : written.text === 'true'
+    if (volumes.length > 0 && !keeps && this.#written(service, 'snapshot') === undefined)
       this.#reader.refuse(
         [...service.path, 'volumes'],
         `without \`keep:\`, ${service.name} would lose its volumes`,
         'let it keep its files, or remove the volumes'
       )
-    const entity = {
-      image: this.#imageOf(service),
-      driver,
-      on,
-      keep,
-      memory: this.#written(service, 'memory') ?? memoryOf(service, driver),
-      entrypoint: service.entrypoint,
-      command: service.command,
-      user: service.user,
-      workdir: service.workdir,
-      hostname,
-      respawn: service.respawn,
-      ready: this.#readyOf(service),
-      // A file such as /etc/dnsmasq.conf is for the image's own program.
-      services: 'none',
-      nics: service.attachments.map(({ network, ip, ipv6 }) =>
-        withoutUnset({ lan: this.#names.lans.get(network), ip, ipv6, link })
-      ),
-      ports: service.ports.flatMap((port) => this.#publish(port, service, machine)),
-      ...words,
-      after: [
-        ...new Set([
-          ...service.dependencies.flatMap((one) => this.#machinesOf(one.service)),
-          ...listOf(words['after'])
-        ])
-      ],
-      alias: [
-        ...(this.#aliases.get(service) ?? []).filter((name) => name !== machine),
-        ...listOf(words['alias'])
-      ],
-      volumes: [...volumes, ...listOf(words['volumes'])],
-      env,
-      files: { ...files, ...mapOf(words['files']) },
-      shared: { ...shared, ...mapOf(words['shared']) }
-    }
-    return withoutUnset(entity, ['entrypoint', 'command'])
+    return written ?? keeps
   }
 
   /** A built image never has the name that the file chooses, which could be that of another project's image. */
@@ -217,7 +248,10 @@ class Conversion {
     if (builder !== undefined) return this.#builtImage(builder)
     if (image === undefined) {
       // A key with a mistake has its own problem.
-      if (!('image' in extension) && !['image', 'extends'].some((key) => this.#reader.has([...path, key])))
+      if (
+        extension.image === undefined &&
+        !['image', 'extends'].some((key) => this.#reader.has([...path, key]))
+      )
         this.#reader.refuse(path, `${name} has neither \`image:\` nor \`build:\``, 'add one')
       return undefined
     }
@@ -283,62 +317,14 @@ class Conversion {
       )
     return []
   }
-
-  #lans(): Record<string, Extension> {
-    const { services, networks } = this.#project
-    const used = new Set(services.flatMap(({ attachments }) => attachments.map(({ network }) => network)))
-    const wanted = networks.filter(
-      ({ name, extension }) => used.has(name) || Object.keys(extension).length > 0
-    )
-    const taken = wanted.flatMap(({ subnet, extension }) => subnet ?? listOf(extension['subnet']).map(String))
-    const entries = wanted.map((network) => {
-      const subnet = network.subnet ?? freeSubnet(network, taken)
-      taken.push(subnet)
-      const ipv6 =
-        network.ipv6 ??
-        (network.hasIpv6 ? `fd00:${(fnv1a(network.name) % 65_536).toString(16)}::/64` : undefined)
-      return [this.#names.lans.get(network.name), withoutUnset({ subnet, ipv6, ...network.extension })]
-    })
-    return Object.fromEntries(entries) as Record<string, Extension>
-  }
-
-  #originOf(path: Path): Path {
-    const [section, name, word, index, ...rest] = path
-    const service = this.#project.services.find(
-      (one) => section === 'hosts' && this.#machinesOf(one.name).includes(String(name))
-    )
-    const network = this.#project.networks.find(
-      (one) => section === 'lans' && this.#names.lans.get(one.name) === name
-    )
-    const owner = service?.path ?? (network && ['networks', network.name])
-    if (owner === undefined) return [extensionKey, ...path]
-    const { extension } = service ?? (network as Network)
-    const mount = service?.mounts.find(({ target }) => target === index)
-    if (mount !== undefined && !(String(index) in mapOf(extension[String(word)]))) return mount.path
-    if (String(word) in extension) return [...owner, extensionKey, ...path.slice(2)]
-    const top = this.#project.extension
-    if (service !== undefined && copiedDefaults.has(String(word)) && String(word) in mapOf(top['defaults']))
-      return [extensionKey, 'defaults', ...path.slice(2)]
-    if (word === 'driver' && word in top) return [extensionKey, word]
-    if (word === 'nics' && rest[0] === 'link') return [...owner, extensionKey, ...rest]
-    const attachment = word === 'nics' ? service?.attachments[Number(index)] : undefined
-    return attachment?.path ?? [...owner, composeKeys.get(String(word)) ?? String(word)]
-  }
 }
 
-/** The keywords of `defaults:` that the conversion writes into each machine. */
-const copiedDefaults: ReadonlySet<string> = new Set(['driver', 'on', 'keep', 'memory'])
+/** Returns a keyword unless it has no value. */
+function withValue(word: Copied | undefined): Copied | undefined {
+  return word?.value === null ? undefined : word
+}
 
-const composeKeys: ReadonlyMap<string, string> = new Map([
-  ['after', 'depends_on'],
-  ['env', 'environment'],
-  ['memory', 'mem_limit'],
-  ['ready', 'healthcheck'],
-  ['subnet', 'ipam'],
-  ['workdir', 'working_dir']
-])
-
-function memoryOf({ memoryMiB }: Service, driver: unknown): string | undefined {
+function memoryOf({ memoryMiB }: Service, driver: string | undefined): string | undefined {
   if (driver === 'netns') return memoryMiB === undefined ? undefined : `${memoryMiB}M`
   return `${memoryMiB === undefined ? serviceMemoryMiB : memoryMiB + kernelMemoryMiB}M`
 }
@@ -347,35 +333,4 @@ function isSamePort(one: Port, other: Port): boolean {
   const isAll = ({ address }: Port): boolean => address === undefined || address === '0.0.0.0'
   const overlap = isAll(one) || isAll(other) || one.address === other.address
   return one.published === other.published && one.protocol === other.protocol && overlap
-}
-
-/** The subnet follows from the network's name, so a new network changes no other. It is in Docker's own range if that has room. */
-function freeSubnet({ name }: Network, taken: readonly string[]): string {
-  const networks = taken.flatMap((text) => parseNetwork(text) ?? [])
-  const inDockersRange = 14 * 256
-  for (let step = 0; ; step++) {
-    const number = (fnv1a(name) + step) % inDockersRange
-    const prefix = step < inDockersRange ? `172.${18 + (number >> 8)}` : `10.${200 + (number >> 8)}`
-    const subnet = `${prefix}.${number % 256}.0/24`
-    const isFree = !networks.some((other) => overlaps(other, parseNetwork(subnet) ?? other))
-    if (isFree || step === 2 * inDockersRange) return subnet
-  }
-}
-
-function mapOf(value: unknown): Extension {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Extension) : {}
-}
-
-function listOf(value: unknown): unknown[] {
-  return [value ?? []].flat()
-}
-
-/** Omits undefined values, and empty lists and maps except those of the keys `meaningful`. */
-function withoutUnset(words: Extension, meaningful: readonly string[] = []): Record<string, unknown> {
-  const isEmpty = (value: unknown): boolean =>
-    typeof value === 'object' && Object.keys(value ?? {}).length === 0
-  const entries = Object.entries(words).filter(
-    ([key, value]) => value !== undefined && (!isEmpty(value) || meaningful.includes(key))
-  )
-  return Object.fromEntries(entries)
 }

@@ -1,7 +1,8 @@
 /** Reads `x-violin:`, under which a Compose file has the keywords of a topology. */
 import { closestKeyword } from '#core/base/suggest.ts'
-import { keysBySection } from '#topology/schema.ts'
+import { type FileEntity, type FileLan, keysBySection, type TopologyFile } from '#topology/schema.ts'
 import type { Path } from '#topology/yaml/source.ts'
+import { Copied } from './draft.ts'
 import type { Extension } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 
@@ -18,12 +19,18 @@ const replaced: ReadonlyMap<string, string> = new Map([
 /** Keywords whose entries the conversion adds to its own, so the parser of topologies never sees another type. */
 const mergedMaps: ReadonlySet<string> = new Set(['env', 'files', 'shared', 'lans', 'hosts'])
 
+interface Sections {
+  '': TopologyFile
+  'hosts.*': FileEntity
+  'lans.*': FileLan
+}
+
 /** `section` is the part of a topology whose keywords it can have. The parser of topologies checks their values. */
-export function readExtension(
+export function readExtension<Section extends keyof Sections>(
   reader: ComposeReader,
   owner: Path,
-  section: '' | 'hosts.*' | 'lans.*'
-): Extension {
+  section: Section
+): Extension<Sections[Section]> {
   const path = [...owner, extensionKey]
   const known = keysBySection.get(section) ?? []
   const entries = reader.keys(path).flatMap((key) => {
@@ -38,8 +45,8 @@ export function readExtension(
     else if (replaced.has(key))
       reader.refuse(at, `\`${key}:\` does not apply here`, `use ${replaced.get(key)}`)
     else if (mergedMaps.has(key) && reader.keys(at).length === 0) return []
-    else return [[key, reader.tree(at)] as const]
+    else return [[key, new Copied(at, reader.tree(at))] as const]
     return []
   })
-  return Object.fromEntries(entries)
+  return Object.fromEntries(entries) as Extension<Sections[Section]>
 }

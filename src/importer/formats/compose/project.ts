@@ -1,16 +1,18 @@
 /** What a Compose file describes, after its variables, short forms and profiles are resolved. */
+import type { FileEntity, FileLan, TopologyFile } from '#topology/schema.ts'
 import type { Path } from '#topology/yaml/source.ts'
+import type { Copied } from './draft.ts'
 import type { ImageBuild } from './image-build.ts'
 
-/** The words under `x-violin:`. */
-export type Extension = Readonly<Record<string, unknown>>
+/** The keywords under `x-violin:`, which are those of the part T of a topology file. */
+export type Extension<T> = { readonly [Key in keyof T]?: Copied }
 
 export interface Project {
   readonly name: string
   readonly services: readonly Service[]
   /** Also those that no service uses. */
   readonly networks: readonly Network[]
-  readonly extension: Extension
+  readonly extension: Extension<TopologyFile>
 }
 
 export interface Network {
@@ -18,7 +20,7 @@ export interface Network {
   readonly subnet: string | undefined
   readonly ipv6: string | undefined
   readonly hasIpv6: boolean
-  readonly extension: Extension
+  readonly extension: Extension<FileLan>
 }
 
 export interface Service {
@@ -45,7 +47,7 @@ export interface Service {
   readonly hosts: readonly { readonly name: string; readonly address: string; readonly path: Path }[]
   readonly ports: readonly Port[]
   readonly mounts: readonly Mount[]
-  readonly extension: Extension
+  readonly extension: Extension<FileEntity>
 }
 
 export interface Dependency {

@@ -3,13 +3,14 @@ import { posix } from 'node:path'
 import { toValidName, numberedName } from '#core/base/name.ts'
 import type { LocalFile } from '#topology/local-files.ts'
 import type { FileFolder } from '#topology/schema.ts'
+import { Derived } from './draft.ts'
 import type { Mount, Service } from './project.ts'
 import type { ComposeReader } from './reader.ts'
 import type { RunningVolume } from './running-volumes.ts'
 
 export interface StorageWords {
-  readonly files: Record<string, string>
-  readonly shared: Record<string, FileFolder>
+  readonly files: Record<string, Derived<string>>
+  readonly shared: Record<string, Derived<FileFolder>>
   readonly volumes: string[]
 }
 
@@ -24,7 +25,7 @@ export interface StoragePlaces {
   /** The folder for the files that the conversion adds, relative to `base`. */
   readonly filesFolder: string
   /** Returns the host of a service; undefined: placement chooses it. */
-  readonly hostOf: (service: Service) => unknown
+  readonly hostOf: (service: Service) => string | null | undefined
   /** Returns the first machine of a service. */
   readonly machineOf: (service: Service) => string | undefined
   /** The volumes of the running VIOLIN; absent: none. */
@@ -153,12 +154,14 @@ export class Storage {
   wordsOf({ mounts }: Service): StorageWords {
     const words: StorageWords = { files: {}, shared: {}, volumes: [] }
     for (const mount of mounts.filter((one) => !mounts.some((above) => isPartOf(one, above)))) {
-      const { target } = mount
-      if (mount.kind === 'file') words.files[target] = this.#localOf(mount.source)
-      else if (mount.kind === 'folder') words.shared[target] = { from: this.#localOf(mount.source) }
-      else if (mount.kind === 'content') words.files[target] = this.#addFile(mount.name, mount.content)
+      const { target, path } = mount
+      if (mount.kind === 'file') words.files[target] = new Derived(path, this.#localOf(mount.source))
+      else if (mount.kind === 'folder')
+        words.shared[target] = new Derived(path, { from: this.#localOf(mount.source) })
+      else if (mount.kind === 'content')
+        words.files[target] = new Derived(path, this.#addFile(mount.name, mount.content))
       else if (!this.#isShared(mount)) words.volumes.push(target)
-      else words.shared[target] = { from: this.#sharedVolumes.get(mount.name) as string }
+      else words.shared[target] = new Derived(path, { from: this.#sharedVolumes.get(mount.name) as string })
     }
     return words
   }

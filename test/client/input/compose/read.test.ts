@@ -126,6 +126,22 @@ x-violin:
   )
 })
 
+test('a wrong item of `x-violin:` has its own line, also after the items that the conversion adds', () => {
+  const problems = briefProblems(`services:
+  a:
+    image: nginx
+    volumes: [/first]
+    x-violin:
+      volumes:
+        - relative
+        - /last
+`)
+  assert.deepEqual(
+    problems.map((line) => Number.parseInt(line)),
+    [7]
+  )
+})
+
 test('a mistake causes no problems in the correct parts that need it', () => {
   const problems = briefProblems(`services:
   a: { image: nginx, networks: [front, undeclared] }
