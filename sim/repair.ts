@@ -121,7 +121,7 @@ export class VirtualRepair implements Repair {
   /** Hosts with equal mesh records share one request. */
   #request(violins: readonly ViolinId[]): Uint8Array {
     const { set, wallNow } = this.#host.daemon
-    if (violins.length > 0) return syncRequest(set, ['mesh', ...violins], wallNow, this.#host.daemon.isQuiet)
+    if (violins.length > 0) return syncRequest(set, ['mesh', ...violins], wallNow)
     return this.#world.sharedResults.request(set, wallNow, () => syncRequest(set, ['mesh'], wallNow))
   }
 

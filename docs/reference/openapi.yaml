@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: VIOLIN
-  version: 0.6.0
+  version: 0.7.0
   description: |-
     Requests to the daemon of a host, which listens on the socket `api.sock` in the folder of the host:
 
@@ -9660,7 +9660,7 @@ components:
           items:
             type: string
         olderSlices:
-          description: "Upgraded hosts on which it still runs with release 0.5.0; absent: none."
+          description: "Upgraded hosts on which it still runs with the previous release; absent: none."
           type: array
           items:
             type: string
@@ -10806,7 +10806,7 @@ components:
                   items:
                     type: string
                 olderSlices:
-                  description: "Upgraded hosts on which it still runs with release 0.5.0; absent: none."
+                  description: "Upgraded hosts on which it still runs with the previous release; absent: none."
                   type: array
                   items:
                     type: string

@@ -109,7 +109,7 @@ export class Mesh {
   #synchronise(asking: RecordSet, answering: RecordSet): void {
     const { now } = this
     const violins = new Set([...asking.violins(), ...answering.violins()])
-    let request: Uint8Array | null = syncRequest(asking, ['mesh', ...violins], now, true)
+    let request: Uint8Array | null = syncRequest(asking, ['mesh', ...violins], now)
     for (let round = 0; request !== null && round < maxSyncRounds; round++)
       request = applySync(
         asking,

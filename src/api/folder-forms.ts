@@ -11,9 +11,8 @@ import type { EntityFile, FolderArchive, SharedFolder, Topology } from '#core/sp
 import { isEntityPath, maxFileCount } from '#core/spec/stored-files.ts'
 import type { Service } from './contract.ts'
 import { digestOf } from './digest.ts'
-import { findOlderCode } from './release-0.5/older-code.ts'
 
-type Queries = Pick<Service, 'topology' | 'about' | 'hosts' | 'show'>
+type Queries = Pick<Service, 'topology'>
 
 /** The errors of a VIOLIN that is new, belongs to others, or has files that this host lacks. */
 const noTopology: readonly ErrorCode[] = ['unknown-violin', 'ambiguous-name', 'not-owner', 'refused']
@@ -41,26 +40,19 @@ export async function chooseFolderForms(
   const presentArchives = new Set(present.filter(({ archive }) => archive !== undefined).map(keyOf))
   const undecided = packed.filter((folder) => !presentArchives.has(keyOf(folder)))
   if (undecided.length === 0) return { topology, notes: [] }
-  const older = await findOlderCode(service, running)
   const notes: string[] = []
   const listed = new Map<string, readonly EntityFile[]>()
   for (const [key, mounts] of Map.groupBy(undecided, keyOf)) {
     const { source, archive } = mounts[0] as Required<SharedFolder>
     const asFiles = present.filter((folder) => folder.source === source && folder.archive === undefined)
-    const list = older === null && asFiles.length === 0 ? null : await listArchive(archive, mounts.length)
+    const list = asFiles.length === 0 ? null : await listArchive(archive, mounts.length)
     const isUnchanged = list !== null && asFiles.some(({ files }) => hasSameContents(files, list.files))
-    if (isUnchanged && (list.copiedLinks === 0 || !update)) {
-      listed.set(key, list.files)
-      if (list.copiedLinks > 0)
-        notes.push(
-          `the shared folder ${source} keeps copies of its links from an earlier release; \`violin up --update\` sends the links, which restarts its machines`
-        )
-    } else if (older !== null && list !== null && archive.exclude === undefined) {
-      listed.set(key, list.files)
+    if (!isUnchanged || (list.copiedLinks > 0 && update)) continue
+    listed.set(key, list.files)
+    if (list.copiedLinks > 0)
       notes.push(
-        `the shared folder ${source} is sent file by file, with links as copies, because ${older.reason}`
+        `the shared folder ${source} keeps copies of its links from an earlier release; \`violin up --update\` sends the links, which restarts its machines`
       )
-    } else older?.assertUnpacks(source)
   }
   const entities = topology.entities.map((entity) => {
     const shared = entity.shared?.map((folder) => {

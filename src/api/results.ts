@@ -499,7 +499,7 @@ export interface Show {
   readonly framesOnly?: readonly string[]
   /** What hosts of an older release prevent, each with its remedy; absent: nothing. */
   readonly restrictions?: readonly string[]
-  /** Upgraded hosts on which it still runs with release 0.5.0; absent: none. */
+  /** Upgraded hosts on which it still runs with the previous release; absent: none. */
   readonly olderSlices?: readonly string[]
   /** How hosts have recently fallen behind their links, each with its remedy; absent: none reports that. */
   readonly behind?: readonly string[]

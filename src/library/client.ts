@@ -3,7 +3,6 @@ import type { Service } from '#api/contract.ts'
 import { methods } from '#api/methods.ts'
 import type { EventRow, ListRow, Plan } from '#api/results.ts'
 import { hostDir, serviceOf } from '#client/base/host.ts'
-import { readProblems } from '#client/base/problems.ts'
 import type { Problem } from '#core/status/problems/problem.ts'
 import { type ExperimentOptions, type ExperimentResult, runScenarioFile } from '#experiment/scenario-file.ts'
 import {
@@ -91,7 +90,7 @@ export class Client implements AsyncDisposable {
 
   /** Lists what needs attention on this host, in its mesh and in its VIOLINs. */
   async problems(): Promise<readonly Problem[]> {
-    return (await readProblems(this.api, await this.api.about({}), {})).problems
+    return (await this.api.problems({})).problems
   }
 
   /** Returns the stored events of this host, and with `follow` also later ones. */

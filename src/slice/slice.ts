@@ -2,6 +2,7 @@
  * One VIOLIN's part on this host: its entities, vLANs and trunks, controlled by the daemon. All state is in memory;
  * after a start, the daemon sends it again.
  */
+import { releaseNumber } from '#core/spec/capabilities.ts'
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import type { LanAccess } from '#core/access/policy.ts'
@@ -39,7 +40,6 @@ import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
 import { TapLeases } from './tap-leases.ts'
 import { TapRequests } from './tap-requests.ts'
 import { TimingMeter } from './timing-meter.ts'
-import { sliceFlags } from './release-0.5/flags.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
 
@@ -419,7 +419,7 @@ export class Slice {
     })
     return {
       contract: contractVersion,
-      ...sliceFlags,
+      release: releaseNumber,
       keepsBinds: this.#parts.start.kept !== undefined,
       pid: process.pid,
       version: this.#spec?.version ?? 0,

@@ -261,8 +261,8 @@ export const sliceStatus = z.object({
   contract: count,
   /** Its machines can have bind stores. Absent: they cannot. */
   keepsBinds: z.boolean().exactOptional(),
-  /** It unpacks the archives of shared folders, and watches programs. Absent: it has release 0.5.0. */
-  unpacksArchives: z.boolean().exactOptional(),
+  /** Its `releaseNumber`. Absent: it has release 0.6.0. */
+  release: count.exactOptional(),
   /** Process id in the slice's own PID namespace. */
   pid: count,
   version: count,

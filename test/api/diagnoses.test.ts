@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { withDiagnoses } from '#api/diagnoses.ts'
-import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 
 test('a result gets the released sentences, and keeps their parts', () => {
   const trouble = { detail: 'nft failed; it is missing', remedy: 'install it' }
@@ -17,7 +16,6 @@ test('a result gets the released sentences, and keeps their parts', () => {
     warnings: ['a key is gone'],
     diagnoses: { trouble, warnings }
   })
-  assert.deepEqual(diagnosesOf(result).trouble, trouble)
 })
 
 test('a result without problems gets no field', () => {

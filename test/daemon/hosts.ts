@@ -31,7 +31,7 @@ import type { Slices } from '#daemon/slices/slices.ts'
 import { ImageStore } from '#images/store.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { SliceSpec } from '#slice/contract.ts'
-import { sliceFlags } from '#slice/release-0.5/flags.ts'
+import { releaseNumber } from '#core/spec/capabilities.ts'
 import type { SliceCounters, SliceStatus } from '#slice/status.ts'
 import { openStore } from '#store/level.ts'
 
@@ -124,7 +124,7 @@ export class FakeSlices {
   #slice(violin: ViolinId): unknown {
     return {
       violin,
-      hello: sliceFlags,
+      hello: { release: releaseNumber },
       movedFolder: '/nonexistent',
       contentsFolder: this.contentsFolder,
       // As a machine that cannot tell which files have changed.

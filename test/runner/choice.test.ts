@@ -26,7 +26,7 @@ const roleTests = 'sharing/sharing sharing/trust sharing/rights sharing/rights-o
 for (const [area, pattern, tests] of [
   ['consent', 'src/**/*consent*', roleTests],
   ['sharing', 'src/{core/records/sharing/*,daemon/share/*,cli/verbs/share.ts}', roleTests],
-  ['the records of roles', 'src/core/records/sharing/*', 'upgrades/roles upgrades/sharing'],
+  ['the records of roles', 'src/core/records/sharing/*', 'upgrades/sharing'],
   [
     'revocation',
     'src/**/{revocation/*,*revo[ck]*.ts}',

@@ -31,8 +31,8 @@ async function fillCaches(jobs: readonly Job[]): Promise<void> {
   // These modules work only on Linux.
   if (isImported('router-image.ts')) await (await import('../images/router-image.ts')).routerImage()
   if (!isImported('release.ts')) return
-  const { unpackRelease, versions } = await import('../slow/upgrades/release.ts')
-  for (const version of versions) unpackRelease(version)[Symbol.dispose]()
+  const { unpackRelease } = await import('../slow/upgrades/release.ts')
+  unpackRelease()[Symbol.dispose]()
 }
 
 function run(program: string, ...args: readonly string[]): boolean {

@@ -1,9 +1,8 @@
-/** Programs for earlier releases find all that they call. test/slow/upgrades/commands.test.ts checks the fields of `--json`. */
+/** Programs for the previous release find all that they call. test/slow/upgrades/commands.test.ts checks the fields of `--json`. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { type Interfaces, interfacesOf, readReleased } from '../slow/upgrades/interfaces.ts'
-import { versions } from '../slow/upgrades/release.ts'
 
 function promisesOf({ flags, status, routes, exports }: Interfaces): Set<string> {
   return new Set([
@@ -19,10 +18,9 @@ function promisesOf({ flags, status, routes, exports }: Interfaces): Set<string>
 
 const today = promisesOf(await interfacesOf(join(import.meta.dirname, '../..')))
 
-for (const version of versions)
-  test(`every command, flag, exit status, route and export of release ${version} exists`, () => {
-    assert.deepEqual(
-      [...promisesOf(readReleased(version))].filter((one) => !today.has(one)),
-      []
-    )
-  })
+test('every command, flag, exit status, route and export of the previous release exists', () => {
+  assert.deepEqual(
+    [...promisesOf(readReleased())].filter((one) => !today.has(one)),
+    []
+  )
+})

@@ -18,8 +18,6 @@ const writtenAtStart = [hostsPath, '/etc/hostname', resolvPath, frrDaemonsPath, 
 export interface OwnUpdate {
   readonly files: readonly EntityFile[]
   readonly steps: Steps
-  /** The lines for `protectEdits`. */
-  readonly protection: readonly string[]
   /** The corrected frr.conf replaces one that the student has saved. */
   readonly savesFrr: boolean
   readonly notes: readonly string[]
@@ -29,7 +27,7 @@ export interface OwnUpdate {
 export async function planOwnFiles(parts: Correcting, next: TopologyEntity): Promise<OwnUpdate> {
   const { name, formerName = name } = next
   const applied = findByName(parts.applied.entities, formerName)
-  const plain = { files: next.files, steps: [], protection: [], savesFrr: false, notes: [] }
+  const plain = { files: next.files, steps: [], savesFrr: false, notes: [] }
   if (applied === undefined || !parts.staying.has(formerName)) return plain
   const former = findByName(parts.former.entities, formerName) ?? applied
   const formerFiles = exerciseFiles(former)
@@ -58,7 +56,6 @@ export async function planOwnFiles(parts: Correcting, next: TopologyEntity): Pro
   return {
     files: next.files,
     steps: parts.isUnfinished ? [...earlier, ...step] : step,
-    protection: [...work.map(takeOver), ...calls.map((call) => `protect ${call}`)],
     savesFrr: conflicts.some(({ path }) => path === frrPath),
     notes: conflicts.map((conflict) => describe(name, conflict))
   }

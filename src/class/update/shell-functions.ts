@@ -13,12 +13,9 @@ export const examineFunctions: string = withVariables(readShellFile('examine.sh'
   corrected_suffix: correctedSuffix
 })
 
-/** Must follow {@link examineFunctions}. */
-export const takeOverFunction: string = readShellFile('take-over.sh', import.meta.url)
-
 export const correctFunctions: string = [
   examineFunctions,
-  takeOverFunction,
+  readShellFile('take-over.sh', import.meta.url),
   withVariables(readShellFile('correct.sh', import.meta.url), {
     frr_path: frrPath,
     former_frr_path: formerFrrPath

@@ -13,7 +13,6 @@ import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
 import { fileStamp } from '#process/file-stamp.ts'
 import { readShellFile } from '#process/shell-file.ts'
-import { correctedMark, withLateCorrection } from './release-0.5/older-slices.ts'
 import { correctFunctions } from './shell-functions.ts'
 
 /** The place of a machine's own files. The place of a shared folder is its path. */
@@ -76,10 +75,9 @@ export function withSteps(entity: TopologyEntity, places: ReadonlyMap<string, St
     `machine=${quote(entity.name)}`,
     corrector,
     ...used.map(([place]) => `place ${keyOf(place)} ${quote(place)}`),
-    `[ $part$failed != all ] || rm -rf ${archivesFolder}`,
-    `[ $part != all ] || mkdir -p ${correctedMark}`
+    `[ $part$failed != all ] || rm -rf ${archivesFolder}`
   ])
-  return withLateCorrection({ ...entity, files: [...entity.files, ...files, script] })
+  return { ...entity, files: [...entity.files, ...files, script] }
 }
 
 function keyOf(place: string): string {

@@ -8,7 +8,6 @@ import { getCopy } from '../copies.ts'
 import { carryFolder, freezePrograms } from './carry-folders.ts'
 import { isRunning, machineOf } from './machine.ts'
 import type { CopyUpdate } from './plan.ts'
-import { protectEdits } from './release-0.5/older-slices.ts'
 
 interface Stopping {
   readonly service: Service
@@ -18,14 +17,12 @@ interface Stopping {
 /** Throws ViolinError. */
 export async function stopMachines(
   { service, timeoutMs }: Stopping,
-  { copy, machines, shared }: CopyUpdate
+  { copy, shared }: CopyUpdate
 ): Promise<void> {
   const violin = copy.id
   for (const name of shared.freezing)
     if (isRunning(copy, name)) await freezePrograms(machineOf({ service, copy }, name))
   for (const carriage of shared.carriages) await carryFolder({ service, violin }, carriage)
-  for (const { formerName, protection } of machines)
-    await protectEdits(machineOf({ service, copy }, formerName), protection)
   const entity = copy.entities.flatMap(({ name }) => (shared.stopping.has(name) ? name : []))
   if (entity.length > 0) await new Lifecycle({ service, isCopy: true }).stop({ violin, entity, timeoutMs })
 }

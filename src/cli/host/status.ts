@@ -4,7 +4,6 @@ import { errorData, errorFrom } from '#core/base/errors.ts'
 import { problemsIn } from '#core/status/problems/check.ts'
 import { type Problem, problemOf } from '#core/status/problems/problem.ts'
 import type { Context } from '../base/context.ts'
-import { readProblems } from '#client/base/problems.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { findDaemon } from '../base/setup.ts'
 import { daemonRemedies, isMember, isStartedBySystemd } from '#client/base/systemd.ts'
@@ -60,7 +59,7 @@ export async function readStatus(context: Context): Promise<Status> {
 
 /** Returns the daemon's list. A daemon of another release is named after the problems that its checks have found. */
 async function daemonProblems({ dir, service }: Context, about: About): Promise<readonly Problem[]> {
-  const { problems, checks } = await readProblems(service, about, { withoutFolder: true })
+  const { problems, checks } = await service.problems({ withoutFolder: true })
   if (about.version === version) return problems
   const otherRelease = problemOf('daemon-other-release', 'daemon', {
     detail: `it runs release ${about.version}, not ${version}`,

@@ -38,7 +38,6 @@ import {
 } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { briefProgress } from '../host/brief-progress.ts'
-import { withRunningMachines } from '../host/release-0.5/running-steps.ts'
 import { confirmPorts, outsideQuestion } from '../host/confirm-access.ts'
 import { canAsk } from '../base/questions.ts'
 
@@ -134,7 +133,7 @@ export async function applyFile(
   const applying = await prepared.apply(lifecycleOf(context), wait, timeout)
   const rows = withKernelWarning(applying, topology)
   await showProgress(
-    setUp === undefined || json ? rows : briefProgress(withRunningMachines(context.service, rows)),
+    setUp === undefined || json ? rows : briefProgress(rows),
     json,
     `applying ${topology.name}`
   )

@@ -7,7 +7,6 @@ import type { Check } from '#api/results.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { describeBuild } from '../base/build.ts'
 import { version } from '#client/base/version.ts'
-import { readProblems } from '#client/base/problems.ts'
 import { checkOf } from '#core/status/problems/check.ts'
 import { profileProblems } from '../host/apparmor.ts'
 import { printCheck, summarize } from '../host/checks.ts'
@@ -58,7 +57,7 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
 /** Returns no checks if no daemon answers. */
 async function daemonChecks({ service }: Context): Promise<readonly Check[]> {
   const about = await service.about({}).catch(() => null)
-  return about === null ? [] : (await readProblems(service, about, { withoutFolder: true })).checks
+  return about === null ? [] : (await service.problems({ withoutFolder: true })).checks
 }
 
 /** Returns null after Ctrl-C, when the checks have removed what they started. */

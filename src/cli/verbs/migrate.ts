@@ -1,4 +1,3 @@
-import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
@@ -39,7 +38,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
       return showProgress(moving, json === true, `moving ${target} to ${to}`)
     }
     const moved = await this.service.migrate({ violin, lan: what, ...(to === undefined ? {} : { to }) })
-    const { warning } = diagnosesOf(moved)
+    const { warning } = moved.diagnoses ?? {}
     if (warning !== undefined) for (const text of warningLines(warning)) reportLine(text)
     if (json === true) return printJson(moved)
     if (moved.isWire !== true)

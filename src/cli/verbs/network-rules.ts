@@ -1,4 +1,3 @@
-import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { buildCommand, type Command } from '@stricli/core'
 import type { NetworkRules } from '#api/access.ts'
 import { describeDecision } from '#core/access/explain.ts'
@@ -84,7 +83,7 @@ function textOf({ name, access }: NetworkRules): Styled {
       `${name} has no access rules, so everything passes; to write some, begin with \`violin network export ${name}\``
     )
   const { groups, rules: all, drops, vswitch } = access
-  const { warnings = [] } = diagnosesOf(access)
+  const { warnings = [] } = access.diagnoses ?? {}
   const rows = [
     ...all.map(({ text: rule, allows, frames }, index) => [
       index + 1,

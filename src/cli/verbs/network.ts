@@ -1,4 +1,3 @@
-import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import type { NetworkMember, NetworkRow, NetworkShow, Progress } from '#api/results.ts'
@@ -284,14 +283,14 @@ export const network: RouteMap<Context> = buildRouteMap({
 
 function troubleLines(network: Omit<NetworkRow, 'members'>): readonly Styled[] {
   const { name, detached } = network
-  const { trouble, failures = [] } = diagnosesOf(network)
+  const { trouble, failures = [] } = network.diagnoses ?? {}
   if (detached != null) return [line(`this host is not attached to ${name}: ${detached}`)]
   return (trouble === undefined ? failures : [trouble, ...failures]).flatMap(problemLines)
 }
 
 function textOf(shown: NetworkShow): Styled {
   const { name, subnet, ipv6, owner, members, acceptsRoutes, exits = [], exitUse } = shown
-  const { warnings = [] } = diagnosesOf(shown)
+  const { warnings = [] } = shown.diagnoses ?? {}
   const cells = members.map((member) => [
     member.name,
     member.address,

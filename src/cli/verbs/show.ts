@@ -1,6 +1,5 @@
 import { describePathRule } from '#core/spec/path-rules.ts'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
-import { diagnosesOf } from '#client/base/release-0.5/sentences.ts'
 import { endDay } from '#core/admission/never.ts'
 import { describeFramesOnly } from '#core/status/frames-only.ts'
 import { buildCommand, type Command } from '@stricli/core'
@@ -81,13 +80,13 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     // The hosts of a lab are lost together, and nobody keeps it for long.
     reportWarnings([
       ...timingWarnings(show),
-      ...(isLabHost(this.dir) ? [] : (diagnosesOf(show).warnings ?? []))
+      ...(isLabHost(this.dir) ? [] : (show.diagnoses?.warnings ?? []))
     ])
   }
 })
 
 function timingWarnings(result: Show | Stats): Diagnosis[] {
-  const { behind = [] } = diagnosesOf(result)
+  const { behind = [] } = result.diagnoses ?? {}
   return [...describeDistortedLinks(result), ...behind]
 }
 
@@ -181,7 +180,7 @@ function statsText({ nics, lans, trunks }: Stats): Styled {
 /** Formats a VIOLIN: state and entities first, ids last. */
 function showText(show: Show, wide: boolean): Styled {
   const { name, id, owner, ownerKey, version, expiresAt, hosts } = show
-  const { trouble, restrictions = [] } = diagnosesOf(show)
+  const { trouble, restrictions = [] } = show.diagnoses ?? {}
   const colour = show.state === 'running' ? 'green' : show.state === 'degraded' ? 'red' : 'yellow'
   const isBrief = hosts.length === 1 && !wide
   const end = endDay(expiresAt) ?? (isBrief ? null : 'it is deleted')

@@ -15,7 +15,6 @@ import { Freezes } from './freezes.ts'
 import { GuestFolder, type GuestState, type Mount } from './guest-folder.ts'
 import { LocalFolder, type LocalState } from './local-folder.ts'
 import { changesOf, findEdits, type Merged, mergeFolder, mergeReadOnly } from './merge.ts'
-import { sessionsOf } from './release-0.5/older-daemon.ts'
 import { send } from './send-edits.ts'
 
 const parallelSearches = 8
@@ -70,8 +69,6 @@ export class FolderSync {
   /** A pass that has edits freezes its machines. The caller thaws them. */
   readonly freezes: Freezes
   readonly isFinal: boolean
-  /** A process of an earlier release may make passes, too. */
-  mayHaveRival: boolean = true
   readonly #lab: string
   readonly #service: Pick<Service, 'session'>
   #interruption = new AbortController()
@@ -85,12 +82,11 @@ export class FolderSync {
 
   /** `isFinal`: no further pass follows. */
   constructor(service: Service, lab: string, isFinal: boolean) {
-    const sessions = sessionsOf(service)
     this.#service = {
       session: async (request) => {
         const { signal } = this.#interruption
         signal.throwIfAborted()
-        return addAbortSignal(signal, await sessions.session(request))
+        return addAbortSignal(signal, await service.session(request))
       }
     }
     this.freezes = new Freezes(this.#service)
@@ -189,7 +185,6 @@ export class FolderSync {
       guest.read(first, stored?.base ?? null, { fresh, isPartial })
     // A file that a machine removes or shortens during the transfer makes it fail.
     const listed = await read().catch(() => read())
-    if (listed.hasFormerBase) this.mayHaveRival = true
     if (copy.bind?.isReadOnly === true)
       return { state: listed, merged: mergeReadOnly(local, listed), withheld: [] }
     const ours = local.read(listed.base)

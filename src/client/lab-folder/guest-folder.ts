@@ -91,8 +91,6 @@ export interface GuestState {
   readonly origin: 'known' | 'new' | 'unknown'
   /** The files of VIOLIN in the folder, in the order for deleting them. */
   readonly bookkeeping: readonly string[]
-  /** A release before 0.6.0 has made the last pass. */
-  readonly hasFormerBase: boolean
   readonly isTooLarge: boolean
   readonly entries: Entries
   /** Also those that are no part of the copy. */
@@ -187,7 +185,7 @@ export class GuestFolder {
     { listed, isMounted, isNotedUnfilled }: Listing,
     first: Base,
     stored: Base | null
-  ): Promise<Pick<GuestState, 'base' | 'ofImage' | 'origin' | 'bookkeeping' | 'hasFormerBase'>> {
+  ): Promise<Pick<GuestState, 'base' | 'ofImage' | 'origin' | 'bookkeeping'>> {
     const own = [...listed.keys()].filter(isOwnFile)
     const marks = own.filter((path) => path.startsWith(labMarkPrefix) && first.has(path))
     const formerBases = own.filter((path) => formerBase.test(path))
@@ -206,7 +204,7 @@ export class GuestFolder {
     const bases = formerBases.filter((path) => hasMark || path === this.#formerBasePath)
     const others = own.filter((path) => bookkeeping.test(path) && !marks.includes(path))
     // With the mark but without its former base, the folder would count as new.
-    return { base, ofImage, origin, hasFormerBase, bookkeeping: [...marks, ...bases, ...others] }
+    return { base, ofImage, origin, bookkeeping: [...marks, ...bases, ...others] }
   }
 
   /** Deletes the files of VIOLIN. The folder then counts as filled. */

@@ -25,7 +25,7 @@ import { removeStates } from './copy-state.ts'
 import { FolderSync } from './folder-sync.ts'
 import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
 import { LocalFolder } from './local-folder.ts'
-import { currentFolder, withCurrentBinds } from './release-0.5/current-files.ts'
+import { currentFolder, withCurrentBinds } from './current-files.ts'
 
 /**
  * Adds an empty file to each folder that follows the lab's folder (core/files/mirrored-folders.ts). Its name stays when that folder is moved. So a lab from

@@ -14,7 +14,6 @@ import { lockFolder } from './folder-lock.ts'
 import type { Copy, FolderSync, Pass } from './folder-sync.ts'
 import type { Place } from './freezes.ts'
 import type { Mount } from './guest-folder.ts'
-import { endOlderProcess } from './release-0.5/older-process.ts'
 import { describeRejectedEdit, listRejectedEdits } from './rejected-edits.ts'
 
 /** Limit of the passes for one copy, while a program keeps opening a database in the mirror. */
@@ -84,12 +83,6 @@ export async function saveFolders(lab: Lab, options: SaveOptions): Promise<Saved
   if (typeof lock === 'string') return failure(lab.lab, lock, false)
   using _lock = lock
   const show = await lab.show()
-  try {
-    if (sync.mayHaveRival) endOlderProcess(show.name, lab.lab)
-    sync.mayHaveRival = false
-  } catch (error: unknown) {
-    return failure(lab.lab, reasonOf(error), false)
-  }
   const groups = groupsOf(lab.folders, show, starting ?? [])
   const results: SavedFolders[] = []
   if (starting === undefined)

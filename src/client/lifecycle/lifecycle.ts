@@ -10,7 +10,6 @@ import { driverTraits } from '#core/spec/drivers.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import type { Freezes } from '../lab-folder/freezes.ts'
 import { describeLateEdits } from '../lab-folder/late-edits.ts'
-import { isOlderDaemon } from '../lab-folder/release-0.5/older-daemon.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
 import type { SaveOptions } from '../lab-folder/save-folders.ts'
 import { runShutdownScripts, stopPrograms } from './shutdown-scripts.ts'
@@ -149,8 +148,7 @@ export class Lifecycle {
     const isRenewed = await lab.movesWithoutFolders(entity)
     if (lab.hasFolderIn(entity) && !isRenewed) await this.#save(lab, { exactFor: [entity] })
     this.keepInSync(lab)
-    const sendsFiles = isRenewed && !(await isOlderDaemon(this.#service))
-    const files = sendsFiles ? await this.#boundFiles(lab, [entity], lab.ownSourcesOf(entity)) : {}
+    const files = isRenewed ? await this.#boundFiles(lab, [entity], lab.ownSourcesOf(entity)) : {}
     return this.#service.move({ ...request, ...files })
   }
 

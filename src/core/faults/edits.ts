@@ -3,7 +3,6 @@ import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { Mac } from '../base/ids.ts'
 import { closestMatch, nearestNames } from '../base/suggest.ts'
-import { isDeepEqual } from '../spec/equality.ts'
 import { isPartition, maxPathRules, type PathRule } from '../spec/path-rules.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { conditionsByReceiver, countPairs, machinesOf, maxPathPairs, rulesOf } from './pairs.ts'
@@ -30,11 +29,6 @@ export function withFault(spec: Spec, fault: PathRule): Spec {
     throw new ViolinError('usage', `${inBoth} is on both sides of the partition`, 'remove it from one group')
   assertEnforceable({ ...spec, faults })
   return { ...spec, faults }
-}
-
-export function withoutFault(spec: Spec, fault: PathRule): Spec {
-  const faults = (spec.faults ?? []).filter((one) => !isDeepEqual(one, fault))
-  return faults.length === 0 ? withoutFaults(spec) : { ...spec, faults }
 }
 
 export function withoutFaults(spec: Spec): Spec {

@@ -10,7 +10,6 @@ import { isDeepEqual } from '../spec/equality.ts'
 import type { ImageHash } from '../spec/image.ts'
 import type { SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
 import { type MachineValues, valuesOf } from './machine-values.ts'
-import { normalise } from './normalise.ts'
 
 /** A machine that keeps values which a new machine with the same entry would not get. */
 export interface Inherited {
@@ -64,10 +63,7 @@ export function findInherited(
       present.image === wanted.image && running.image.hash !== (images.get(entry.image) ?? null)
     // The user has built or pulled the image again.
     if (hasNewImage && machine.isDefinedHere) return []
-    const expected = withPlainImage(
-      last === undefined ? normalise(present, wanted, entry.driver) : present,
-      wanted
-    )
+    const expected = withPlainImage(present, wanted)
     const kept = keepsByDigest(last, readings.get(entry.name))
       ? present
       : keptByValues(entry, present, expected, hasNewImage)
@@ -78,8 +74,8 @@ export function findInherited(
 }
 
 /**
- * Releases up to 0.5.0 ignored `command:` with an image that is no container image. The owner may have started the program in
- * `run:`, so the same words are no edit.
+ * A record without `plainImage` ignores `command:` with an image that is no container image. The owner may have started the
+ * program in `run:`, so the same words are no edit.
  */
 function withPlainImage(values: MachineValues, { container }: MachineValues): MachineValues {
   return isDeepEqual({ ...values.container, plainImage: true }, container) ? { ...values, container } : values

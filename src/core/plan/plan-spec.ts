@@ -36,8 +36,6 @@ export interface SpecRequest {
   readonly gone: ReadonlySet<HostId>
   /** The state of the host with the kept files, by the name of each current entity. */
   readonly keepers: ReadonlyMap<string, Keeper>
-  /** The hosts that lack the capability `freshCopies`. */
-  readonly olderHosts: ReadonlySet<HostId>
 }
 
 export interface PlannedSpec {
@@ -71,7 +69,7 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
   const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
   const resolved = resolveTopology(wanted, placement, former, request.images)
   const loaded = withBoundDns(withBoundAccess(resolved, former), former)
-  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf, request.olderHosts)
+  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf)
   // A machine that restarts anyway gets the current values.
   const started = startedBy(changes)
   const staying = inherited.filter(({ entity }) => !started.has(entity.name))

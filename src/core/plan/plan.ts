@@ -31,8 +31,8 @@ export interface Change {
   readonly keptFiles?: 'kept' | 'deleted'
 }
 
-/** `gone`: it is no longer a member. `older`: it is an older host that has no trash. */
-export type Keeper = 'member' | 'older' | 'gone'
+/** `gone`: it is no longer a member. */
+export type Keeper = 'member' | 'gone'
 
 /** Part of the reason of a change whose host has no trash. */
 export const deletionNotice = 'its kept files are deleted'
@@ -45,15 +45,14 @@ const maxNamed = 3
 /**
  * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
  * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
- * `keeperOf` describes the host with its kept files. `olderHosts` take no fresh copy before a restart.
+ * `keeperOf` describes the host with its kept files.
  */
 export function planChanges(
   before: Spec | null,
   after: Spec,
   placement: Placement,
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null,
-  keeperOf: (entity: SpecEntity) => Keeper = () => 'member',
-  olderHosts: ReadonlySet<HostId | null> = new Set()
+  keeperOf: (entity: SpecEntity) => Keeper = () => 'member'
 ): Change[] {
   const changes = violinChanges(before, after)
   for (const lan of after.lans)
@@ -75,14 +74,11 @@ export function planChanges(
         former.keptSince === undefined
           ? withChangedFiles(change, former, entity, {
               isDropped: runner !== null && !entity.hosts.includes(runner),
-              isUnfit: placed.isUnfit === true,
-              isOlder: olderHosts.has(runner)
+              isUnfit: placed.isUnfit === true
             })
           : withKeptFiles(change, former, entity, keeperOf)
       const step = withSharedLosses(withFiles, former, entity, runner)
-      changes.push(
-        withFiles.keptFiles === 'kept' ? withReplacedEdits(step, former, entity, keeperOf(former)) : step
-      )
+      changes.push(withFiles.keptFiles === 'kept' ? withReplacedEdits(step, former, entity) : step)
     }
   }
   for (const lan of before?.lans ?? [])
@@ -123,7 +119,7 @@ function withChangedFiles(
   change: Change,
   before: SpecEntity,
   after: SpecEntity,
-  host: { readonly isDropped: boolean; readonly isUnfit: boolean; readonly isOlder: boolean }
+  host: { readonly isDropped: boolean; readonly isUnfit: boolean }
 ): Change {
   if (change.kind !== 'restart' || !isMachine(before) || before.stopped === true) return change
   const adding = (text: string): Change => ({ ...change, why: `${change.why}; ${text}` })
@@ -132,7 +128,6 @@ function withChangedFiles(
   // A host ends a machine at once if it is no longer listed, or refuses the machine.
   if (host.isDropped) return adding(loss)
   if (host.isUnfit) return adding(`${loss} if its host has no room for it`)
-  if (host.isOlder) return adding(`${loss}, because its host has an older release`)
   if (baseOf(before) !== baseOf(after))
     return adding('keeps its files, except deletions, links and empty files that hide files of the image')
   return { ...adding('keeps its files'), keptFiles: 'kept' }
@@ -161,7 +156,7 @@ function withKeptFiles(
 }
 
 /** Adds the files of the topology that replace or remove those of a machine that keeps its files. */
-function withReplacedEdits(change: Change, before: SpecEntity, after: SpecEntity, keeper: Keeper): Change {
+function withReplacedEdits(change: Change, before: SpecEntity, after: SpecEntity): Change {
   const [former, next] = [before, after].map(({ files }) => new Map(files.map((file) => [file.path, file])))
   const paths = [...new Set([...before.files, ...after.files].map(({ path }) => path))].filter(
     (path) => !isDeepEqual(former?.get(path), next?.get(path))
@@ -169,8 +164,7 @@ function withReplacedEdits(change: Change, before: SpecEntity, after: SpecEntity
   if (paths.length === 0) return change
   if (before.keptSince === undefined)
     return { ...change, why: `${change.why}; loses its edits of ${listFirst(paths, maxNamed)}` }
-  const place = keeper === 'older' ? '/var/lib/violin/replaced' : 'the trash'
-  return { ...change, why: `${change.why}; edits of ${listFirst(paths, maxNamed)} go to ${place}` }
+  return { ...change, why: `${change.why}; edits of ${listFirst(paths, maxNamed)} go to the trash` }
 }
 
 /** Adds the shared folders whose files a machine loses. */

@@ -115,20 +115,10 @@ export interface SyncAccess {
   readonly provesHolder: (record: SignedRecord) => boolean
 }
 
-/**
- * Creates the first request for these scopes. The caller only passes scopes that both sides hold. `withHandovers`: the
- * other side knows that domain.
- */
-export function syncRequest(
-  set: RecordSet,
-  scopes: readonly Scope[],
-  now: WallTime,
-  withHandovers: boolean = false
-): Uint8Array {
+/** Creates the first request for these scopes. The caller only passes scopes that both sides hold. */
+export function syncRequest(set: RecordSet, scopes: readonly Scope[], now: WallTime): Uint8Array {
   const digest = new Digest(set, now)
-  const ofMesh: readonly Domain[] = withHandovers
-    ? ['handovers', 'revocations', 'hosts']
-    : ['revocations', 'hosts']
+  const ofMesh: readonly Domain[] = ['handovers', 'revocations', 'hosts']
   const domains = scopes.flatMap((scope) => (scope === 'mesh' ? ofMesh : [scope]))
   const items = domains.slice(0, maxItems).map((domain, index) => ({
     ...digest.range(domain, '', set.tree(domain)),

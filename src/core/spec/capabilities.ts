@@ -5,7 +5,9 @@
 import { recordFormats } from './record-formats.ts'
 
 /** The oldest release whose hosts, slices and daemons work with this one. The stored data of every release opens. */
-export const oldestPeer = '0.5.0'
+export const oldestPeer = '0.6.0'
+/** The minor version of this release, which its hosts and slices announce. */
+export const releaseNumber = 7
 
 /** The field `protocols` of a host's record. Every release accepts up to 32 names in it, each with eight versions. */
 export type Announcements = readonly { readonly name: string; readonly versions: readonly number[] }[]
@@ -13,34 +15,19 @@ export type Announcements = readonly { readonly name: string; readonly versions:
 /** What every host of this release announces. A version includes all below it. */
 export const protocolVersions: Readonly<Record<string, number>> = {
   record: Math.max(...Object.values(recordFormats)),
-  trunk: 3,
   image: 3,
-  'moved-files': 3,
-  'moved-folder': 1,
-  snapshots: 1,
-  networks: 5,
+  // Hosts of release 0.6.0 ask for these.
   admins: 3,
-  /** Members of release 0.5.0 probe only the subnet routers that announce this. */
-  'router-probes': 1,
-  probe: 2,
-  election: 1,
-  trash: 1,
+  'fresh-copy': 1,
   wires: 1
 }
 
-/**
- * Each of these depends on the host. One that every host of a new release has also names that release, as `since`. A test
- * fails when `oldestPeer` reaches it.
- */
+/** Each of these depends on the host. */
 export const hostCapabilities = {
+  /** It runs this release or a later one. The gate in releases.ts applies to the other hosts. */
+  thisRelease: { name: 'release', version: releaseNumber as number },
   /** It has criu, and sends the programs of a machine that moves. */
   movedMemory: { name: 'machine-memory', version: 1 },
-  /** Its commands bring the folders of a lab up to date while a machine starts (files/mirrored-folders.ts). */
-  fillsFolders: { name: 'lab-mirror', version: 1, since: '0.6.0' },
-  /** It copies a machine with `snapshot:` before a change restarts it (files/planned-restarts.ts). */
-  freshCopies: { name: 'fresh-copy', version: 1, since: '0.6.0' },
-  /** It stores the output of its machines, and serves it. */
-  machineLogs: { name: 'logs', version: 1, since: '0.7.0' },
   /** It has written a recovery file. */
   backedUp: { name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. */
@@ -84,10 +71,9 @@ export function hasCapability(host: Announcer | undefined, capability: HostCapab
   return announces(host, name, version)
 }
 
-/** Returns whether the record of a host shows a daemon or a slice that is older than {@link oldestPeer}. False without a record. */
+/** Returns whether the record of a host shows a daemon that is older than {@link oldestPeer}. False without a record. */
 export function isOlderHost(host: Announcer | undefined): boolean {
-  // A host of release 0.5.0 withholds this protocol while an older slice has cables. Its other older slices do not show.
-  return host !== undefined && !announces(host, 'wires')
+  return host !== undefined && !readsFormat(host, recordFormats.computedRoutes)
 }
 
 /** Returns whether a host reads a version of the record format. All hosts read the first. */

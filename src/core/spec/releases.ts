@@ -1,8 +1,11 @@
 /**
- * Says where support for earlier releases ends, and how a user learns of it. An older host stays a member and keeps what
- * it runs, but this release places nothing there, and moves nothing to it or from it. Its trunks are not cut: they show
- * that a host lives while its daemon is down, so without them an upgrade would make others take over its machines.
+ * The gate between releases. Hosts of {@link oldestPeer} share membership, gossip, tunnels and private networks with this
+ * release, and their machines keep running. A request that needs this release names the host to upgrade, or the VIOLIN to renew.
+ *
+ * A still older host stays a member and keeps what it runs, but this release places nothing there, and moves nothing to it or
+ * from it. Its trunks are not cut: without them, an upgrade would make other hosts take over its machines.
  */
+import type { Diagnosis } from '../base/diagnosis.ts'
 import { oldestPeer } from './capabilities.ts'
 
 /** Compares versions such as `0.10.2` by their numbers. */
@@ -16,6 +19,22 @@ export function compareVersions(a: string, b: string): number {
 
 export function isOlderRelease(version: string): boolean {
   return compareVersions(version, oldestPeer) < 0
+}
+
+/** Describes a host of the previous release. `lacks` completes "which", such as "stores no logs". */
+export function upgradeNeeded(host: string, lacks: string): Diagnosis {
+  return {
+    detail: `${host} runs release ${oldestPeer}, which ${lacks}`,
+    remedy: `upgrade ${host} (docs/guides/upgrade.md)`
+  }
+}
+
+/** Describes a VIOLIN whose slice on an upgraded host is from the previous release. `lacks`: as for {@link upgradeNeeded}. */
+export function renewalNeeded(violin: string, host: string, lacks: string): Diagnosis {
+  return {
+    detail: `${violin} still runs with release ${oldestPeer} on ${host}, which ${lacks}`,
+    remedy: 'run `violin up --update` with its file; its machines restart with their files'
+  }
 }
 
 /** The end of a sentence that begins with the name of an older host. */

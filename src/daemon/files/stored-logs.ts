@@ -1,14 +1,14 @@
 /** Serves and removes the logs of machines that this host stores, in a folder for each VIOLIN (slices/log-folder.ts). */
-import { existsSync } from 'node:fs'
 import { readdir, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { nullOn, ViolinError } from '#core/base/errors.ts'
+import { nullOn } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { LogsRequest } from '#core/base/session.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { logFilesOf } from '#slice/logs/log-format.ts'
+import { assertRenewed } from '../peers/older-host.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { storedViolins } from './last-runs.ts'
 import { type StoredLine, LogReader } from './log-reader.ts'
@@ -24,6 +24,7 @@ export interface MachineLine extends StoredLine {
 
 interface Parts extends HostParts<'records' | 'slices'> {
   readonly self: HostId
+  readonly nameOf: (host: HostId) => string
   readonly folder: string
 }
 
@@ -41,7 +42,8 @@ export class StoredLogs {
   async *read(violin: ViolinId, request: LogsRequest, signal: AbortSignal): AsyncGenerator<MachineLine[]> {
     const { machine, tail = Infinity, follow, afterUs = 0 } = request.logs
     const folder = join(this.#parts.folder, violin)
-    if (this.#parts.slices.get(violin) !== null && !existsSync(folder)) throw formerSliceError(request.violin)
+    const { slices, nameOf, self } = this.#parts
+    assertRenewed(slices.get(violin), request.violin, nameOf(self), 'keeps the output inside each machine')
     const readers = new Map<string, LogReader>()
     const readAll = async (
       read: (reader: LogReader, machines: number) => Promise<StoredLine[] | null>
@@ -108,12 +110,4 @@ async function namesIn(folder: string): Promise<string[]> {
 
 async function unlinkIfFile(path: string): Promise<void> {
   await unlink(path).catch(nullOn('ENOENT', 'EISDIR'))
-}
-
-function formerSliceError(violin: string): ViolinError {
-  return new ViolinError(
-    'refused',
-    `the machines of ${violin} run with the code of an earlier release, which keeps their output inside them`,
-    `read /var/log/program.log with \`violin exec\`, or run \`violin stop ${violin}\` and \`violin start ${violin}\``
-  )
 }

@@ -28,7 +28,6 @@ import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { Images } from '../images/images.ts'
 import type { Displacements } from '../violins/displacements.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
-import { assertSlicesKnowWords } from '../violins/release-0.5/older-slices.ts'
 import { withFilesOf } from '../violins/entity-changes.ts'
 import type { HandoffResult, Handoffs } from '../runtime/handoff.ts'
 import type { Loads } from '../peers/loads.ts'
@@ -71,8 +70,6 @@ export class Moves {
     const before = violins.findOwned(name)
     const { stopped } = entityOf(before.spec as Spec, entityName)
     const { target, members } = await this.#findTarget(to)
-    const hostsToCheck = (entity: SpecEntity): HostId[] => (entity.name === entityName ? [target.id] : [])
-    await assertSlicesKnowWords(this.#parts, before, before.spec as Spec, hostsToCheck)
     yield* this.#warnOfFullTrash(before, entityName, target)
     const keeper = this.#otherHostWithFolders(before, entityName, target.id)
     const lost = keeper !== null && this.#parts.isLost(keeper) ? keeper : null

@@ -1,9 +1,11 @@
-/** Names a host whose release is too old for a request, with the remedy. */
+/** Applies the gate between releases (core/spec/releases.ts) to hosts and slices. */
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
+import { releaseNumber } from '#core/spec/capabilities.ts'
+import { olderHostRemedy, renewalNeeded, runsOlderRelease, upgradeNeeded } from '#core/spec/releases.ts'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import type { Records } from '../records/records.ts'
+import type { Slice } from '../slices/slice.ts'
 
 /** Returns null unless the host is an older member. */
 export function olderHostProblem(records: Records, host: HostId): Diagnosis | null {
@@ -15,5 +17,27 @@ export function olderHostProblem(records: Records, host: HostId): Diagnosis | nu
 /** Throws ViolinError `refused` for an older member. */
 export function assertRecentHost(records: Records, host: HostId): void {
   const problem = olderHostProblem(records, host)
-  if (problem !== null) throw new ViolinError('refused', problem.detail, problem.remedy)
+  if (problem !== null) throw refusal(problem)
+}
+
+/** Throws ViolinError `refused` for another member that does not run this release yet. `lacks`: see `upgradeNeeded`. */
+export function assertUpgraded(records: Records, host: HostId, lacks: string): void {
+  assertRecentHost(records, host)
+  const body = records.view.members.get(host)?.body
+  if (body !== undefined && !records.hasCapability(host, 'thisRelease'))
+    throw refusal(upgradeNeeded(body.name, lacks))
+}
+
+/** Returns whether the previous release has started a slice. */
+export function isPreviousSlice(slice: Slice | null): boolean {
+  return slice !== null && !slice.isAwaited && (slice.hello.release ?? 0) < releaseNumber
+}
+
+/** Throws ViolinError `refused` for a slice of the previous release. `violin` and `host` are names. */
+export function assertRenewed(slice: Slice | null, violin: string, host: string, lacks: string): void {
+  if (isPreviousSlice(slice)) throw refusal(renewalNeeded(violin, host, lacks))
+}
+
+function refusal({ detail, remedy }: Diagnosis): ViolinError {
+  return new ViolinError('refused', detail, remedy)
 }

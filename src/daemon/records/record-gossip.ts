@@ -23,8 +23,6 @@ const maxWaitingDeltas = 256
 export interface RecordGossipOptions {
   readonly set: RecordSet
   readonly receive: (message: GossipMessage, from: HostId) => Verdict | Promise<Verdict>
-  /** False: a member would reject a handover, and blame its sender. Such meshes only synchronise them. */
-  readonly allReadHandovers: () => boolean
   readonly log: Log
 }
 
@@ -73,9 +71,9 @@ export class RecordGossip {
   }
 
   async publish(record: SignedRecord): Promise<void> {
-    const { set, allReadHandovers } = this.#options
+    const { set } = this.#options
     const message = gossipMessageOf(set, record)
-    if (message === null || (record.kind === 'handover' && !allReadHandovers())) return
+    if (message === null) return
     const scope = scopeOf(record)
     const topic = scope === 'mesh' ? meshTopic : topicOf(scope, message.isDelta)
     await this.#mesh?.publish(topic, message.bytes).catch((error: unknown) => {

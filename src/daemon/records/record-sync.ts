@@ -33,7 +33,6 @@ export interface RecordSyncOptions {
   readonly view: () => MeshView
   /** Returns whether a host may read a VIOLIN's records; true for unknown VIOLINs. */
   readonly isHolder: (violin: ViolinId, host: HostId) => boolean
-  readonly readsHandovers: (host: HostId) => boolean
   /** Returns whether this host keeps a record. */
   readonly wants: (record: SignedRecord) => boolean
   /** Stores records that arrived. */
@@ -108,7 +107,7 @@ export class RecordSync {
     also: readonly ViolinId[],
     signal: AbortSignal
   ): Promise<boolean> {
-    const { set, verifier, clocks, view, wants, readsHandovers } = this.#options
+    const { set, verifier, clocks, view, wants } = this.#options
     const beganAt = monotonicNow()
     const shares = (scope: Scope): boolean =>
       scope === 'mesh' || also.includes(scope) || view().violins.get(scope)?.holders.has(peer) === true
@@ -118,7 +117,7 @@ export class RecordSync {
       provesHolder: (record) => provesHolder(record, peer)
     }
     const scopes: Scope[] = ['mesh', ...new Set([...set.violins().filter(shares), ...also])]
-    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now(), readsHandovers(peer))
+    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now())
     for (let round = 0; request !== null && round < maxSyncRounds; round++) {
       const sentAt = monotonicNow()
       const answer: Uint8Array = await mesh.request(peer, 'sync', request, signal)

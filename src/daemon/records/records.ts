@@ -32,7 +32,7 @@ import type { SyncResult } from '#core/records/sync.ts'
 import { expiringBy } from '#core/records/tree.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
-import { announces, hasCapability, type HostCapability, isOlderHost } from '#core/spec/capabilities.ts'
+import { hasCapability, type HostCapability, isOlderHost } from '#core/spec/capabilities.ts'
 import type { Store } from '#store/contract.ts'
 import { isQuiet, QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
@@ -133,8 +133,6 @@ export class Records {
     this.#gossip = new RecordGossip({
       set: this.set,
       receive: (message, from) => this.#receiveGossip(message, from),
-      allReadHandovers: () =>
-        [...this.view.members.values()].every(({ host, body }) => body.left || this.#readsHandovers(host)),
       log: options.log
     })
     this.sync = new RecordSync({
@@ -145,7 +143,6 @@ export class Records {
       view: () => this.view,
       isHolder: (violin, host) =>
         this.isHolder(violin, host) || this.view.violins.get(violin)?.spec?.admit === 'members',
-      readsHandovers: (host) => this.#readsHandovers(host),
       wants: (record) => this.#wants(record),
       onRecords: (synced) => this.#synced(synced),
       onSynced: (isFirst) => {
@@ -505,13 +502,6 @@ export class Records {
     const now = performance.now()
     const withinBudget = synced.accepted.filter(({ chain }) => this.#budget.take(chain, now))
     await Promise.all(withinBudget.map((record) => this.#gossip.publish(record)))
-  }
-
-  /** Hosts before release 0.3.0 reject a whole message that names handovers. As members, they must still get records. */
-  #readsHandovers(host: HostId): boolean {
-    const key = publicKeyOf(host) as PublicKey
-    const record = this.set.get('host', key, '') ?? this.former.hostOf(key)
-    return announces(record?.body, 'admins')
   }
 
   #wants(record: SignedRecord): boolean {

@@ -1,12 +1,9 @@
 /** Requests the images and files that entities need, and keeps an entity from its slice until they are on this host. */
-import { describeOlderSlice } from '#api/release-0.5/older-slice.ts'
-import { sentenceOf } from '#core/base/diagnosis.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { fileSetsNeededOn } from '#core/run/image-access.ts'
 import type { DesiredViolin, LocalPart } from '#core/run/reconcile.ts'
-import { isMachine } from '#core/spec/drivers.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import { storedContentsOf } from '#core/spec/stored-files.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
@@ -18,7 +15,6 @@ import type { WantedImage } from '../images/wanted-images.ts'
 import type { Host } from '../peers/host.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { Claims } from './claims.ts'
-import { isOlderSlice, needsNewSlice } from './release-0.5/older-slices.ts'
 import type { RunningViolins } from './running-violins.ts'
 
 interface ReadinessParts {
@@ -87,11 +83,8 @@ export class Readiness {
    * also until it is copied for a restart. The configuration then keeps its former version.
    */
   #withFiles(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
-    const waitsForSlice = this.hasBusyOlderSlice(violin)
     const problemOf = (entity: LocalPart['entities'][number]): string | null => {
       const { fileSets } = entity
-      if (waitsForSlice && entity.stopped !== true && needsNewSlice(entity))
-        return sentenceOf(describeOlderSlice(violin.name, this.#parts.host.identity.name))
       if (fileSets === undefined) return null
       return (
         fileSets.flatMap((set) => missing.get(set) ?? [])[0] ??
@@ -113,7 +106,7 @@ export class Readiness {
         return []
       }
       staying.set(entity.name, problem)
-      return [entity.fileSets === undefined ? unchanged(entity) : entity]
+      return [entity]
     })
     const [reason] = staying.values()
     this.#parts.violins.setDelay(violin.id, reason === undefined ? '' : `it runs as before: ${reason}`)
@@ -125,12 +118,6 @@ export class Readiness {
       version,
       hash: `${part.hash} without the files of ${[...staying.keys()].join()}`
     }
-  }
-
-  hasBusyOlderSlice({ id, spec }: ViolinView): boolean {
-    const { slices, violins } = this.#parts
-    if (!isOlderSlice(slices.get(id))) return false
-    return (spec?.entities ?? []).some((entity) => isMachine(entity) && violins.isRunning(id, entity.name))
   }
 
   #restartDelay(violin: ViolinView, entity: LocalPart['entities'][number]): string | null {

@@ -18,6 +18,7 @@ import type { EntityStatus, SliceStatus } from '#slice/status.ts'
 import { isFirstRun } from '#core/run/claims.ts'
 import type { Limits, ResourceClaim } from '#core/layout/limits.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
+import { isPreviousSlice } from '../peers/older-host.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
@@ -39,7 +40,6 @@ import type { SliceMessage } from '../slices/connection.ts'
 import { localJailRemedy } from '#process/confinement/jail-gap.ts'
 import type { Slice } from '../slices/slice.ts'
 import { notStarted, RunningViolins } from './running-violins.ts'
-import { isOlderSlice, needsNewSlice, withCommandInScript } from './release-0.5/older-slices.ts'
 import { StartFailures } from './start-failures.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
@@ -157,9 +157,13 @@ export class Reconciler {
     return this.#parts.claims.displacedBy(next)
   }
 
-  hasOlderSlice(violin: ViolinId): boolean {
-    const view = this.#parts.records.view.violins.get(violin)
-    return view !== undefined && this.#readiness.hasBusyOlderSlice(view)
+  /** Returns whether machines run in a slice of the previous release. */
+  needsRenewal(violin: ViolinId): boolean {
+    const entities = this.#parts.records.view.violins.get(violin)?.spec?.entities ?? []
+    return (
+      isPreviousSlice(this.#parts.slices.get(violin)) &&
+      entities.some((entity) => isMachine(entity) && this.violins.isRunning(violin, entity.name))
+    )
   }
 
   ownerRefusalOf(violin: ViolinId): string | null {
@@ -501,11 +505,8 @@ export class Reconciler {
       this.#parts.movedFiles.isArriving(violin, name)
     )
     await this.#parts.sharedFiles.prune(violin)
-    // Readiness lets such a machine start only if no other runs in an older slice.
-    const replacesSlice = part.entities.some((one) => one.fileSets === undefined && needsNewSlice(one))
-    // The remedy for an older slice is to stop the VIOLIN and to start it again, also for faults.
     const wasEmpty = running.part?.entities.length === 0 && part.entities.length > 0
-    if ((replacesSlice || wasEmpty) && isOlderSlice(this.#parts.slices.get(violin))) {
+    if (wasEmpty && isPreviousSlice(this.#parts.slices.get(violin))) {
       this.#closeUnusedDoors(violin, null)
       await this.#parts.slices.remove(violin)
     }
@@ -514,8 +515,7 @@ export class Reconciler {
     this.#parts.movedFiles.provide(violin, part.entities)
     const record = this.#parts.records.view.violins.get(violin)?.spec ?? null
     this.#parts.images.topologyFiles.provide(slice.contentsFolder, part.entities, record)
-    const entities = isOlderSlice(slice) ? part.entities.map(withCommandInScript) : part.entities
-    await slice.configure({ ...part, entities, keptMiB: this.#parts.keptFiles.limitMiB })
+    await slice.configure({ ...part, keptMiB: this.#parts.keptFiles.limitMiB })
     this.#parts.diskRules.watch()
     await this.#parts.logs.prune([violin])
     // A machine can begin to wait during its restart, while the slice still reads its contents.

@@ -63,7 +63,7 @@ export class SliceSpecs {
     const { membership } = this.#records
     const allowed = withoutHosts(part, membership.revokedAmong(hosts))
     const current = withConnectedHosts(allowed, (host) => membership.isConnected(host))
-    const waitsForMirror = violin.ownerHosts.some((host) => this.#records.hasCapability(host, 'fillsFolders'))
+    const waitsForMirror = violin.ownerHosts.some((host) => this.#records.hasCapability(host, 'thisRelease'))
     return {
       ...current,
       ...(waitsForMirror && { waitsForMirror }),

@@ -64,7 +64,7 @@ export async function buildShow(
   const lans =
     spec === null ? [] : await mapInTurns(spec.lans, (lan) => showLan(violin, spec, lan, statuses, nameOf))
   const trouble = silenceTrouble(statuses, nameOf) ?? vswitchTrouble(violin, statuses, nameOf)
-  const olderSlices = [...statuses].flatMap(([host, status]) => (status?.hasOlderSlice ? nameOf(host) : []))
+  const olderSlices = [...statuses].flatMap(([host, status]) => (status?.needsRenewal ? nameOf(host) : []))
   const show: Show = {
     name: violin.name,
     id: violin.id,

@@ -37,8 +37,8 @@ export interface HostStatus {
   readonly ownerRefusal?: string | null
   /** Why its slice does not answer, so that `entities` is outdated; absent or null: it answers. */
   readonly silence?: string | null
-  /** Machines run in its slice, which has release 0.5.0. */
-  readonly hasOlderSlice?: boolean
+  /** Machines run in a slice that the previous release has started. */
+  readonly needsRenewal?: boolean
   readonly entities: readonly EntityStatus[]
   readonly switches: readonly SwitchStatus[]
   /** Digest of all other fields, for requests that wait for a change. */
@@ -52,7 +52,7 @@ const status: z.ZodType<HostStatus> = z.object({
   startFailure: z.object({ version: z.number(), message: text, remedy: text }).nullable().exactOptional(),
   ownerRefusal: text.nullable().exactOptional(),
   silence: text.nullable().exactOptional(),
-  hasOlderSlice: z.boolean().exactOptional(),
+  needsRenewal: z.boolean().exactOptional(),
   entities: z.array(entityStatus).max(specLimits.entities),
   switches: z.array(switchStatus).max(specLimits.lans),
   digest: text
@@ -197,7 +197,7 @@ export class Statuses {
       startFailure: this.#reconciler.startFailures.of(violin),
       ownerRefusal: this.#reconciler.ownerRefusalOf(violin),
       silence,
-      hasOlderSlice: this.#reconciler.hasOlderSlice(violin),
+      needsRenewal: this.#reconciler.needsRenewal(violin),
       entities: this.#reconciler.violins.entities(violin),
       switches: silence !== null ? [] : [...(running?.switches.values() ?? [])]
     }

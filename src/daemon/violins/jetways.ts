@@ -1,4 +1,5 @@
 /** Opens and closes jetways: changes the VIOLIN's record, and waits until its hosts have applied the change. */
+import { withoutRetryNotice } from '#core/status/reasons.ts'
 import { doctorRemedy, ViolinError } from '#core/base/errors.ts'
 import { nearestNames } from '#core/base/suggest.ts'
 import { findByName } from '#core/base/find-by-name.ts'
@@ -9,7 +10,6 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
 import type { ViolinEditor } from './editor.ts'
-import { readJetwayFailure } from './release-0.5/jetway-failure.ts'
 import type { Peers } from '../peers/peers.ts'
 import { failedChanges, hostsBehind } from '../status/applied-version.ts'
 import { entityState, jetwayRemedy } from '../status/show.ts'
@@ -89,7 +89,10 @@ export class Jetways {
         )
       if (state !== 'failed') continue
       // A command must end its line, so that users can copy it.
-      const { detail, remedy } = findByName(status.entities, jetway)?.failure ?? readJetwayFailure(reason)
+      const { detail, remedy } = findByName(status.entities, jetway)?.failure ?? {
+        detail: withoutRetryNotice(reason),
+        remedy: ''
+      }
       throw new ViolinError(
         'boot-failed',
         `${jetway} did not open on ${where}: ${detail}`,

@@ -9,7 +9,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { includesRole } from '#core/records/sharing/grants.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { expectedRunner } from '#core/run/claims.ts'
-import { hasCapability } from '#core/spec/capabilities.ts'
+import { assertUpgraded } from '../peers/older-host.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { stampText } from '../events/stamp-text.ts'
@@ -136,8 +136,7 @@ class Reading {
     }
     if (host === this.#parts.host.identity.id) return logs.read(violin.id, request, this.#signal)
     await peers.connect(host)
-    if (!hasCapability(records.view.members.get(host)?.body, 'machineLogs'))
-      throw new ViolinError('refused', 'its release stores no logs', 'upgrade that host')
+    assertUpgraded(records, host, 'stores no logs')
     return receiveLogs(
       addAbortSignal(this.#signal, await sessions.openRemote(violin.id, host, request)),
       host

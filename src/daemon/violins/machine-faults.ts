@@ -2,7 +2,6 @@
 import { addAbortSignal } from 'node:stream'
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
-import { describeOlderSlice } from '#api/release-0.5/older-slice.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { parseJson } from '#core/base/json.ts'
@@ -85,19 +84,10 @@ async function sendFault(
         answer = (answer + Buffer.from(payload).toString()).slice(0, maxAnswerLength)
     })
   }
-  const status = await exchange().catch((error: unknown) => {
+  await exchange().catch((error: unknown) => {
     if (error instanceof ViolinError && !['nobody-reachable', 'timeout'].includes(error.code)) throw error
     return null
   })
-  // A slice of release 0.5.0 passes the session to the machine, which has no such program.
-  if (status !== null && status !== 0) {
-    const { detail, remedy } = describeOlderSlice(violin.name, hostName)
-    throw new ViolinError(
-      'refused',
-      `${detail}, which has no faults`,
-      `upgrade that host if necessary, ${remedy}`
-    )
-  }
   const { data } = machineFaults.safeParse(parseJson(answer))
   if (data !== undefined) return data
   throw new ViolinError(

@@ -1,14 +1,12 @@
 /** Changes the partitions and delays of a VIOLIN: publishes a new version, and waits until it holds at every receiver. */
 import type { Service } from '#api/contract.ts'
-import { describeOlderSlice } from '#api/release-0.5/older-slice.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { receiversOf, withFault, withoutFault, withoutFaults } from '#core/faults/edits.ts'
+import { receiversOf, withFault, withoutFaults } from '#core/faults/edits.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Peers } from '../peers/peers.ts'
 import { hostsWithout } from '../status/applied-version.ts'
-import type { StatusMap } from '../status/show.ts'
 import { formatSeconds } from '../status/state-waiter.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { ViolinEditor } from './editor.ts'
@@ -32,17 +30,10 @@ export class PathFaults {
     fault,
     timeoutMs
   }: Parameters<Service['pathFault']>[0]): ReturnType<Service['pathFault']> {
-    const { changes, peers } = this.#parts
-    const violin = await changes.change(name, (spec) => withFault(spec, fault), 'operator')
+    const violin = await this.#parts.changes.change(name, (spec) => withFault(spec, fault), 'operator')
     const receivers = receiversOf(violin.spec as Spec, [fault])
-    const statuses = await this.#waitUntilApplied(violin, receivers, timeoutMs)
-    const older = [...statuses.keys()].find((host) => statuses.get(host)?.hasOlderSlice === true)
-    if (older === undefined) return { version: violin.version }
-    // The fault would hold only on the other hosts. Asking the hosts first would delay every fault by a round trip.
-    const withdrawn = await changes.change(name, (spec) => withoutFault(spec, fault), 'operator')
-    await this.#waitUntilApplied(withdrawn, receivers, timeoutMs)
-    const { detail, remedy } = describeOlderSlice(violin.name, peers.nameOf(older))
-    throw new ViolinError('refused', `${detail}, which has no faults`, remedy)
+    await this.#waitUntilApplied(violin, receivers, timeoutMs)
+    return { version: violin.version }
   }
 
   /** Removes all partitions and delays, while `healMachines` ends the other faults. Throws ViolinError. */
@@ -65,22 +56,21 @@ export class PathFaults {
     )
   }
 
-  /** Returns the statuses of the receivers' hosts. */
   async #waitUntilApplied(
     violin: ViolinView,
     receivers: readonly SpecEntity[],
     timeoutMs: number
-  ): Promise<StatusMap> {
+  ): Promise<void> {
     const { changes, statuses, peers } = this.#parts
     const { name, version } = violin
     void changes.distributeInBackground(violin)
     const hosts = [...new Set(receivers.flatMap((entity) => entity.hosts))]
     let missing: readonly HostId[] = hosts
-    if (hosts.length === 0) return new Map()
+    if (hosts.length === 0) return
     for await (const latest of statuses.follow(hosts, violin.id, AbortSignal.timeout(timeoutMs))) {
       changes.assertCurrent(violin)
       missing = [...new Set(receivers.flatMap((entity) => hostsWithout(version, entity, latest)))]
-      if (missing.length === 0) return latest
+      if (missing.length === 0) return
     }
     throw new ViolinError(
       'timeout',

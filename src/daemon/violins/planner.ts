@@ -26,7 +26,6 @@ import type { Quality } from '#core/layout/placement/best-places.ts'
 import type { Placement } from '#core/layout/resolve.ts'
 import { describeExposure } from '#core/status/exposure.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
-import { announces } from '#core/spec/capabilities.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { hostAddressOf, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '#core/spec/spec.ts'
@@ -56,7 +55,6 @@ import { distortedInPlan, linkWarnings } from './distorted-links.ts'
 import type { SettingsChecks } from './settings-checks.ts'
 import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
 import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
-import { assertSlicesKnowWords } from './release-0.5/older-slices.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import { lastResortWarnings, leftOutNotes, withChosenHosts } from '#core/layout/placement/unchosen-hosts.ts'
@@ -288,7 +286,6 @@ export class Planner {
     checkFiles(loaded)
     this.#assertLoadable(loaded)
     assertPathRules(spec)
-    if (existing !== null) await assertSlicesKnowWords(this.#parts, existing, loaded)
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
   }
 
@@ -318,7 +315,7 @@ export class Planner {
     spec: Spec | null,
     runs: ViolinView['runs'],
     hosts: readonly PlacementHost[]
-  ): Pick<SpecRequest, 'gone' | 'stranded' | 'keepers' | 'olderHosts'> {
+  ): Pick<SpecRequest, 'gone' | 'stranded' | 'keepers'> {
     const { peers, records } = this.#parts
     const silent = new Set(hosts.flatMap(({ id, isSilent }) => (isSilent === true ? id : [])))
     const answers = (host: HostId): boolean =>
@@ -326,14 +323,10 @@ export class Planner {
     const isLost = (host: HostId): boolean => peers.isFormerMember(host) || this.#parts.isLost(host)
     const keeperOf = (entity: SpecEntity): Keeper => {
       const keeper = expectedKeeper(entity, runs)
-      if (keeper === undefined) return 'member'
-      if (peers.isFormerMember(keeper)) return 'gone'
-      const body = records.view.members.get(keeper)?.body
-      return records.isOlderHost(keeper) && !announces(body, 'trash') ? 'older' : 'member'
+      return keeper !== undefined && peers.isFormerMember(keeper) ? 'gone' : 'member'
     }
     return {
       gone: new Set([...runs.keys(), ...(spec === null ? [] : namedHosts(spec))].filter(isLost)),
-      olderHosts: new Set([...runs.keys()].filter((host) => !records.hasCapability(host, 'freshCopies'))),
       stranded: strandedMachines(spec, runs, { answers, isLost }),
       keepers: new Map(spec?.entities.map((entity) => [entity.name, keeperOf(entity)]))
     }

@@ -20,7 +20,6 @@ import type { Method } from '#api/methods.ts'
 import type { Service } from '#api/contract.ts'
 import { encodeRows } from '#api/rows.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
-import { readProblems } from '#client/base/problems.ts'
 import { daemonRemedies } from '#client/base/systemd.ts'
 import { Access, isLocalHost, isOwnOrigin, keyOf } from '../base/access.ts'
 import { refuse, refuseUpgrade, sendFile, sharedFiles } from '../base/answers.ts'
@@ -59,7 +58,7 @@ const allowed: ReadonlySet<string> = new Set<Method>([
 
 /** Requests that this server answers itself. */
 const routes = new Map<string, Route>([
-  ['/api/problems', async ({ service }) => readProblems(service, await service.about({}), {})],
+  ['/api/problems', ({ service }) => service.problems({})],
   ['/api/invite', invite],
   ['/api/revoke', revoke],
   ['/api/power', power],

@@ -2,9 +2,8 @@ import assert from 'node:assert/strict'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { About, Plan, Progress } from '#api/results.ts'
+import type { Plan, Progress } from '#api/results.ts'
 import { briefProgress, maxListed } from '#cli/host/brief-progress.ts'
-import { withRunningMachines } from '#cli/host/release-0.5/running-steps.ts'
 import { runViolin, startBench } from '../violin.ts'
 
 test('`up` summarises the start of a large VIOLIN, and `apply` lists each entity', async () => {
@@ -26,23 +25,20 @@ test('`up` summarises the start of a large VIOLIN, and `apply` lists each entity
 })
 
 /** Returns the steps that remain after the plan of a large VIOLIN. */
-async function stepsFrom(version: string, ...steps: readonly Progress[]): Promise<string[]> {
+async function stepsFrom(...steps: readonly Progress[]): Promise<string[]> {
   const kept = { kind: 'keep', what: 'entity', name: 'a', hosts: [], why: '' } as const
   const plan: Plan = { name: 'n', steps: Array.from({ length: maxListed + 1 }, () => kept) }
   async function* rows(): AsyncGenerator<Progress> {
     yield { kind: 'plan', plan }
     yield* steps
   }
-  const service = { about: () => Promise.resolve({ version } as About) }
   const texts: string[] = []
-  for await (const row of briefProgress(withRunningMachines(service, rows())))
-    if (row.kind === 'step') texts.push(row.text)
+  for await (const row of briefProgress(rows())) if (row.kind === 'step') texts.push(row.text)
   return texts
 }
 
-test('the steps of started machines are found by their field, and by their text only with 0.5.0', async () => {
+test('the steps of started machines are found by their field', async () => {
   const marked = { kind: 'step', text: 'a has started', running: 'a' } as const
   const unmarked = { kind: 'step', text: 'b runs on h1' } as const
-  assert.deepEqual(await stepsFrom('0.6.0', marked, unmarked), [unmarked.text])
-  assert.deepEqual(await stepsFrom('0.5.0', unmarked, { kind: 'step', text: 'signed' }), ['signed'])
+  assert.deepEqual(await stepsFrom(marked, unmarked), [unmarked.text])
 })

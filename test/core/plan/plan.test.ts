@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import type { HostId } from '#core/base/ids.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
 import { withMove } from '#core/layout/edits.ts'
 import { memoryOf } from '#core/layout/limits.ts'
@@ -287,10 +286,10 @@ test('a plan names each loss of a machine with `snapshot:`', () => {
   const x = entity('x', ['a'], { snapshotSeconds: 600, files: [note] })
   const before = settle(topology(lans, [x]), hosts)
   const [former] = before.entities as [SpecEntity]
-  const fateOf = (fields: Partial<SpecEntity>, olderHosts: readonly HostId[] = []): string => {
+  const fateOf = (fields: Partial<SpecEntity>): string => {
     const after = { ...before, entities: [{ ...former, run: 'true', ...fields }] }
     const placement = { entities: new Map(), lans: new Map() }
-    const step = planChanges(before, after, placement, undefined, undefined, new Set(olderHosts)).at(-1)
+    const step = planChanges(before, after, placement).at(-1)
     return `${step?.why.replace(/^.*?; /, '')} (${step?.keptFiles})`
   }
   assert.equal(fateOf({}), 'keeps its files (kept)')
@@ -299,7 +298,6 @@ test('a plan names each loss of a machine with `snapshot:`', () => {
   assert.equal(fateOf({ users: true }), 'loses its files (undefined)')
   assert.match(fateOf({ driver: 'uml' }), /^keeps its files, except deletions.*\(undefined\)$/)
   assert.equal(fateOf({ hosts: former.hosts.slice(1) }), 'loses the changes since its last copy (undefined)')
-  assert.match(fateOf({}, former.hosts), /last copy, because its host has an older release/)
   const { snapshotSeconds: _, ...plain } = x
   assert.match(
     plan(before, topology(lans, [{ ...plain, run: 'true' }])).at(-1)?.why ?? '',

@@ -15,8 +15,8 @@ test('a format includes all below it', () => {
   )
 })
 
-test('a host is older unless it announces that its cables need no vSwitch', () => {
+test('a host is older unless it reads all record formats of the oldest peer', () => {
   assert.equal(isOlderHost({ protocols: announcements() }), false)
-  assert.equal(isOlderHost({ protocols: announcements().filter(({ name }) => name !== 'wires') }), true)
+  assert.equal(isOlderHost({ protocols: [{ name: 'record', versions: [25] }] }), true)
   assert.equal(isOlderHost(undefined), false)
 })

@@ -10,7 +10,7 @@ import { foundMesh } from '#daemon/membership/founding.ts'
 import { SliceConnection } from '#daemon/slices/connection.ts'
 import type { Slice } from '#daemon/slices/slice.ts'
 import type { SliceReplyLine, SliceRequestLine, SliceSpec } from '#slice/contract.ts'
-import { sliceFlags } from '#slice/release-0.5/flags.ts'
+import { releaseNumber } from '#core/spec/capabilities.ts'
 import type { SliceStatus } from '#slice/status.ts'
 import { decodeLine, encodeLine, LineSplitter } from '#slice/json-lines.ts'
 import { collect, oneLan, FakeSlices, startHost, statusOf, until } from '../hosts.ts'
@@ -60,7 +60,7 @@ class EarlyReportingSlices extends FakeSlices {
       for (const { claim } of spec.entities) this.claims.add(claim)
       return slice.configure(spec)
     }
-    return { hello: sliceFlags, configure, call: () => slice.call('status', {}) }
+    return { hello: { release: releaseNumber }, configure, call: () => slice.call('status', {}) }
   }
 
   override adopt(): ReturnType<FakeSlices['adopt']> {
@@ -90,7 +90,7 @@ class SocketSlices extends FakeSlices {
     })
     this.#connections.push(connection)
     return {
-      hello: sliceFlags,
+      hello: { release: releaseNumber },
       configure: (spec: SliceSpec) => connection.call('configure', spec),
       call: connection.call.bind(connection)
     }

@@ -6,7 +6,8 @@ import { runHere } from '../../support/rights/command-line.ts'
 import { writeOwnFiles } from '../../support/rights/commands.ts'
 import { untilActorHas } from '../../support/rights/scene.ts'
 import { ownColumns } from '../../support/rights/table.ts'
-import { addImage } from '../upgrades/release.ts'
+import { ImageStore } from '#images/store.ts'
+import { writeFiles } from '../../daemon/up.ts'
 import { wipe } from '../../support/joining.ts'
 import { actor, admin, adminApi, api, creator, creatorApi, testEachRole } from './rights-stage.ts'
 import { succeeded, until } from '../../support/world.ts'
@@ -19,7 +20,9 @@ await admin.violin('settings', 'set', 'publicImages', 'small')
 const uplink = 'ip link add out up type bridge; ip route replace default dev out'
 succeeded(await admin.run(['sh', '-ec', `sysctl -qw net.ipv4.ip_forward=1; ${uplink}`]))
 await admin.violin('network', 'exit', 'offer', 'open')
-await addImage({ folder: join(import.meta.dirname, '../../..') }, admin.folder)
+const images = new ImageStore(join(admin.folder, 'images'))
+const staging = writeFiles(await images.staging(), { 'root/etc/motd': 'welcome\n' })
+await images.name('small', await images.seal(staging))
 
 testEachRole(ownColumns)
 

@@ -1,13 +1,12 @@
 /** A host of the previous release takes part in the elections of a large vLAN. */
 import { after, test } from 'node:test'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { apply, exec, nearMs, until } from '../../support/world.ts'
 import { unpackRelease } from './release.ts'
 
 const names = Array.from({ length: 9 }, (_, index) => `h${index + 1}`)
-const release = unpackRelease(oldestPeer)
+const release = unpackRelease()
 const lab = await Lab.create(names.map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()

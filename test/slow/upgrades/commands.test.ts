@@ -1,18 +1,14 @@
-/** Programs for earlier releases can read the output of this one: additions are allowed, removals and changes are not. */
+/** Programs for the previous release can read the output of this one: additions are allowed, removals and changes are not. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { meshOf } from '../../support/world.ts'
 import { breaks, playCommands, shapeOf } from './command-line.ts'
 import { readReleased } from './interfaces.ts'
-import { versions } from './release.ts'
 
-test('--json prints every field of every release with its type', async () => {
+test('--json prints every field of the previous release with its type', async () => {
   await using lab = await meshOf('h1', 'h2')
   const today = await playCommands(lab.host('h1'), lab.host('h2'))
-  assert.deepEqual(
-    versions.flatMap((version) => breaks({ fields: readReleased(version).json }, { fields: today }, version)),
-    []
-  )
+  assert.deepEqual(breaks({ fields: readReleased().json }, { fields: today }, 'released'), [])
 })
 
 test('removed fields and changed types break a contract, new fields and empty lists do not', () => {

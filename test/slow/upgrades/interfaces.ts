@@ -1,9 +1,8 @@
 /** The interfaces of a release on which programs rely. Later releases may add to them, but remove and change nothing. */
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Application, type CommandContext, generateHelpTextForAllCommands } from '@stricli/core'
+import type * as Stricli from '@stricli/core'
 import type { Shapes } from './command-line.ts'
-import type { Version } from './release.ts'
 
 export interface Interfaces {
   /** Flags of each command. */
@@ -21,40 +20,33 @@ export interface ReleasedInterfaces extends Interfaces {
   readonly json: Shapes
 }
 
-export function releasedPath(version: Version): string {
-  return join(import.meta.dirname, `released-${version}.json`)
-}
+export const releasedPath: string = join(import.meta.dirname, 'released.json')
 
-export function readReleased(version: Version): ReleasedInterfaces {
-  return JSON.parse(readFileSync(releasedPath(version), 'utf8')) as ReleasedInterfaces
+/** Returns the interfaces of the previous release. */
+export function readReleased(): ReleasedInterfaces {
+  return JSON.parse(readFileSync(releasedPath, 'utf8')) as ReleasedInterfaces
 }
 
 /** Returns the interfaces of the source in a folder. */
 export async function interfacesOf(folder: string): Promise<Interfaces> {
-  /** Imports the first of these files that the release has. */
-  const load = <T>(...paths: readonly string[]): Promise<T | null> => {
-    const file = paths.map((path) => join(folder, 'src', path)).find((path) => existsSync(path))
-    return file === undefined ? Promise.resolve(null) : (import(file) as Promise<T>)
-  }
+  const load = <T>(path: string): Promise<T> => import(join(folder, 'src', path)) as Promise<T>
   const cli = await load<{ buildApp(run: () => number): unknown }>('cli/app.ts')
-  const errors = await load<{ errorCodes: Interfaces['status'] }>('core/base/errors.ts', 'core/errors.ts')
-  const api = await load<{ methods: object; methodPath?(method: string): string }>('api/methods.ts')
-  if (cli === null || errors === null || api === null) throw new Error(`${folder} is no release`)
+  const errors = await load<{ errorCodes: Interfaces['status'] }>('core/base/errors.ts')
+  const api = await load<{ methods: object; methodPath(method: string): string }>('api/methods.ts')
+  // Only the library that has built the commands recognises their groups.
+  const stricli = await load<typeof Stricli>('../node_modules/@stricli/core/dist/index.js')
   return {
-    flags: flagsOf(await cli.buildApp(() => 1)),
+    flags: flagsOf(stricli, await cli.buildApp(() => 1)),
     status: errors.errorCodes,
     routes: Object.keys(api.methods)
-      .map((method) => api.methodPath?.(method) ?? `/${method}`)
+      .map((method) => api.methodPath(method))
       .toSorted(),
-    exports: [
-      ...exportsOf((await load<object>('library/index.ts', 'cli/library/index.ts')) ?? {}),
-      ...pythonNamesIn(folder)
-    ]
+    exports: [...exportsOf(await load<object>('library/index.ts')), ...pythonNamesIn(folder)]
   }
 }
 
-function flagsOf(app: unknown): Interfaces['flags'] {
-  const help = generateHelpTextForAllCommands(app as Application<CommandContext>)
+function flagsOf(stricli: typeof Stricli, app: unknown): Interfaces['flags'] {
+  const help = stricli.generateHelpTextForAllCommands(app as Stricli.Application<Stricli.CommandContext>)
   return Object.fromEntries(
     help.map(([command, text]) => [
       command,

@@ -1,4 +1,4 @@
-/** Bound folders stay whole in all drivers, on the host of an ordinary user, and beside hosts and slices of release 0.5.0. */
+/** Bound folders stay whole in all drivers, on the host of an ordinary user, and beside hosts and slices of the previous release. */
 import assert from 'node:assert/strict'
 import {
   chownSync,
@@ -16,13 +16,13 @@ import { after, afterEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import type { TrashList } from '#api/trash.ts'
-import { type LabHost, violinProgram } from '#test-mesh/host.ts'
+import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { clientOf, exec, inside, nearMs, remove, show, succeeded, until } from '../../support/world.ts'
 import { giveRouterImage } from '../../images/router-image.ts'
 import { unpackRelease } from './release.ts'
 
-const release = unpackRelease('0.5.0')
+const release = unpackRelease()
 const mesh = await Lab.create(['home', 'user', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await mesh[Symbol.asyncDispose]()
@@ -123,7 +123,8 @@ class Node {
     )
   }
 
-  async assertWhole(links = ['inner/link', '/out/link']): Promise<void> {
+  async assertWhole(): Promise<void> {
+    const links = ['inner/link', '/out/link']
     assert.equal(
       await this.sh(`${listTree}; cat ${links.join(' ')}`),
       `${this.#tree}\n${'1'.repeat(links.length)}`
@@ -199,7 +200,7 @@ for (const driver of ['netns', 'uml'])
   })
 
 // Until here, no other host could take a machine over during a reboot.
-test('the hosts of an ordinary user and of release 0.5.0 join', async () => {
+test('the hosts of an ordinary user and of the previous release join', async () => {
   await asUser('join', await mesh.invite(1), '--name', 'user')
   await asUser('settings', 'set', 'netns', 'true')
   await asUser('daemon', '--detach')
@@ -221,10 +222,10 @@ for (const driver of ['netns', 'uml'])
     await node.command('restart')
     await node.assertWhole()
     await node.moveTo(old)
-    await node.assertWhole(['inner/link'])
+    await node.assertWhole()
     await node.sh('ln -s conf from-old')
     await node.moveTo(user)
-    await node.assertWhole(['inner/link'])
+    await node.assertWhole()
     assert.equal(await node.sh('cat from-old'), '1')
     await assertInTrash(node, user)
   })
@@ -266,7 +267,7 @@ test('qemu: binds survive a restart and a move, and the mirror follows a rollbac
   await assertInTrash(node, user)
 })
 
-test('a virtual machine with an image keeps its binds, also on a host of release 0.5.0', async () => {
+test('a virtual machine with an image keeps its binds, also on a host of the previous release', async () => {
   for (const { folder } of [home, old]) await giveRouterImage(folder)
   const node = new Node('image', 'uml', home, ', frr:/etc/frr')
   node.write('frr/frr.conf', 'hostname a\n')
@@ -275,12 +276,12 @@ test('a virtual machine with an image keeps its binds, also on a host of release
   await node.assertWhole()
   await node.sh('vtysh -c write; rm conf')
   await node.moveTo(old)
-  await node.assertWhole(['inner/link'])
+  await node.assertWhole()
   await node.sh('[ ! -e conf ]; grep "frr version" /etc/frr/frr.conf')
   await node.down()
 })
 
-test('a node starts from the mirror on a host of release 0.5.0, before its programs start', async () => {
+test('a node starts from the mirror on a host of the previous release, before its programs start', async () => {
   const node = new Node('failover', 'netns')
   await node.begin()
   await node.moveTo(user)
@@ -296,41 +297,12 @@ test('a node starts from the mirror on a host of release 0.5.0, before its progr
   await node.down()
 })
 
-test('a lab of release 0.5.0 starts at once on a newer host', async () => {
+test('a lab of the previous release starts at once on a newer host', async () => {
   const node = new Node('older', 'netns', old)
   await node.begin()
   await node.moveTo(home)
   await node.command('restart')
   await node.assertWhole()
   assert.deepEqual((await show(home, node.name)).entities[0]?.warnings, [])
-  await node.down()
-})
-
-test('a lab that release 0.5.0 started keeps running, loses its bookkeeping, and then waits for its host', async () => {
-  const node = new Node('upgraded', 'netns', old)
-  await node.begin()
-  const append = 'while sleep 0.1; do echo row >>db/x.db; echo row >>/out/rows; done'
-  await node.sh(`: >/tmp/mark; setsid sh -c '${append}' </dev/null >/dev/null 2>&1 &`)
-  await old.violin('save', node.name)
-  const bookkeeping = () => node.sh("find . /out -name '.violin-*'")
-  assert.notEqual(await bookkeeping(), '')
-  await old.stopDaemon()
-  old.program = violinProgram()
-  await old.startDaemon()
-  await node.apply()
-  await node.sh('ls /tmp/mark')
-  await old.violin('save', node.name)
-  assert.equal(await bookkeeping(), '')
-  assert.ok(!existsSync(node.path('.violin-replaced/rejected')))
-
-  old.disconnect()
-  await sleep(2.5 * hostLossTimeoutMs)
-  old.reconnect()
-  await mesh.waitUntilConverged()
-  await node.sh('ls /tmp/mark')
-  assert.equal(await bookkeeping(), '')
-  await node.moveTo(home)
-  await node.command('restart')
-  await node.assertWhole()
   await node.down()
 })

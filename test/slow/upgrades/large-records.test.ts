@@ -4,11 +4,9 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { oldestPeer } from '#core/spec/capabilities.ts'
-import { type LabHost, violinProgram } from '#test-mesh/host.ts'
 import { joinMesh, Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../../support/world.ts'
-import { unpackRelease } from './release.ts'
+import { unpackRelease, upgrade } from './release.ts'
 
 const values = ['a', 'b', 'c'].map(() => randomBytes(15_000).toString('hex'))
 const topology = `
@@ -21,12 +19,13 @@ hosts:
   c: { lan: lan1, on: h1, ip: 10.0.0.3, env: { NOISE: x${values[2]} } }
 `
 
-test('a large record is shared and changed, and outlasts a rollback and a restore', async () => {
-  using release = unpackRelease(oldestPeer)
+test('a large record is shared and changed, and outlasts an upgrade and a restore', async () => {
+  using release = unpackRelease()
   await using lab = await Lab.create(['h1', 'h2', 'spare'].map((name) => ({ name, delayMs: nearMs })))
   const h1 = lab.host('h1')
   const h2 = lab.host('h2')
   const spare = lab.host('spare')
+  h2.program = release.program
   await h1.violin('init', '--name', 'h1')
   await h1.startDaemon()
   await joinMesh(h2, await lab.invite(1))
@@ -35,11 +34,6 @@ test('a large record is shared and changed, and outlasts a rollback and a restor
     () => h1.violin('hosts'),
     (text) => /\bh2\b/.test(text)
   )
-  const restart = async (host: LabHost, program: string): Promise<void> => {
-    await host.stopDaemon()
-    host.program = program
-    await host.startDaemon()
-  }
   await apply(h1, topology)
   await h1.violin('share', 'big', '--with', 'h2', '--role', 'owner')
   await h2.violin('link', 'set', 'big@h1/a:eth0', '--delay', '1ms')
@@ -48,13 +42,12 @@ test('a large record is shared and changed, and outlasts a rollback and a restor
   const file = join(h1.folder, 'recovery')
   await h1.violin('backup', file)
 
-  await restart(h2, release.program)
   assert.equal((await show(h2, 'big')).version, version)
   assert.doesNotMatch(readFileSync(h2.log, 'utf8'), /invalid records|cannot compare records/)
 
   // Only its own store can give h2 the record now.
   await h1.stopDaemon()
-  await restart(h2, violinProgram())
+  await upgrade(h2)
   assert.equal((await show(h2, 'big')).version, version)
 
   await h2.stopDaemon()

@@ -32,7 +32,7 @@ hosts:
 
 test(`an upgraded daemon adopts the machines of release ${oldestPeer} without a restart`, async () => {
   await using stack = new AsyncDisposableStack()
-  const release = stack.use(unpackRelease(oldestPeer))
+  const release = stack.use(unpackRelease())
   const work = mkdtempSync(join(tmpdir(), 'violin-upgrade-'))
   stack.defer(() => rmSync(work, { recursive: true, force: true }))
   const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))

@@ -1,12 +1,11 @@
 /** Hosts of the previous release and of this one form one mesh: a mesh is upgraded host by host. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import { joinMesh, Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../../support/world.ts'
 import { unpackRelease } from './release.ts'
 
-const release = unpackRelease(oldestPeer)
+const release = unpackRelease()
 const lab = await Lab.create(['old', 'new', 'newer'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()

@@ -3,15 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { CreatedInvite } from '#api/results.ts'
 import { cameByNetworkInvite } from '#core/admission/network-invite.ts'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
 import type { LabHost } from '#test-mesh/host.ts'
-import { emptyHosts, wipe } from '../../support/joining.ts'
-import { refused, until } from '../../support/world.ts'
+import { emptyHosts } from '../../support/joining.ts'
+import { until } from '../../support/world.ts'
 import { unpackRelease } from './release.ts'
 
 test('the former release joins with the invite to a network, and its renewed membership shows that', async () => {
-  using release = unpackRelease(oldestPeer)
+  using release = unpackRelease()
   await using lab = await emptyHosts(2)
   const [today, old] = lab.hosts as [LabHost, LabHost]
   old.program = release.program
@@ -27,20 +26,13 @@ test('the former release joins with the invite to a network, and its renewed mem
   assert.deepEqual([chain.path.at(-1)?.kind, cameByNetworkInvite(chain)], ['renewed', true])
 })
 
-test('this release joins a network through a member of the former release, and can undo a late failure', async () => {
-  using release = unpackRelease(oldestPeer)
+test('this release joins a network through a member of the former release', async () => {
+  using release = unpackRelease()
   await using lab = await emptyHosts(2)
   const [today, old] = lab.hosts as [LabHost, LabHost]
   old.program = release.program
   await old.violin('network', 'create', 'home', '--name', 'old', '--subnet', '10.84.3.0/24')
-  const { token } = (await old.json('invite', '--network', 'home', '--uses', '2')) as CreatedInvite
-  const late = await today.runViolin(['network', 'join', token, '--name', 'first', '--ip', '10.84.3.1'])
-  refused(
-    late,
-    /is the address of old.*this host is now a member of the mesh, and `violin leave` undoes that/
-  )
-  await today.violin('leave', '--yes')
-  await wipe(today)
+  const { token } = (await old.json('invite', '--network', 'home')) as CreatedInvite
   await today.violin('network', 'join', token, '--name', 'today')
   assert.match(await old.violin('network', 'show', 'home'), /^today /m)
 })

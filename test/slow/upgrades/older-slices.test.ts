@@ -1,25 +1,32 @@
 /** The daemon and the Debian package refuse an upgrade while a slice from before `oldestPeer` runs. */
 import assert from 'node:assert/strict'
-import { globSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { quote } from '#core/base/shell.ts'
-import { oldestPeer } from '#core/spec/capabilities.ts'
+import { oldestPeer, releaseNumber } from '#core/spec/capabilities.ts'
 import { type LabHost, violinProgram } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { apply, exec, inside, nearMs, refused, succeeded, until } from '../../support/world.ts'
 import { unpackRelease } from './release.ts'
 
-const former = unpackRelease(oldestPeer)
+const former = unpackRelease()
 after(() => former[Symbol.dispose]())
 const topology =
   '{ name: net, driver: netns, lans: { l: { subnet: 10.0.0.0/24 } }, hosts: { a: { lan: l } } }'
 
-/** Returns the pattern of a refusal whose remedy needs a release. */
-function refusalWith(version: string): RegExp {
-  return new RegExp(
-    `violin: a release before ${oldestPeer} still runs net on this host; with release ${version}, .*violin cp.* reboot`
-  )
+const refusal = new RegExp(
+  `violin: a release before ${oldestPeer} still runs net on this host; with release ${oldestPeer}, .*violin cp.* reboot`
+)
+
+/** Gives the running slices of a host the version of the release before `oldestPeer`. */
+function backdateSlices({ folder }: LabHost): void {
+  for (const path of globSync(join(folder, 'slices/*/program/package.json'))) {
+    const manifest = JSON.parse(readFileSync(path, 'utf8')) as object
+    // Slices share the file by hard links.
+    rmSync(path)
+    writeFileSync(path, JSON.stringify({ ...manifest, version: `0.${releaseNumber - 2}.0` }))
+  }
 }
 
 async function restartWith(host: LabHost, program: string): Promise<void> {
@@ -53,18 +60,15 @@ function preinstOf(host: LabHost): () => ReturnType<LabHost['run']> {
 }
 
 test('a refused upgrade changes nothing, and succeeds with all files after a drain and a reboot', async () => {
-  const refusal = refusalWith(oldestPeer)
-  using older = unpackRelease('0.4.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   const h1 = lab.host('h1')
   const h2 = lab.host('h2')
-  h1.program = older.program
-  h2.program = former.program
+  h1.program = h2.program = former.program
   await lab.foundMesh()
   // Without `on:`, h2 would take the machine over if the daemon of h1 stayed down for long.
   await apply(h1, topology.replace('lan: l', 'lan: l, on: h1'))
   await inside(h1, 'net/a', 'sh', '-c', 'echo mine >/root/note')
-  await restartWith(h1, former.program)
+  backdateSlices(h1)
   const preinst = preinstOf(h1)
   refused(await preinst(), refusal)
 
@@ -89,21 +93,3 @@ test('a refused upgrade changes nothing, and succeeds with all files after a dra
   await restartWith(h1, violinProgram())
   assert.equal(await outputOf(h1, 'cat', '/root/note'), 'mine')
 })
-
-for (const version of ['0.1.0', '0.2.0', '0.3.0'] as const)
-  test(`a running slice of release ${version} is refused, and its folder opens after a reboot`, async () => {
-    const refusal = refusalWith('0.4.0')
-    using older = unpackRelease(version)
-    await using lab = await Lab.create([{ name: 'h1', delayMs: nearMs }])
-    const host = lab.host('h1')
-    host.program = older.program
-    await lab.foundMesh()
-    await apply(host, topology)
-    const preinst = preinstOf(host)
-    refused(await preinst(), refusal)
-    await assert.rejects(restartWith(host, violinProgram()), refusal)
-    await host.killAll()
-    await host.startDaemon()
-    assert.equal(await outputOf(host, 'hostname'), 'a')
-    succeeded(await preinst())
-  })

@@ -1,7 +1,6 @@
 /** The previous release and this one relay for each other. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import { until } from '../../support/world.ts'
 import { Lines } from '../../support/nat/lines.ts'
 import { pingMember, tryPair } from '../../support/nat/pairs.ts'
@@ -10,7 +9,7 @@ import { unpackRelease } from './release.ts'
 
 for (const previous of ['office', 'home'])
   test(`hosts behind NATs reach each other through a relay, with the previous release at ${previous}`, async () => {
-    using release = unpackRelease(oldestPeer)
+    using release = unpackRelease()
     await using sites = await Sites.create([
       { nat: 'public', hosts: ['office'] },
       { nat: 'symmetric', hosts: ['home'] },
@@ -41,7 +40,7 @@ for (const previous of ['office', 'home'])
   })
 
 test('a transfer leaves a lossy relay although its receiver has the previous release', async (context) => {
-  using release = unpackRelease(oldestPeer)
+  using release = unpackRelease()
   await using lines = await Lines.create()
   for (const name of ['one', 'right']) lines.lab.host(name).program = release.program
   await lines.filterDirect('drop')

@@ -1,6 +1,5 @@
 /** Members of a private network rest in a mesh with the previous release. */
 import { test } from 'node:test'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { nearMs } from '../../support/world.ts'
@@ -9,12 +8,11 @@ import { unpackRelease } from './release.ts'
 
 for (const [who, older] of Object.entries({ vSwitch: 'h1', follower: 'h3' }))
   test(`members rest and fail over with the ${who} of the previous release`, async (t) => {
-    using release = unpackRelease(oldestPeer)
+    using release = unpackRelease()
     await using lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
     lab.host(older).program = release.program
     const [h1, h2, h3, h4] = lab.hosts as [LabHost, LabHost, LabHost, LabHost]
     const addressOf = await foundHome(lab)
-    // An older vSwitch lets its followers rest only while the whole network is idle.
     if (who === 'follower') {
       using _pings = keepPinging(h4, addressOf(h1))
       await becomesSilent(h3)

@@ -1,11 +1,10 @@
 /** Owners of the previous release and of this one share VIOLINs. */
 import { after, test } from 'node:test'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs } from '../../support/world.ts'
 import { unpackRelease } from './release.ts'
 
-const release = unpackRelease(oldestPeer)
+const release = unpackRelease()
 const lab = await Lab.create(['ada', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()

@@ -1,13 +1,12 @@
 /** Shortcuts, traces and pings between the previous release and this one. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import type { Trace } from '#core/trace/result.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { apply, inside, nearMs, remove, show } from '../../support/world.ts'
 import { unpackRelease } from './release.ts'
 
-const release = unpackRelease(oldestPeer)
+const release = unpackRelease()
 const lab = await Lab.create(['p1', 'p2', 'p3', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()

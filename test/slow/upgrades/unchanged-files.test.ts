@@ -1,12 +1,8 @@
-/**
- * A file that release 0.4.0 or a later one applied restarts nothing. If a change of a reader fails this test, add its step to
- * src/core/layout/normalise.ts. Add a sample for each change that none of these shows.
- */
+/** A file that the previous release applied restarts nothing. Add a sample for each change of a reader that none of these shows. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { readRequest } from '#client/lifecycle/source.ts'
-import { oldestPeer } from '#core/spec/capabilities.ts'
 import { ImageStore } from '#images/store.ts'
 import { violinProgram } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
@@ -15,22 +11,17 @@ import { applyRequest, type Files, restartsOf, serviceOf, writeFiles } from '../
 import { inside, jails, nearMs, succeeded } from '../../support/world.ts'
 import { coreImn, coreXml, gns3 } from '../../importer/drawn-samples.ts'
 import { chainOf, containerlab, containerlabFiles, graphml, kathara } from '../../importer/samples.ts'
-import { type Release, unpackRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
 const stack = new AsyncDisposableStack()
 after(() => stack.disposeAsync())
-const firstRelease = stack.use(unpackRelease('0.4.0'))
-const previous = stack.use(unpackRelease(oldestPeer))
+const previous = stack.use(unpackRelease())
 
-async function readerOf({ folder }: Release): Promise<typeof readRequest> {
-  const module = (await import(join(folder, 'src/client/lifecycle/source.ts'))) as {
-    readonly readRequest: typeof readRequest
-  }
-  return module.readRequest
+const { readRequest: readReleased } = (await import(
+  join(previous.folder, 'src/client/lifecycle/source.ts')
+)) as {
+  readonly readRequest: typeof readRequest
 }
-
-/** Release 0.4.0 sends no digests of the input. */
-const readers = { '0.4.0': await readerOf(firstRelease), [oldestPeer]: await readerOf(previous) }
 const [owner] = (await meshOf(['one'], stack)) as [TestHost]
 const images = new ImageStore(join(owner.dir, 'images'))
 const anyImage = await images.seal(writeFiles(await images.staging(), { 'root/motd': 'welcome' }))
@@ -97,25 +88,24 @@ topology:
 
 async function assertUnchanged(source: string, imageNames: readonly string[]): Promise<void> {
   const service = serviceOf(owner, imageNames)
-  for (const [version, readReleased] of Object.entries(readers))
-    for (const driver of ['netns', 'uml'] as const) {
-      const options = { name: 'net', driver }
-      await applyRequest(owner, await readReleased(service, source, options))
-      try {
-        for (const round of ['first', 'second']) {
-          const plan = await applyRequest(owner, await readRequest(service, source, options))
-          assert.deepEqual(restartsOf(plan), [], `${version}, ${driver}, ${round} time`)
-        }
-      } finally {
-        await collect(owner.topologies.delete('net', 20_000))
+  for (const driver of ['netns', 'uml'] as const) {
+    const options = { name: 'net', driver }
+    await applyRequest(owner, await readReleased(service, source, options))
+    try {
+      for (const round of ['first', 'second']) {
+        const plan = await applyRequest(owner, await readRequest(service, source, options))
+        assert.deepEqual(restartsOf(plan), [], `${driver}, ${round} time`)
       }
+    } finally {
+      await collect(owner.topologies.delete('net', 20_000))
     }
+  }
 }
 
 const folderOf = (name: string, files: Files): string => writeFiles(join(owner.dir, 'samples', name), files)
 
 for (const [name, files] of Object.entries(samples))
-  test(`${name}: the machines that earlier releases read keep running`, () =>
+  test(`${name}: the machines that the previous release read keep running`, () =>
     assertUnchanged(folderOf(name, files), ['router']))
 
 test('so do those of a scenario of CORE in XML', () =>
@@ -127,10 +117,10 @@ test('so do those of a lab that lacks the image `router`', async () => {
     await assertUnchanged(folderOf(name, files), [])
 })
 
-test('a node with a start command restarts if it was edited since release 0.4.0 read it', async () => {
+test('a node with a start command restarts if it was edited since the previous release read it', async () => {
   const service = serviceOf(owner, ['router'])
   const source = folderOf('edited', startCommands)
-  await applyRequest(owner, await readers['0.4.0'](service, source, {}))
+  await applyRequest(owner, await readReleased(service, source, {}))
   const text = startCommands['net.clab.yml'] ?? ''
   folderOf('edited', { 'net.clab.yml': text.replace('/mark', '/other').replace('80M', '90M') })
   const plan = await applyRequest(owner, await readRequest(service, source, {}))
@@ -152,8 +142,7 @@ test('the commands and daemons of both releases work together, and restart only 
   const assertNoChange = async (program: string): Promise<void> => {
     for (const name of Object.keys(small)) {
       const output = await up(program, name, {})
-      // Release 0.5.0 lets a node with a writable bind fail over.
-      assert.match(output, /nothing to change|^b restart: \S+ → \S+\n3 unchanged$/m)
+      assert.match(output, /nothing to change/)
       assert.doesNotMatch(output, /not saved/)
     }
   }

@@ -124,7 +124,7 @@ test('an admin that an earlier release revoked reaches no host outside its branc
 test('a revocation removes nothing if it arrives together with the records that overrule it', () => {
   const theirs = setOf([...revoke(emptySet(), junior, member), ...revoke(emptySet(), senior, junior)])
   const own = setOf([hostRecord(member)])
-  const answer = answerSync(theirs, syncRequest(own, ['mesh'], start, true), start, access).answer
+  const answer = answerSync(theirs, syncRequest(own, ['mesh'], start), start, access).answer
   assert.deepEqual([applySync(own, answer, start, access).removed, own.size], [[], theirs.size + 1])
 })
 
@@ -225,19 +225,13 @@ test('a handover lists up to its limit, and beyond that only the hosts below the
   assert.deepEqual([listed(maxHandoverHosts - 3), listed(maxHandoverHosts)], [maxHandoverHosts, 1])
 })
 
-test('synchronisation brings handovers only to a host that asks for them', () => {
+test('synchronisation brings handovers', () => {
   const theirs = setOf(revoke(emptySet(), senior, junior))
-  const sync = (own: RecordSet, withHandovers: boolean): RecordSet => {
-    let request: Uint8Array | null = syncRequest(own, ['mesh'], start, withHandovers)
-    while (request !== null)
-      request = applySync(own, answerSync(theirs, request, start, access).answer, start, access).next
-    return own
-  }
-  assert.deepEqual(contents(sync(emptySet(), true)), contents(theirs))
-  assert.deepEqual(
-    [...sync(emptySet(), false).all()].map(({ kind }) => kind),
-    ['revocation']
-  )
+  const own = emptySet()
+  let request: Uint8Array | null = syncRequest(own, ['mesh'], start)
+  while (request !== null)
+    request = applySync(own, answerSync(theirs, request, start, access).answer, start, access).next
+  assert.deepEqual(contents(own), contents(theirs))
 })
 
 test('hosts agree on who is revoked in any order of the records, and a decision of the root key holds', async () => {

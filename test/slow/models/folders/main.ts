@@ -1,7 +1,7 @@
 /**
  * The model test of bound folders and `class update`, on two hosts. Needs root and the bundle (`npm run build`).
  *
- *     npm run test:tool -- folders SEED [--minutes N] [--driver NAME] [--only OPERATION,...] [--release VERSION]
+ *     npm run test:tool -- folders SEED [--minutes N] [--driver NAME] [--only OPERATION,...] [--previous-release]
  *
  * A round has each operation once, in random order. The first round is always complete. Even seeds use `uml`.
  */
@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util'
 import { Lab } from '#test-mesh/lab.ts'
 import { Random } from '../../../../sim/random.ts'
 import { nearMs } from '../../../support/world.ts'
-import { unpackRelease, type Version } from '../../upgrades/release.ts'
+import { unpackRelease } from '../../upgrades/release.ts'
 import { BoundLab } from './bound-lab.ts'
 import { Course } from './course.ts'
 import { operationNames, playStep, type Scene } from './steps.ts'
@@ -23,7 +23,7 @@ const { values, positionals } = parseArgs({
     minutes: { type: 'string', default: '0' },
     driver: { type: 'string' },
     only: { type: 'string', default: operationNames.join() },
-    release: { type: 'string' }
+    'previous-release': { type: 'boolean', default: false }
   }
 })
 const seed = Number(positionals[0] ?? 1)
@@ -62,7 +62,7 @@ async function play(scene: Scene): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  using release = values.release === undefined ? null : unpackRelease(values.release as Version)
+  using release = values['previous-release'] ? unpackRelease() : null
   await using mesh = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   if (release !== null) for (const one of mesh.hosts) one.program = release.program
   await mesh.foundMesh()

@@ -1,10 +1,10 @@
-/** A slice of release 0.5.0 does not wait for the mirror. So a command that starts a machine puts the mirror's files into the record. */
+/** Reads the present files of a lab's folder for the record, so that a machine with new folders begins with them. */
 import { isInBind, type MachineBind } from '#core/files/lab-binds.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import type { EntityFile, SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
-import { emptyFolders, filesIn, withBoundFiles } from '../bound-files.ts'
-import { folderVersion, isBlocked } from '../entries.ts'
-import { LocalFolder } from '../local-folder.ts'
+import { emptyFolders, filesIn, withBoundFiles } from './bound-files.ts'
+import { folderVersion, isBlocked } from './entries.ts'
+import { LocalFolder } from './local-folder.ts'
 
 /** Throws the system's errors. */
 export function withCurrentBinds(
