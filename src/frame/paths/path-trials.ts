@@ -4,6 +4,18 @@
  * The rare probes of a spare path show no loss. So a promising path gets a trial: it is probed rapidly together with the
  * path in use, and faults of the trunk's own ends show on both. Probes cannot show the capacity of a path. So the
  * traffic must confirm each change.
+ *
+ *     state        event                                               next state   path in use
+ *     steady       a path promises more                                trial        stays
+ *     trial        the rival loses                                     steady       stays
+ *     trial        a preferred rival wins                              steady       the rival
+ *     trial        another rival wins                                  confirming   the rival
+ *     trial        the caller changes the path                         steady
+ *     confirming   the traffic has gained, or the former path is back  steady       stays
+ *     confirming   the traffic has not gained                          steady       the former path
+ *     confirming   the caller changes the path                         confirming, from the start
+ *     any          this end receives a transfer                        steady       that of the sender
+ *     any          the trunk rests                                     steady       stays
  */
 import {
   type Address,
@@ -51,7 +63,16 @@ interface Ceiling {
   readonly lifeMs: number
 }
 
+type State = Steady | Trial | Confirming
+
+/** No path competes with the one in use. */
+interface Steady {
+  readonly kind: 'steady'
+}
+
+/** A rival is probed rapidly, together with the path in use. */
 interface Trial {
+  readonly kind: 'trial'
   readonly rival: PathCandidate
   readonly sinceMs: number
   readonly neededRate: number
@@ -60,11 +81,29 @@ interface Trial {
   readonly ofCurrent: ProbeTotals
 }
 
-/** A change that the traffic has yet to confirm, with the measure of the former path and the rate that it delivered. */
-interface Change {
+/** The winner of a trial is in use, and the traffic has yet to confirm the change. */
+interface Confirming {
+  readonly kind: 'confirming'
   readonly former: PathCandidate
+  readonly sinceMs: number
+  /** The estimated rate of the former path, and the rate that it delivered. */
   readonly rate: number
   readonly delivered: number
+}
+
+const steady: Steady = { kind: 'steady' }
+
+/** The inputs of one decision. */
+interface Situation {
+  readonly current: PathCandidate
+  /** The paths that may replace it. */
+  readonly others: readonly PathCandidate[]
+  /** The recent traffic and the estimated rate of the path in use. */
+  readonly traffic: TrafficSummary
+  readonly rate: number
+  /** Whether loss keeps that rate far below what the round trip permits. */
+  readonly isLimited: boolean
+  readonly nowMs: number
 }
 
 interface ProbeResults {
@@ -79,14 +118,12 @@ export class PathTrials {
   /** Pause between the probes of {@link rival}. */
   rivalPauseMs: number = trialPauseMs
   readonly #ceilings = new WeakMap<PathCandidate, Ceiling>()
-  #trial: Trial | null = null
-  #change: Change | null = null
-  #changedMs = -Infinity
+  #state: State = steady
   #doubtedUntilMs = -Infinity
   #peerPath: Address | null = null
 
   get rival(): PathCandidate | null {
-    return this.#trial?.rival ?? null
+    return this.#state.kind === 'trial' ? this.#state.rival : null
   }
 
   /** Returns whether the path in use has lately lost so much that an indirect path could be better. */
@@ -103,12 +140,11 @@ export class PathTrials {
   reset(nowMs: number): void {
     this.incoming.clear()
     this.outgoing.clear()
-    this.#trial = null
-    this.#changedMs = nowMs
+    this.#state = this.#state.kind === 'confirming' ? { ...this.#state, sinceMs: nowMs } : steady
   }
 
   stop(): void {
-    this.#trial = this.#change = null
+    this.#state = steady
     this.#doubtedUntilMs = -Infinity
   }
 
@@ -119,7 +155,7 @@ export class PathTrials {
     this.incoming.clear()
   }
 
-  /** Starts, continues or ends a trial. Returns the path to use. */
+  /** Makes one step of the state machine. Returns the path to use; if that is another one, the caller must {@link reset}. */
   choose(current: PathCandidate, candidates: readonly PathCandidate[], nowMs: number): PathCandidate {
     const traffic = this.#trafficSince(nowMs - evidenceMs, current)
     const { lost, sent } = current.history.summary
@@ -128,20 +164,23 @@ export class PathTrials {
     const isLimited = loss > lossFloor && worseKindFactor * rate < tcpRate(current.history.baseMs, 0)
     if (isLimited && traffic.datagramsPerSecond > 0) this.#doubtedUntilMs = nowMs + doubtMs
     const others = candidates.filter((one) => one !== current && backupEnds(one) === backupEnds(current))
+    const situation = { current, others, traffic, rate, isLimited, nowMs }
     const received = this.incoming.since(nowMs - evidenceMs).bitsPerSecond
     const delivered = this.outgoing.since(nowMs - evidenceMs).bitsPerSecond
-    if (delivered > 0 && received > receiverFactor * delivered)
-      return this.#follow(current, others, received, nowMs)
-    if (this.#trial !== null) return this.#continue(this.#trial, current, nowMs)
-    const change = this.#change
-    if (change !== null && change.former !== current) {
-      if (nowMs < this.#changedMs + confirmMs) return current
-      const isConfirmed =
-        traffic.bitsPerSecond >= confirmingGain * change.delivered ||
-        (!isTunnel(current) && rate >= betterFactor * change.rate)
-      if (!isConfirmed) return this.#revert(change, current, others, nowMs)
+    if (delivered > 0 && received > receiverFactor * delivered) return this.#followSender(situation, received)
+    const state = this.#state
+    switch (state.kind) {
+      case 'steady':
+        return this.#seekRival(situation)
+      case 'trial':
+        return this.#judgeTrial(state, situation)
+      case 'confirming':
+        return this.#judgeChange(state, situation)
     }
-    this.#change = null
+  }
+
+  /** Starts a trial if a path promises enough. */
+  #seekRival({ current, others, traffic, rate, isLimited, nowMs }: Situation): PathCandidate {
     const promising = others.filter((one) => {
       // A worse kind competes only with a path that loses packets, and with a direct one only while frames flow.
       const mayCompete = isIndirect(current) ? one.kind <= current.kind || isLimited : this.isInDoubt(nowMs)
@@ -155,20 +194,15 @@ export class PathTrials {
     const neededRate = rate * factorFor(rival, current)
     const ofRival = rival.history.totals
     const ofCurrent = current.history.totals
-    this.#trial = { rival, sinceMs: nowMs, neededRate, ofRival, ofCurrent }
+    this.#state = { kind: 'trial', rival, sinceMs: nowMs, neededRate, ofRival, ofCurrent }
     this.rivalPauseMs = Math.min(trialPauseMs, Math.max(minTrialPauseMs, 2_000 / traffic.datagramsPerSecond))
     return current
   }
 
   /** Takes the path of a transfer's sender, whose traffic is the better evidence. Direct addresses may differ. */
-  #follow(
-    current: PathCandidate,
-    others: readonly PathCandidate[],
-    rate: number,
-    nowMs: number
-  ): PathCandidate {
+  #followSender({ current, others, nowMs }: Situation, rate: number): PathCandidate {
     const peerPath = this.#peerPath
-    this.#trial = this.#change = null
+    this.#state = steady
     const path = others.find((one) => peerPath !== null && isSameAddress(one, peerPath) && isAnswering(one))
     if (path === undefined || !(isIndirect(path) || isIndirect(current))) return current
     for (const one of [current, ...others])
@@ -177,7 +211,8 @@ export class PathTrials {
     return path
   }
 
-  #continue(trial: Trial, current: PathCandidate, nowMs: number): PathCandidate {
+  /** Ends a trial when its rival has won or lost. */
+  #judgeTrial(trial: Trial, { current, nowMs }: Situation): PathCandidate {
     const { rival, sinceMs } = trial
     const ageMs = nowMs - sinceMs - (rival.rttMs ?? 0)
     if (ageMs < minTrialMs && rival.isReachable) return current
@@ -208,29 +243,37 @@ export class PathTrials {
       : !hasRecovered && suffices(Math.min(loss.most, Math.max(loss.likely, ownLoss)))
     if (hasWon && isAnswering(rival)) {
       this.#setCeiling(current, rate, firstLifeMs, nowMs)
-      if (!isPreferredRival) this.#change = { former: current, rate, delivered: traffic.bitsPerSecond }
+      this.#state = isPreferredRival
+        ? steady
+        : { kind: 'confirming', former: current, sinceMs: nowMs, rate, delivered: traffic.bitsPerSecond }
       return rival
     }
     if (isOver || !rival.isReachable || !(isFaultless || suffices(loss.least))) {
       // The rival gets its next trial earlier only if the path in use becomes clearly worse.
       this.#setCeiling(rival, Math.min(neededRate, trial.neededRate) / betterFactor, firstLifeMs, nowMs)
-      this.#trial = null
+      this.#state = steady
     }
     return current
   }
 
+  /** Confirms or reverts a change, when the traffic has had time to show its effect. */
+  #judgeChange(change: Confirming, situation: Situation): PathCandidate {
+    const { current, traffic, rate, nowMs } = situation
+    const isUndone = change.former === current
+    if (!isUndone && nowMs < change.sinceMs + confirmMs) return current
+    const isConfirmed =
+      traffic.bitsPerSecond >= confirmingGain * change.delivered ||
+      (!isTunnel(current) && rate >= betterFactor * change.rate)
+    this.#state = steady
+    return isUndone || isConfirmed ? this.#seekRival(situation) : this.#revert(change, situation)
+  }
+
   /** Returns to the former path. The limit is probably the line of an end, so similar paths would do no better. */
-  #revert(
-    { former, rate }: Change,
-    current: PathCandidate,
-    others: readonly PathCandidate[],
-    nowMs: number
-  ): PathCandidate {
+  #revert({ former, rate }: Confirming, { current, others, nowMs }: Situation): PathCandidate {
     for (const one of [current, ...others])
       if (isTunnel(one) === isTunnel(current))
         this.#setCeiling(one, rate / betterFactor, unconfirmedLifeMs, nowMs)
     this.#ceilings.delete(former)
-    this.#change = null
     return isAnswering(former) ? former : current
   }
 
