@@ -6,11 +6,10 @@ import type { Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { ViolinError, errorFrom, type ErrorData } from '#core/base/errors.ts'
 import {
-  type CaptureRequest,
   encodeSessionFrame,
   maxSessionPayload,
   sessionFrameType,
-  type SessionRequest
+  type ClientSessionRequest
 } from '#core/base/session.ts'
 import { isOlderRelease } from '#core/spec/releases.ts'
 import type { Topology } from '#core/spec/spec.ts'
@@ -203,7 +202,7 @@ async function post(
   })
 }
 
-function openSession(daemon: Daemon, request: SessionRequest | CaptureRequest): Promise<Duplex> {
+function openSession(daemon: Daemon, request: ClientSessionRequest): Promise<Duplex> {
   const opening = new TextEncoder().encode(JSON.stringify(request))
   if (opening.length > maxSessionPayload) {
     const what = `the command has ${opening.length} bytes; the limit is ${maxSessionPayload}`

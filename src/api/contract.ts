@@ -13,7 +13,7 @@ import type { PageSettings } from '#core/class/pages.ts'
 import type { WantedPort } from '#core/doors/port-choice.ts'
 import type { PathRule } from '#core/spec/path-rules.ts'
 import type { LinkChange } from '#core/spec/link.ts'
-import type { CaptureTarget, CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { CaptureTarget, ClientSessionRequest } from '#core/base/session.ts'
 import type { Check, CheckReport } from '#core/spec/check.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
@@ -517,5 +517,5 @@ export interface Service extends ClassService, DeviceService, TrashService {
    */
   check(request: CheckRequest, signal?: AbortSignal): Promise<CheckReport>
   /** Opens a session. The daemon reads the `open` frame; the returned stream carries all later session frames. */
-  session(request: SessionRequest | CaptureRequest): Promise<Duplex>
+  session(request: ClientSessionRequest): Promise<Duplex>
 }

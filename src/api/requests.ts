@@ -2,14 +2,14 @@
 import * as z from 'zod'
 import { shareRoles } from '#core/records/format/sharing-body.ts'
 import { drivers, machineDrivers } from '#core/spec/drivers.ts'
-import { faultActions, maxClockOffsetS } from '#core/status/machine-faults.ts'
+import { faultActions, type MachineFault, maxClockOffsetS } from '#core/status/machine-faults.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { faultWords } from '#core/spec/path-rules.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import type { Shape } from '#core/base/fields.ts'
 import type { WantedPort } from '#core/doors/port-choice.ts'
 import { hex256 } from '#core/base/ids.ts'
-import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { ClientSessionRequest } from '#core/base/session.ts'
 import {
   jetwayModes,
   lanServices,
@@ -208,6 +208,13 @@ export const topology: z.ZodType<Topology> = z.strictObject({
 topology.register(z.globalRegistry, { id: 'Topology' })
 
 const update = z.boolean().exactOptional()
+
+const faultFields = {
+  action: z.enum(faultActions),
+  offsetS: z.int().min(-maxClockOffsetS).max(maxClockOffsetS).exactOptional()
+} satisfies Shape<MachineFault>
+
+export const machineFault: z.ZodType<MachineFault> = z.strictObject(faultFields)
 
 export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   about: noFields,
@@ -453,8 +460,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   machineFault: z.strictObject({
     violin: name,
     entity: name,
-    action: z.enum(faultActions),
-    offsetS: z.int().min(-maxClockOffsetS).max(maxClockOffsetS).exactOptional()
+    ...faultFields
   } satisfies Shape<Request<'machineFault'>>),
   link: z.strictObject({
     violin: name,
@@ -502,17 +508,19 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   captureHosts: z.strictObject({ violin: name, what: captured } satisfies Shape<Request<'captureHosts'>>)
 }
 
+const sessionTarget = { violin: name, entity: name, host: name.exactOptional() }
+
 /** The request in the first frame of a session. */
-export const sessionRequest: z.ZodType<SessionRequest | CaptureRequest> = z.union([
+export const sessionRequest: z.ZodType<ClientSessionRequest> = z.union([
   z.strictObject({
-    violin: name,
-    entity: name,
-    host: name.exactOptional(),
+    ...sessionTarget,
+    freezeId: name.exactOptional(),
     argv: z.array(z.string().max(65_536)).max(4_096),
     terminal: z
       .strictObject({ rows: z.int().min(1).max(65_535), columns: z.int().min(1).max(65_535) })
       .exactOptional()
   }),
+  z.strictObject({ ...sessionTarget, freeze: z.enum(['programs', 'start']) }),
   z.strictObject({
     violin: name,
     host: name,

@@ -11,10 +11,11 @@ import type { LanAccess } from '#core/access/policy.ts'
 import type { RouteGraph } from '#core/layout/shortest-paths.ts'
 import type { Endpoint } from '#core/routing/reachable-names.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
+import type { FaultRequest } from '#core/status/machine-faults.ts'
 import type { PingOutcome, PingRoute } from '#core/status/ping.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
+import type { ClientSessionRequest, CopyRequest, ProbeWatchRequest } from '#core/base/session.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
 import type { WireEnd } from '#core/wires/wired-lans.ts'
@@ -179,6 +180,9 @@ export interface TrunkPath {
  * among the kept files (`stagedName`), and `check` fails if one of them has ended. A rollback begins with `hold`.
  */
 export type HoldStep = 'pause' | 'save' | 'check' | 'hold' | 'renew' | 'release'
+
+/** The sessions that a slice serves, also for the daemons of other hosts. */
+export type SliceSessionRequest = ClientSessionRequest | FaultRequest | ProbeWatchRequest
 
 /** Requests: each method with its parameters and its result. */
 export interface SliceMethods {

@@ -12,7 +12,7 @@ import { isCorrection } from '#core/files/corrections.ts'
 import { defaultDiskRule } from '#core/files/kept-files.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
-import { faultProgram } from '#core/status/machine-faults.ts'
+import type { FaultRequest } from '#core/status/machine-faults.ts'
 import { hasEnded } from '#core/status/program.ts'
 import { afterFailure, restartDelayMs } from '#core/run/restarts.ts'
 import {
@@ -29,15 +29,14 @@ import {
 import { redactOutput } from '#core/base/secrets.ts'
 import { ReachableNames } from '#core/routing/reachable-names.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { FreezeRequest, SessionRequest } from '#core/base/session.ts'
 import { mirroredFoldersOf } from '#core/files/mirrored-folders.ts'
-import { freezeProgram } from '#core/files/freeze-session.ts'
 import { type DriverName, driverTraits, isMachine, isNamespace } from '#core/spec/drivers.ts'
 import { keptName, type SharedFolder } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
 import { EntityPorts, type PortOptions } from './entity-ports.ts'
 import type { SliceEntity, SliceSpec } from './contract.ts'
-import { sessionOf } from './entity-session.ts'
+import { holdStart, sessionOf } from './entity-session.ts'
 import { faultSession } from './fault-session.ts'
 import type { EntityState, EntityStatus } from './status.ts'
 import { createEntry, type EntityEntry, isAlive, type MachineRun, statusOf } from './entity-state.ts'
@@ -212,7 +211,7 @@ export class Entities {
    * Returns the function that serves a session over a stream. If the session fails, the stream ends with `failed`.
    * Throws ViolinError.
    */
-  session(request: SessionRequest): (stream: Duplex) => void {
+  session(request: SessionRequest | FreezeRequest | FaultRequest): (stream: Duplex) => void {
     const entry = this.#entries.get(request.entity)
     if (entry === undefined)
       throw new ViolinError(
@@ -220,8 +219,9 @@ export class Entities {
         `${request.entity} does not run on this host`,
         'find its host: violin show NAME'
       )
-    if (request.argv[0] === freezeProgram) return this.copies.openFreeze(request)
-    if (request.argv[0] === faultProgram) return faultSession(entry, this.hold, request)
+    if ('fault' in request) return faultSession(entry, this.hold, request.fault)
+    if ('freeze' in request)
+      return request.freeze === 'start' ? holdStart(entry) : this.copies.openFreeze(request)
     return sessionOf(entry, this.hold, request)
   }
 

@@ -2,17 +2,16 @@
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import { holdStartProgram, whileFrozenProgram } from '#core/files/freeze-session.ts'
 import { waitsForPrograms } from '#core/status/reasons.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
-import { type EntityEntry, isAlive } from './entity-state.ts'
+import type { ProgramResult, RunOptions } from '#process/sessions/program-result.ts'
+import { type EntityEntry, isAlive, type MachineRun } from './entity-state.ts'
 import type { Hold } from './machines/hold.ts'
 
 /** Returns the function that serves a session over a stream. Throws ViolinError. */
 export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionRequest): (stream: Duplex) => void {
-  if (request.argv[0] === whileFrozenProgram) return sessionWhileFrozen(entry, request)
+  if (request.freezeId !== undefined) return sessionWhileFrozen(entry, request)
   const { run, nextStart } = entry
-  if (request.argv[0] === holdStartProgram) return holdStart(entry)
   if (nextStart !== null)
     return (stream) => serveAfter(nextStart.promise, stream, () => sessionOf(entry, hold, request)(stream))
   if (run === null || !servesSessions(entry))
@@ -21,14 +20,11 @@ export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionReques
       `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
       'wait for it: violin wait'
     )
-  const endOfPause = (): Promise<unknown> | undefined => hold.measurementOf(run) ?? run.freeze?.ended
-  if (hold.includes(entry) || (hold.isPaused(run) && endOfPause() === undefined))
-    throw new ViolinError('refused', `${entry.name} is held for a checkpoint or a rollback`, 'try again')
+  assertNotHeld(entry, hold, run)
   const serve = (stream: Duplex): void => {
-    const end = endOfPause()
+    const end = endOfPause(hold, run)
     if (end !== undefined) serveAfter(end, stream, () => serve(stream))
-    else if (entry.run !== run || !servesSessions(entry))
-      failSession(stream, new ViolinError('not-running-here', `${entry.name} has ended here`, 'try again'))
+    else if (entry.run !== run || !servesSessions(entry)) failSession(stream, endedError(entry))
     else if (!stream.destroyed) {
       run.openSessions++
       stream.once('close', () => run.openSessions--)
@@ -38,22 +34,52 @@ export function sessionOf(entry: EntityEntry, hold: Hold, request: SessionReques
   return serve
 }
 
+/** Runs a program when the machine is no longer paused. Throws ViolinError, also if the machine has ended meanwhile. */
+export async function runAfterPause(
+  entry: EntityEntry,
+  hold: Hold,
+  run: MachineRun,
+  argv: readonly string[],
+  options: RunOptions
+): Promise<ProgramResult> {
+  assertNotHeld(entry, hold, run)
+  for (let end = endOfPause(hold, run); end !== undefined; end = endOfPause(hold, run)) await end
+  if (entry.run !== run || !servesSessions(entry)) throw endedError(entry)
+  if (options.signal.aborted) return { status: null, stdout: '', stderr: '' }
+  const result = await run.machine.run(argv, options)
+  if (entry.run !== run) throw endedError(entry)
+  return result
+}
+
+function endOfPause(hold: Hold, run: MachineRun): Promise<unknown> | undefined {
+  return hold.measurementOf(run) ?? run.freeze?.ended
+}
+
+function assertNotHeld(entry: EntityEntry, hold: Hold, run: MachineRun): void {
+  if (hold.includes(entry) || (hold.isPaused(run) && endOfPause(hold, run) === undefined))
+    throw new ViolinError('refused', `${entry.name} is held for a checkpoint or a rollback`, 'try again')
+}
+
+function endedError({ name }: EntityEntry): ViolinError {
+  return new ViolinError('not-running-here', `${name} has ended here`, 'try again')
+}
+
 /** The user of a machine that boots for long needs its log. */
 function servesSessions(entry: EntityEntry): boolean {
   return isAlive(entry) || (entry.state === 'booting' && waitsForPrograms(entry.reason))
 }
 
-function holdStart({ name, run }: EntityEntry): (stream: Duplex) => void {
+/** Returns the function that delays the programs of a starting machine until its session ends. Throws ViolinError. */
+export function holdStart({ name, run }: EntityEntry): (stream: Duplex) => void {
   if (run?.mirrorWait === undefined) throw new ViolinError('refused', `${name} does not wait`, 'try again')
   return run.mirrorWait.openHold()
 }
 
 function sessionWhileFrozen({ name, run }: EntityEntry, request: SessionRequest): (stream: Duplex) => void {
-  const [, id, ...argv] = request.argv
   const freeze = run?.freeze?.movesTo === undefined ? (run?.freeze ?? run?.mirrorWait) : undefined
-  if (run === null || freeze === undefined || freeze.id !== id)
+  if (run === null || freeze === undefined || freeze.id !== request.freezeId)
     throw new ViolinError('refused', `${name} is no longer frozen`, 'try again')
-  return (stream) => run.machine.session({ ...request, argv }, stream)
+  return (stream) => run.machine.session(request, stream)
 }
 
 function serveAfter(end: Promise<unknown>, stream: Duplex, serve: () => void): void {

@@ -439,6 +439,7 @@ export function createMemoryService(dir: string = '/dev/null'): MemoryService {
       if (entity === undefined) {
         throw new ViolinError('unknown-entity', `no entity ${request.entity}`, 'see violin show')
       }
+      if ('freeze' in request) throw new ViolinError('refused', 'nothing can be frozen here', 'use a daemon')
       programs++
       return runHere(request, entity.env, () => programs--)
     }

@@ -40,6 +40,7 @@ function slice(moved: string | null = null) {
         setImmediate(() => starts.emit('start', setup))
         return {
           session: note('session'),
+          run: unused,
           pause: note('pause'),
           resume: note('resume'),
           updateNames: ignore,

@@ -1,9 +1,10 @@
-/** Keeps machines frozen, so that a pass sees one instant of their files (core/files/freeze-session.ts). */
+/** Keeps machines frozen, so that a pass sees one instant of their files. */
 import { PassThrough } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
-import { freezeLeaseMs, freezeProgram, whileFrozenProgram } from '#core/files/freeze-session.ts'
+import { reasonOf } from '#core/base/errors.ts'
+import { freezeLeaseMs, type FreezeRequest } from '#core/base/session.ts'
 import { runSession } from '../streams/session.ts'
 
 const parallelFreezes = 16
@@ -20,8 +21,8 @@ export interface Place {
 interface Freeze {
   readonly id: string
   readonly thaw: () => void
-  /** Never rejects. */
-  readonly ended: Promise<null>
+  /** Resolves with the reason, and never rejects. */
+  readonly ended: Promise<string>
 }
 
 export class Freezes {
@@ -32,21 +33,26 @@ export class Freezes {
     this.#service = service
   }
 
-  /** Returns the machines that could not be frozen. Never rejects. */
-  async freeze(violin: string, places: readonly Place[], program: string = freezeProgram): Promise<string[]> {
+  /** Returns the reason for each machine that could not be frozen. Never rejects. */
+  async freeze(
+    violin: string,
+    places: readonly Place[],
+    freeze: FreezeRequest['freeze'] = 'programs'
+  ): Promise<Map<string, string>> {
     const running = new Map(
-      places.flatMap((place) => (this.#frozen.has(place.entity) ? [] : [[place.entity, place]]))
+      places.flatMap(({ entity, host }) => (this.#frozen.has(entity) ? [] : [[entity, host]]))
     )
-    await inParallel([...running.values()], parallelFreezes, (place) =>
-      this.#freezeOne(violin, place, program)
-    )
-    return [...running.keys()].filter((entity) => !this.#frozen.has(entity))
+    const failures = new Map<string, string>()
+    await inParallel([...running], parallelFreezes, async ([entity, host]) => {
+      const reason = await this.#freezeOne({ violin, entity, host, freeze })
+      if (reason !== null) failures.set(entity, reason)
+    })
+    return failures
   }
 
-  /** Returns a command that also runs in a frozen machine. It fails if the freeze has ended early. */
-  commandFor(entity: string, argv: readonly string[]): readonly string[] {
-    const freeze = this.#frozen.get(entity)
-    return freeze === undefined ? argv : [whileFrozenProgram, freeze.id, ...argv]
+  /** Returns the id with which a program runs in a frozen machine; undefined: it is not frozen. */
+  idOf(entity: string): string | undefined {
+    return this.#frozen.get(entity)?.id
   }
 
   thaw(except: readonly string[] = []): void {
@@ -67,26 +73,21 @@ export class Freezes {
     this.thaw()
   }
 
-  async #freezeOne(violin: string, { entity, host }: Place, program: string): Promise<void> {
+  /** Returns why it has failed; null: the machine is frozen. */
+  async #freezeOne(request: FreezeRequest): Promise<string | null> {
     const input = new PassThrough()
     const output = new PassThrough()
     const end = new AbortController()
     const thaw = (): void => end.abort()
     const renewal = setInterval(() => input.write('\n'), renewEveryMs)
-    const finish = (): null => {
-      clearInterval(renewal)
-      return null
-    }
-    const request = { violin, entity, host, argv: [program] }
-    const ended = runSession(this.#service, request, { input, output, signal: end.signal }).then(
-      finish,
-      finish
-    )
-    const printed = new Promise<string>((resolve) =>
-      output.once('data', (id: Buffer) => resolve(id.toString()))
-    )
+    const ended = runSession(this.#service, request, { input, output, signal: end.signal })
+      .then(() => 'the freeze has ended', reasonOf)
+      .finally(() => clearInterval(renewal))
+    const printed = new Promise<Buffer>((resolve) => output.once('data', resolve))
     using _timer = setTimeout(thaw, freezeLeaseMs)
-    const id = await Promise.race([printed, ended])
-    if (id !== null) this.#frozen.set(entity, { id, thaw, ended })
+    const idOrReason = await Promise.race([printed, ended])
+    if (typeof idOrReason === 'string') return idOrReason
+    this.#frozen.set(request.entity, { id: idOrReason.toString(), thaw, ended })
+    return null
   }
 }

@@ -363,9 +363,11 @@ export class GuestFolder {
     const output = new PassThrough()
     const ended = new AbortController()
     const timers = [maxSilenceMs, maxFetchMs].map((ms) => setTimeout(() => ended.abort(), ms))
-    const argv = this.#freezes.commandFor(entity, ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args])
+    const argv = ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args]
+    const freezeId = this.#freezes.idOf(entity)
+    const request = { violin, entity, host, argv, ...(freezeId !== undefined && { freezeId }) }
     const streams = { input, output, signal: ended.signal, onTransfer: () => void timers[0]?.refresh() }
-    const session = runSession(this.#service, { violin, entity, host, argv }, streams)
+    const session = runSession(this.#service, request, streams)
     try {
       return await Promise.all([read(output), session.finally(() => output.end())])
     } finally {

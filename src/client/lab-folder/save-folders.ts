@@ -178,9 +178,12 @@ async function saveCopy(
   const isReadOnly = bind?.isReadOnly === true
   const isExact = !isReadOnly && users.some((one) => exactFor.includes(one.entity))
   const unfrozen = isExact ? await sync.freezes.freeze(violin, users) : []
-  const warnings = unfrozen
+  const warnings = [...unfrozen]
     .slice(0, 1)
-    .map((name) => `what ${name} wrote to ${join(lab, source)} during the copy: it could not be frozen`)
+    .map(
+      ([name, reason]) =>
+        `what ${name} wrote to ${join(lab, source)} during the copy, because it could not be frozen: ${reason}`
+    )
   const copy: Copy = {
     id,
     formerIds,

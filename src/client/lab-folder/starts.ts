@@ -4,7 +4,6 @@ import { applyWatchRow } from '#api/changes.ts'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import { holdStartProgram } from '#core/files/freeze-session.ts'
 import type { FolderSync } from './folder-sync.ts'
 import type { Place } from './freezes.ts'
 import { readRunning, RunningLab } from './running-lab.ts'
@@ -67,8 +66,8 @@ export class Starts {
     const { service, violin, sync } = this.#options
     this.#handled.add(place.entity)
     const next = (this.#next ??= { sync: sync.fork(service), holds: [] })
-    const failed = next.sync.freezes.freeze(violin, [place], holdStartProgram)
-    next.holds.push(failed.then(({ length }) => (length === 0 ? place : null)))
+    const failed = next.sync.freezes.freeze(violin, [place], 'start')
+    next.holds.push(failed.then(({ size }) => (size === 0 ? place : null)))
     await this.#passes.coalesce(() => this.#pass())
     await sleep(retryMs)
     this.#handled.delete(place.entity)

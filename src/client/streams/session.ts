@@ -3,12 +3,11 @@ import { once } from 'node:events'
 import type { Duplex, Readable, Writable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import {
-  type CaptureRequest,
+  type ClientSessionRequest,
   encodeSessionFrame,
   maxSessionPayload,
   readSession,
-  sessionFrameType,
-  type SessionRequest
+  sessionFrameType
 } from '#core/base/session.ts'
 import type { Service } from '#api/contract.ts'
 
@@ -43,7 +42,7 @@ export function parseTarget(text: string): { readonly violin: string; readonly e
 /** Runs a session until it ends and returns its exit status. Throws ViolinError if it fails. */
 export async function runSession(
   service: Pick<Service, 'session'>,
-  request: SessionRequest | CaptureRequest,
+  request: ClientSessionRequest,
   streams: SessionStreams
 ): Promise<number> {
   const stream = await service.session(request)

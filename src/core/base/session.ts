@@ -7,7 +7,7 @@
 import { readError, ViolinError } from './errors.ts'
 
 export const sessionFrameType = {
-  /** JSON {@link SessionRequest} or {@link CaptureRequest}; first frame, from the caller. */
+  /** A {@link ClientSessionRequest} in JSON; first frame, from the caller. */
   open: 0,
   stdin: 1,
   /** Empty payload: the caller's standard input ended. */
@@ -25,18 +25,38 @@ export const sessionFrameType = {
 /** Longest payload of one frame, bytes. */
 export const maxSessionPayload = 65_536
 
-/** A request to start a program or a console in an entity. */
-export interface SessionRequest {
+export interface SessionTarget {
   /** A VIOLIN's name, id or name@owner. */
   readonly violin: string
   readonly entity: string
   /** Id of the host on which it must run; absent: the one that runs the entity, after a move has ended. */
   readonly host?: string
+}
+
+export interface SessionCommand {
   /** Program and arguments; empty: the entity's console shell. */
   readonly argv: readonly string[]
   /** Starts a terminal of this size, which combines stdout and stderr. */
   readonly terminal?: { readonly rows: number; readonly columns: number }
 }
+
+/** A request to start a program or a console in an entity. */
+export interface SessionRequest extends SessionTarget, SessionCommand {
+  /** The id of a freeze. The program runs during that freeze, and cannot start after it. */
+  readonly freezeId?: string
+}
+
+/**
+ * A request to keep the programs of a machine still while a lab's folder is mirrored. The standard output is the id of the
+ * freeze. The freeze ends with the session.
+ */
+export interface FreezeRequest extends SessionTarget {
+  /** `programs` freezes a running machine. `start` holds a machine that waits for its mirror. */
+  readonly freeze: 'programs' | 'start'
+}
+
+/** A freeze also ends after this time without input, as when its command is suspended. */
+export const freezeLeaseMs = 60_000
 
 /**
  * A request to capture on one host: the frames of a vNIC in both directions, or all that enter a vLAN there. Standard
@@ -84,8 +104,8 @@ export interface LogsRequest {
   }
 }
 
-/** The sessions that a slice serves. */
-export type SliceSessionRequest = SessionRequest | CaptureRequest | ProbeWatchRequest
+/** The sessions that the local API opens. */
+export type ClientSessionRequest = SessionRequest | FreezeRequest | CaptureRequest
 
 /** A vLAN, or one vNIC. */
 export type CaptureTarget = { readonly lan: string } | { readonly entity: string; readonly nic: string }

@@ -19,8 +19,12 @@ export interface MachineFaults {
   readonly clockOffsetS?: number
 }
 
-/** A session of this program, with an action and an offset as arguments, is served by the slice. Its output is the machine's faults as JSON. */
-export const faultProgram = '/violin/fault'
+/** A request of a daemon to the slice of a machine. The standard output of the session is the machine's faults as JSON. */
+export interface FaultRequest {
+  readonly violin: string
+  readonly entity: string
+  readonly fault: MachineFault
+}
 
 export const maxClockOffsetS: number = 3_650 * 86_400
 

@@ -515,7 +515,10 @@ export class Reconciler {
     this.#parts.movedFiles.provide(violin, part.entities)
     const record = this.#parts.records.view.violins.get(violin)?.spec ?? null
     this.#parts.images.topologyFiles.provide(slice.contentsFolder, part.entities, record)
-    await slice.configure({ ...part, keptMiB: this.#parts.keptFiles.limitMiB })
+    // No mirror can hold a start in a slice of the previous release, so a machine would wait there for ever.
+    const { waitsForMirror: _, ...withoutWait } = part
+    const served = isPreviousSlice(slice) ? withoutWait : part
+    await slice.configure({ ...served, keptMiB: this.#parts.keptFiles.limitMiB })
     this.#parts.diskRules.watch()
     await this.#parts.logs.prune([violin])
     // A machine can begin to wait during its restart, while the slice still reads its contents.

@@ -1,6 +1,6 @@
 /** `violin trace`: watches the hosts of a VIOLIN while one of its machines sends a probe. */
 import { randomInt } from 'node:crypto'
-import { addAbortSignal, type Duplex } from 'node:stream'
+import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TraceRequest } from '#api/contract.ts'
 import { macOf } from '#core/base/derive.ts'
@@ -9,7 +9,6 @@ import { nearestNames } from '#core/base/suggest.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
-import { encodeSessionFrame, readSession, sessionFrameType } from '#core/base/session.ts'
 import { hostsRowsOf, selfAssigned } from '#core/layout/addresses.ts'
 import { multihomedOf, ReachableNames } from '#core/routing/reachable-names.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -30,6 +29,7 @@ import type { Trace } from '#core/trace/result.ts'
 import { isFinal, ownSightings } from '#core/trace/sighting.ts'
 import { buildTrace, type Observation } from '#core/trace/trace.ts'
 import { toolsOf } from '#images/layout.ts'
+import { type ProgramResult, readResult } from '#process/sessions/program-result.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
@@ -205,7 +205,7 @@ async function startWatches(
 }
 
 /** Opens a session on a host, after connecting to it if necessary. */
-export async function openSession(
+async function openSession(
   { host: own, peers, sessions }: TraceParts,
   { id }: ViolinView,
   host: HostId,
@@ -215,34 +215,36 @@ export async function openSession(
   return sessions.open(id, host, { violin: id, ...request })
 }
 
+/** Runs a program in a machine on any host. The time-out begins when that host is reached. Throws ViolinError. */
+export async function runInMachine(
+  parts: TraceParts,
+  violin: ViolinView,
+  { entity, host }: Sender,
+  argv: readonly string[],
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal }
+): Promise<ProgramResult & { readonly isLate: boolean }> {
+  const stream = await openSession(parts, violin, host, { entity: entity.name, argv })
+  const late = answerTimeout(timeoutMs)
+  return { ...(await readResult(stream, { signal: AbortSignal.any([signal, late]) })), isLate: late.aborted }
+}
+
 /** Runs the `ping` or `nc` of busybox, which every machine has, until it ends or the result is `settled`. */
 async function ping(
   parts: TraceParts,
   violin: ViolinView,
-  { entity, host }: Sender,
+  sender: Sender,
   probe: Probe,
   settled: AbortSignal
 ): Promise<Pick<Observation, 'isAnswered' | 'complaint'>> {
+  const { entity } = sender
   const argv = probeCommand(probe, toolsOf(entity))
-  const stream = await openSession(parts, violin, host, { entity: entity.name, argv })
-  const late = answerTimeout(probe.timeoutMs + pingStartMs)
-  stream.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array(0)))
-  let errors = ''
-  const status = await readSession(
-    addAbortSignal(AbortSignal.any([settled, late]), stream),
-    ({ type, payload }) => {
-      if (type === sessionFrameType.stderr)
-        errors = (errors + Buffer.from(payload).toString()).slice(0, maxComplaint)
-    }
-  ).catch((error: unknown) => {
-    if (error instanceof ViolinError) throw error
-    return null
-  })
+  const limits = { timeoutMs: probe.timeoutMs + pingStartMs, signal: settled }
+  const { status, stderr } = await runInMachine(parts, violin, sender, argv, limits)
   // `nc` also reports that no answer came, which the sightings explain better.
   const complaint =
-    /timed out|No route to host/.test(errors) && probe.tcp !== undefined
+    /timed out|No route to host/.test(stderr) && probe.tcp !== undefined
       ? ''
-      : printable(errors.trim().split('\n')[0] ?? '')
+      : printable(stderr.trim().split('\n')[0] ?? '', maxComplaint)
   if (status === 0 || status === 1 || settled.aborted) return { isAnswered: status === 0, complaint }
   throw new ViolinError(
     'refused',

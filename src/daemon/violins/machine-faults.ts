@@ -1,27 +1,20 @@
 /** Pauses, kills and resumes programs and steps clocks, by a session with the slice that runs the machine. */
-import { addAbortSignal } from 'node:stream'
 import type { Service } from '#api/contract.ts'
 import type { Request } from '#api/methods.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { parseJson } from '#core/base/json.ts'
-import { readSession, sessionFrameType } from '#core/base/session.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import {
-  faultProgram,
-  healingOf,
-  type MachineFault,
-  type MachineFaults
-} from '#core/status/machine-faults.ts'
+import { healingOf, type MachineFault, type MachineFaults } from '#core/status/machine-faults.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { type ProgramResult, readResult } from '#process/sessions/program-result.ts'
 import { machineFaults } from '#slice/status.ts'
 import { entityState } from '../status/show.ts'
 import { sessionHost, type SessionParts } from './open-session.ts'
 
 /** Longer than the time that the slice gives the machine. */
 const faultTimeoutMs = 30_000
-const maxAnswerLength = 200
 
 export async function machineFault(
   parts: SessionParts,
@@ -71,28 +64,22 @@ async function sendFault(
   violin: ViolinView,
   host: HostId,
   entity: string,
-  { action, offsetS = 0 }: MachineFault
+  fault: MachineFault
 ): Promise<MachineFaults> {
-  const hostName = peers.nameOf(host)
-  let answer = ''
-  const exchange = async (): Promise<number | null> => {
+  const exchange = async (): Promise<ProgramResult> => {
     if (host !== own.identity.id) await peers.connect(host)
-    const argv = [faultProgram, action, String(offsetS)]
-    const stream = await sessions.open(violin.id, host, { violin: violin.name, entity, argv })
-    return readSession(addAbortSignal(answerTimeout(faultTimeoutMs), stream), ({ type, payload }) => {
-      if (type === sessionFrameType.stdout)
-        answer = (answer + Buffer.from(payload).toString()).slice(0, maxAnswerLength)
-    })
+    const stream = await sessions.open(violin.id, host, { violin: violin.name, entity, fault })
+    return readResult(stream, { signal: answerTimeout(faultTimeoutMs) })
   }
-  await exchange().catch((error: unknown) => {
+  const answer = await exchange().catch((error: unknown) => {
     if (error instanceof ViolinError && !['nobody-reachable', 'timeout'].includes(error.code)) throw error
     return null
   })
-  const { data } = machineFaults.safeParse(parseJson(answer))
+  const { data } = machineFaults.safeParse(parseJson(answer?.stdout ?? ''))
   if (data !== undefined) return data
   throw new ViolinError(
     'nobody-reachable',
-    `${hostName}, the host of ${entity}, has not confirmed \`${action}\``,
+    `${peers.nameOf(host)}, the host of ${entity}, has not confirmed \`${fault.action}\``,
     'see `violin hosts`, and try again'
   )
 }

@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { nearestNames } from '#core/base/suggest.ts'
 import type { HostId } from '#core/base/ids.ts'
-import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { CaptureRequest, FreezeRequest, SessionRequest } from '#core/base/session.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Host } from '../peers/host.ts'
@@ -56,7 +56,7 @@ export async function sessionHost(
 
 export async function session(
   parts: SessionParts,
-  { host: named, ...request }: SessionRequest
+  { host: named, ...request }: SessionRequest | FreezeRequest
 ): Promise<Duplex> {
   const { violins, sessions, peers, host } = parts
   const violin = violins.find(request.violin)

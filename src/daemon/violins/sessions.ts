@@ -10,16 +10,18 @@ import { type Limits, ownerRefusal } from '#core/layout/limits.ts'
 import { hostAsOwner } from '#core/records/sharing/access.ts'
 import { type Actor, isCreatorKey, may } from '#core/records/sharing/rights.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { LogsRequest, SliceSessionRequest } from '#core/base/session.ts'
-import { sessionRequest } from '#api/requests.ts'
+import type { LogsRequest } from '#core/base/session.ts'
+import { machineFault, sessionRequest } from '#api/requests.ts'
 import { splice } from '#api/splice.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
+import type { SliceSessionRequest } from '#slice/contract.ts'
 import type { StoredLogs } from '../files/stored-logs.ts'
 import { firstLine } from '../local/first-line.ts'
 import type { Host } from '../peers/host.ts'
 import type { HostParts } from '../peers/host-parts.ts'
+import { assertRenewed, assertUpgraded } from '../peers/older-host.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
@@ -32,6 +34,7 @@ const closeTimeoutMs = 1_000
 
 const peerRequest: z.ZodType<SliceSessionRequest | LogsRequest> = z.union([
   sessionRequest,
+  z.strictObject({ violin: z.string().max(256), entity: z.string().max(256), fault: machineFault }),
   z.strictObject({
     violin: z.string().max(256),
     probeMark: z.union([z.int().min(1).max(255), z.literal('tcp')])
@@ -83,6 +86,8 @@ export class Sessions {
     host: HostId,
     request: SliceSessionRequest | LogsRequest
   ): Promise<Duplex> {
+    const lacks = lackOfPreviousRelease(request)
+    if (lacks !== null) assertUpgraded(this.#records, host, lacks)
     const stream = await this.#mesh.openStream(host, 'session', answerTimeout(openTimeoutMs))
     const { identity, ownerKeys } = this.#host
     const { signer } = signingKeyFor(ownerKeys, this.#records.view.violins.get(violin))
@@ -99,6 +104,8 @@ export class Sessions {
         'see `violin show` for the hosts of its machines'
       )
     }
+    const lacks = lackOfPreviousRelease(request)
+    if (lacks !== null) assertRenewed(slice, request.violin, this.#host.identity.name, lacks)
     // Send the VIOLIN's id, so that a slice can reject a session for another VIOLIN.
     return slice.session({ ...request, violin })
   }
@@ -168,6 +175,12 @@ export class Sessions {
     stream.once('close', unlisten)
     check()
   }
+}
+
+/** Returns why the previous release cannot serve a request, in the words of the gate; null: it can. */
+function lackOfPreviousRelease(request: SliceSessionRequest | LogsRequest): string | null {
+  if ('fault' in request) return 'accepts no faults from this release'
+  return 'freeze' in request ? 'accepts no freezes from this release' : null
 }
 
 /** Stops the traffic of a session at once, and sends the reason. */

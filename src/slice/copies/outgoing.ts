@@ -12,10 +12,10 @@ import type { HostId } from '#core/base/ids.ts'
 import {
   type CopyRequest,
   encodeSessionFrame,
-  sessionFrameType,
-  type SessionRequest
+  freezeLeaseMs,
+  type FreezeRequest,
+  sessionFrameType
 } from '#core/base/session.ts'
-import { freezeLeaseMs } from '#core/files/freeze-session.ts'
 import { extendHistory } from '#core/files/file-history.ts'
 import { holdTimeoutMs } from '#core/files/kept-files.ts'
 import { copyTree } from '#process/copy/rounds.ts'
@@ -66,8 +66,7 @@ export class OutgoingCopies {
   }
 
   /** Returns the function that freezes a machine for a copy that its caller makes. Throws ViolinError. */
-  openFreeze({ violin, entity, argv }: SessionRequest): (stream: Duplex) => void {
-    if (argv.length > 1) return succeed
+  openFreeze({ violin, entity }: FreezeRequest): (stream: Duplex) => void {
     const copy = this.#copyFor({ violin, copyOf: entity })
     return (stream) => void this.#serveFreeze(copy, stream)
   }
@@ -118,7 +117,7 @@ export class OutgoingCopies {
       const { freeze } = copy.run
       if (freeze !== null) stream.write(encodeSessionFrame(sessionFrameType.stdout, Buffer.from(freeze.id)))
       await freeze?.ended
-      succeed(stream)
+      stream.end(encodeSessionFrame(sessionFrameType.exit, new Uint8Array(4)))
     } catch (error: unknown) {
       end()
       failSession(stream, error)
@@ -199,11 +198,6 @@ export class OutgoingCopies {
         : new ViolinError('refused', 'an earlier move has not ended', 'it is retried')
     return entry.isReconciling || hold.isPaused(run) || hold.includes(entry)
   }
-}
-
-function succeed(stream: Duplex): void {
-  stream.on('error', () => stream.destroy()).resume()
-  stream.end(encodeSessionFrame(sessionFrameType.exit, new Uint8Array(4)))
 }
 
 function notRunning({ copyOf }: CopyRequest): ViolinError {

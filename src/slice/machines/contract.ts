@@ -9,7 +9,7 @@ import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand } from '#core/base/session.ts'
 import type { OutputSource } from '#core/run/machine-output.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
 import { type ImageProgram, parseProgram, programPath, withSettings } from '#images/container/program.ts'
@@ -20,6 +20,7 @@ import type { Acceleration } from '#core/spec/drivers.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import type { ProgramReport } from '#core/status/program.ts'
 import type { TreeSender } from '#process/copy/rounds.ts'
+import type { ProgramResult, RunOptions } from '#process/sessions/program-result.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import type { EntityState } from '#slice/status.ts'
 import type { PortSource } from '#slice/forwarder/base/contract.ts'
@@ -147,7 +148,9 @@ export interface Machine {
    * Serves one session over a stream of session frames (core/base/session.ts), after its `open` frame. Ends the stream
    * with `exit` or `failed`.
    */
-  session(request: SessionRequest, stream: Duplex): void
+  session(request: SessionCommand, stream: Duplex): void
+  /** Runs a program in a session of its own, and returns its status and output. Throws ViolinError. */
+  run(argv: readonly string[], options: RunOptions): Promise<ProgramResult>
   /**
    * Shows the machine the carrier of a vNIC, which is up at first. Called from `attach` on, also during the boot.
    * Absent: its ports do that.

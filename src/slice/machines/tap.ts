@@ -6,27 +6,29 @@
 import type { Duplex } from 'node:stream'
 import { diagnosisOf } from '#core/base/diagnosis.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { type SessionRequest } from '#core/base/session.ts'
+import { type SessionCommand } from '#core/base/session.ts'
 import { close } from '#syscalls/libc.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
+import { BaseMachine } from './base-machine.ts'
 import type { Machine, MachineSetup, StartMachine } from './contract.ts'
 
 /** Starts an entity of driver `tap`; see StartMachine. */
 export const startTap: StartMachine = (setup) => new TapMachine(setup)
 
-class TapMachine implements Machine {
+class TapMachine extends BaseMachine implements Machine {
   readonly #setup: MachineSetup
   readonly #started: Promise<void>
   #stopping = false
 
   constructor(setup: MachineSetup) {
+    super()
     this.#setup = setup
     this.#started = this.#start().catch((error: unknown) => {
       if (!this.#stopping) setup.events.failed(diagnosisOf(error))
     })
   }
 
-  session(_request: SessionRequest, stream: Duplex): void {
+  session(_request: SessionCommand, stream: Duplex): void {
     const error = new ViolinError(
       'refused',
       `${this.#setup.entity.name} is not a machine, so no program can run in it`,

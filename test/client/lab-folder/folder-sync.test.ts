@@ -31,6 +31,7 @@ import { type Copy, FolderSync } from '#client/lab-folder/folder-sync.ts'
 import { LocalFolder } from '#client/lab-folder/local-folder.ts'
 import {
   encodeSessionFrame,
+  type FreezeRequest,
   SessionDecoder,
   sessionFrameType,
   type SessionRequest
@@ -104,7 +105,8 @@ function labOf(t: TestContext, first: Texts, owner?: number) {
   }))
   const service = {
     about: () => Promise.resolve({ version: '0.6.0' }),
-    session: (request: SessionRequest) => session(root, request)
+    session: (request: SessionRequest | FreezeRequest) =>
+      'freeze' in request ? Promise.reject(new Error('a shell cannot be frozen')) : session(root, request)
   } as unknown as Service
   const sync = new FolderSync(service, lab, true)
   const copy = {

@@ -143,7 +143,7 @@ class Caller {
   static async open(machine: Machine, request: Pick<SessionRequest, 'argv' | 'terminal'>): Promise<Caller> {
     const [near, far] = await socketPair()
     const caller = new Caller(near)
-    machine.session({ violin, entity: 'm1', ...request }, far)
+    machine.session(request, far)
     return caller
   }
 

@@ -50,6 +50,7 @@ export const methodAttempts: Readonly<Record<Column, Attempts>> = {
   },
   'enter, capture': {
     'session of a machine': ({ api }) => open(api, { violin, entity: 'a', argv: ['true'] }),
+    'session of a freeze': ({ api }) => open(api, { violin, entity: 'a', freeze: 'programs' }),
     'session of a capture': ({ api, adminId }) =>
       open(api, { violin, host: adminId, capture: { entity: 'a', nic: 'eth0' } }),
     logs: ({ api }) => all(api.logs({ violin, machine: 'a' })),

@@ -1,10 +1,9 @@
 /** Delays the programs of a starting machine until the mirror has brought its folders up to date (core/files/mirrored-folders.ts). */
 import { randomBytes } from 'node:crypto'
-import { type Duplex, duplexPair } from 'node:stream'
+import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import { encodeSessionFrame, readSession, sessionFrameType } from '#core/base/session.ts'
+import { encodeSessionFrame, freezeLeaseMs, sessionFrameType } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
-import { freezeLeaseMs } from '#core/files/freeze-session.ts'
 import { busyboxFirst, ownPrefix } from '#core/files/lab-paths.ts'
 import {
   labNotePath,
@@ -34,7 +33,8 @@ const checkFunction = `check() {
   [ "$word" != ${unfilledWord} ] || echo $number
 }`
 
-const maxOutputLength = 2 ** 16
+/** A guest under emulation can take long, and a machine whose check times out fails. */
+const checkTimeoutMs = 300_000
 
 export class MirrorWait {
   /** The holder names it in its sessions. */
@@ -107,25 +107,10 @@ export class MirrorWait {
       const words = [path, labMark, labNotePath(path)].map((word) => quote(word))
       return `check ${index} ${words.join(' ')} ${isReadOnly}`
     })
-    const numbers = (await this.#run([busyboxFirst, checkFunction, ...checks].join('\n'))).split('\n')
+    const argv = ['sh', '-c', [busyboxFirst, checkFunction, ...checks].join('\n')]
+    const { status, stdout } = await this.#machine.run(argv, { signal: AbortSignal.timeout(checkTimeoutMs) })
+    if (status !== 0) throw new Error('its bound folders cannot be checked')
+    const numbers = stdout.split('\n')
     return folders.filter((_, index) => numbers.includes(String(index)))
-  }
-
-  async #run(script: string): Promise<string> {
-    const [near, far] = duplexPair()
-    this.#machine.session({ violin: '', entity: this.#entity.name, argv: ['sh', '-c', script] }, far)
-    far.once('close', () => near.push(null))
-    near.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array()))
-    let output = ''
-    try {
-      const status = await readSession(near, ({ type, payload }) => {
-        if (type === sessionFrameType.stdout && output.length < maxOutputLength)
-          output += Buffer.from(payload).toString()
-      })
-      if (status !== 0) throw new Error('its bound folders cannot be checked')
-      return output
-    } finally {
-      far.destroy()
-    }
   }
 }

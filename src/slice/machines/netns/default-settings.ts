@@ -7,7 +7,7 @@ import type { KernelSetting } from '#core/run/kernel-settings/setting.ts'
 import { commonSettings, hashSeedOf } from '#core/run/kernel-settings/table.ts'
 import { canEnter, writeNetworkSettings } from '#syscalls/jails/enter.ts'
 import { settingsScript } from '../guest-setup.ts'
-import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
+import { type Jail, runScript } from './inside.ts'
 import { openNetwork } from './network.ts'
 
 /** Time for which a comparison stays valid. The operator can change the settings of the host. */
@@ -25,8 +25,7 @@ class DefaultsWriter {
     own: readonly KernelSetting[] = []
   ): Promise<void> {
     if (!canEnter) {
-      const argv = [`${jail.tools}/sh`, '-ec', settingsScript([...defaults, ...own])]
-      await runInside(jail, argv, { env: {}, timeoutMs: stepTimeoutMs })
+      await runScript(jail, settingsScript([...defaults, ...own]))
       return
     }
     const nowMs = performance.now()

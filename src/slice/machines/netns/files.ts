@@ -16,7 +16,7 @@ import { basename, dirname, join } from 'node:path'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { SyscallError } from '#syscalls/libc.ts'
 import { openFileIn, openFolderIn } from '#syscalls/files/open-folder.ts'
-import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
+import { type Jail, runInside } from './inside.ts'
 
 /** Replaces a file on any file system of the jail. Throws ViolinError `boot-failed`. */
 export async function writeFile(jail: Jail, file: EntityFile): Promise<void> {
@@ -28,8 +28,7 @@ export async function writeFile(jail: Jail, file: EntityFile): Promise<void> {
   }
   const script = 'mkdir -p "$(dirname "$1")" && cat > "$3" && chmod "$2" "$3" && mv "$3" "$1"'
   const words = [file.path, (file.mode & 0o7777).toString(8), join(dirname(file.path), temporaryName())]
-  const options = { env: { PATH: jail.tools }, timeoutMs: stepTimeoutMs, input: file.data }
-  await runInside(jail, ['/bin/sh', '-c', script, 'sh', ...words], options)
+  await runInside(jail, ['/bin/sh', '-c', script, 'sh', ...words], { input: file.data })
 }
 
 /** Returns whether a path is a plain file on the jail's own root file system, with exactly this content. */

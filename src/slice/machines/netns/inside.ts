@@ -105,19 +105,28 @@ export function signalGroup(child: Child, signal: NodeJS.Signals): void {
   if (child.isRunning()) ignoring(['ESRCH'], () => process.kill(-child.pid, signal))
 }
 
-export interface RunOptions extends ProgramContext {
+/** Without `env`, a program has only the commands of busybox in its path. */
+export interface InsideOptions extends Partial<ProgramContext> {
   /** Name of the program in an error; absent: its first two words. */
   readonly name?: string
   readonly input?: Uint8Array
-  readonly timeoutMs: number
+  /** Absent: {@link stepTimeoutMs}. */
+  readonly timeoutMs?: number
 }
 
 /**
  * Runs a program in the jail and returns the end of its output. Throws ViolinError `boot-failed` with the last lines
  * of output if the program fails or does not end in time.
  */
-export async function runInside(jail: Jail, argv: readonly string[], options: RunOptions): Promise<string> {
-  const { child, stdin, stdout, stderr, outputFds } = spawnWithPipes(jail, argv, options)
+export async function runInside(
+  jail: Jail,
+  argv: readonly string[],
+  options: InsideOptions = {}
+): Promise<string> {
+  const { child, stdin, stdout, stderr, outputFds } = spawnWithPipes(jail, argv, {
+    env: { PATH: jail.tools },
+    ...options
+  })
   let output = ''
   const keep = (chunk: Buffer): void => {
     output = (output + chunk.toString()).slice(-keptOutputLength)
@@ -128,7 +137,7 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
   stdin.end(options.input ?? '')
   const { promise, resolve } = Promise.withResolvers<string | null>()
   using _timer = stallTimer(
-    options.timeoutMs,
+    options.timeoutMs ?? stepTimeoutMs,
     () => [child.pid],
     (ms) => resolve(`did not end in ${ms} ms`)
   )
@@ -152,6 +161,12 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
   } finally {
     for (const stream of [stdin, stdout, stderr]) stream.destroy()
   }
+}
+
+/** Runs a script of any length with `sh -e` of busybox. An empty script starts no process. Throws as {@link runInside}. */
+export async function runScript(jail: Jail, script: string, options: InsideOptions = {}): Promise<void> {
+  if (script !== '')
+    await runInside(jail, [`${jail.tools}/sh`, '-e'], { ...options, input: Buffer.from(script) })
 }
 
 /** Resolves when a program has ended, with the reason; null: it has succeeded. */

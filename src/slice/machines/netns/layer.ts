@@ -9,7 +9,7 @@ import { spawnInGroups } from '#process/spawn.ts'
 import { foreignCopyPath, installScript } from '../install-script.ts'
 import type { IncomingCopy, Layer } from '../contract.ts'
 import { PausedProcesses } from '../paused-processes.ts'
-import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
+import { type Jail, runInside, runScript } from './inside.ts'
 
 /** Each start creates these again. */
 const skipped = ['/run', '/dev', '/proc', '/sys', '/.names', '/.memory']
@@ -28,7 +28,7 @@ export class JailLayer implements Layer {
     copy: IncomingCopy,
     links: readonly (readonly [path: string, target: string])[]
   ): Promise<void> {
-    const { groups, tools } = this.#jail
+    const { groups } = this.#jail
     const args = copy.hasSameBase ? ['receive', '/', ...skipped] : ['unpack', foreignCopyPath]
     // The files count towards the memory of the machine.
     await receiveTree(this.#start(groups, args), copy.stream).catch((error: unknown) => {
@@ -38,18 +38,11 @@ export class JailLayer implements Layer {
     const relink = links.map(
       ([path, target]) => `mkdir -p ${quote(dirname(path))}; ln -sfn -- ${quote(target)} ${quote(path)}\n`
     )
-    const input = Buffer.from(relink.join('') + installScript(copy))
-    const options = { env: { PATH: tools }, input, timeoutMs: stepTimeoutMs, name: 'unpacking its files' }
-    if (input.length > 0) await runInside(this.#jail, [`${tools}/sh`, '-e'], options)
+    await runScript(this.#jail, relink.join('') + installScript(copy), { name: 'unpacking its files' })
   }
 
   async run(script: string): Promise<void> {
-    if (script === '') return
-    const { tools } = this.#jail
-    await runInside(this.#jail, [`${tools}/sh`, '-ec', script], {
-      env: { PATH: tools },
-      timeoutMs: stepTimeoutMs
-    })
+    if (script !== '') await runInside(this.#jail, [`${this.#jail.tools}/sh`, '-ec', script])
   }
 
   send(): TreeSender {

@@ -143,6 +143,5 @@ rm ${mount}/criu ${mount}/network /run/violin/stats-restore; rmdir ${mount}/imag
 }
 
 function runScript(jail: Jail, script: string): Promise<string> {
-  const options = { env: { PATH: jail.tools }, timeoutMs: restoreTimeoutMs }
-  return runInside(jail, [`${jail.tools}/sh`, '-c', script], options)
+  return runInside(jail, [`${jail.tools}/sh`, '-c', script], { timeoutMs: restoreTimeoutMs })
 }

@@ -4,7 +4,7 @@ import { hasOwnHostsFile, hostsPath } from '#core/routing/config-paths.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import { hostsChange, hostsFile, type Names, reloadNames } from '../hosts-file.ts'
 import { hasContent, linkInside, writeFile } from './files.ts'
-import { type Jail, runInside, stepTimeoutMs } from './inside.ts'
+import { type Jail, runScript } from './inside.ts'
 import {
   makeSharedFolder,
   removeSharedHosts,
@@ -46,7 +46,7 @@ export class MachineNames {
   async #change(jail: Jail, names: Names): Promise<void> {
     if (this.sharedFolder !== undefined) writeSharedHosts(this.sharedFolder, this.#entity.name, names)
     else if (hasContent(jail, hostsPath, this.#contentOf(this.#names))) await this.#write(jail, names)
-    else return runScript(jail, hostsChange(this.#entity, this.#names, names))
+    else return runScript(jail, hostsChange(this.#entity, this.#names, names) ?? '')
     if (this.#entity.start !== undefined) await runScript(jail, reloadNames)
   }
 
@@ -64,10 +64,4 @@ export class MachineNames {
   #contentOf(names: Names): Buffer {
     return Buffer.from(hostsFile(this.#entity.name, names))
   }
-}
-
-async function runScript(jail: Jail, script: string | null): Promise<void> {
-  if (script === null) return
-  const options = { env: { PATH: jail.tools }, timeoutMs: stepTimeoutMs, input: Buffer.from(script) }
-  await runInside(jail, [`${jail.tools}/sh`, '-e'], options)
 }

@@ -8,7 +8,7 @@ import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ignoring, ViolinError } from '#core/base/errors.ts'
 import { firewallPath, startedPath } from '#core/routing/config-paths.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand } from '#core/base/session.ts'
 import { outputPipe, type OutputSource } from '#core/run/machine-output.ts'
 import { listsRawReader } from '#core/run/offload.ts'
 import { isScriptFailure, readyNotice } from '#core/status/reasons.ts'
@@ -17,6 +17,7 @@ import { limitsPrograms } from '#core/spec/memory.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
+import { BaseMachine } from '../base-machine.ts'
 import {
   imageFolder,
   imageProgram,
@@ -26,7 +27,7 @@ import {
   warningsFrom
 } from '../contract.ts'
 import { writeFile, writeInside } from './files.ts'
-import { type Jail, type ProgramContext, runInside, stepTimeoutMs } from './inside.ts'
+import { type Jail, type ProgramContext, runInside, runScript, stepTimeoutMs } from './inside.ts'
 import { startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
@@ -68,7 +69,7 @@ const runTimeoutMs = 300_000
 /** Starts an entity of driver `netns`; see StartMachine. */
 export const startNetns: StartMachine = (setup) => new NetnsMachine(setup)
 
-class NetnsMachine implements Machine {
+class NetnsMachine extends BaseMachine implements Machine {
   layer: JailLayer | undefined
   readonly #setup: MachineSetup
   readonly #nics: JailNics
@@ -93,6 +94,7 @@ class NetnsMachine implements Machine {
   #flushOutput: () => void = () => undefined
 
   constructor(setup: MachineSetup) {
+    super()
     this.#setup = setup
     this.#nics = new JailNics(setup)
     this.#entity = setup.entity
@@ -109,7 +111,7 @@ class NetnsMachine implements Machine {
     return { env: this.#env, folder: startFolder(this.#entity, this.#program) ?? '/' }
   }
 
-  session(request: SessionRequest, stream: Duplex): void {
+  session(request: SessionCommand, stream: Duplex): void {
     this.#setup.programStarts?.()
     // A session that begins during a freeze is not frozen itself.
     const isExempt = this.layer?.isFrozen === true
@@ -142,7 +144,7 @@ class NetnsMachine implements Machine {
     const before = { ...this.#entity, nics: this.#entity.nics.filter((nic) => !removed.includes(nic)) }
     const computed = computedRouteChange(before, entity)
     const script = changeScript(before, entity, canEnter ? noRouteChange : computed)
-    await runInside(jail, ['/bin/sh', '-ec', script], { env: this.#env, timeoutMs: stepTimeoutMs })
+    await runInside(jail, ['/bin/sh', '-ec', script], { env: this.#env })
     if (canEnter) applyRouteChange(jail, computed)
     this.#entity = entity
   }
@@ -254,8 +256,7 @@ class NetnsMachine implements Machine {
   async #setUpNetwork(jail: Jail): Promise<void> {
     const { entity, sysfs } = this.#setup
     if (!canEnter) {
-      const step = { env: this.#env, timeoutMs: stepTimeoutMs }
-      await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step)
+      await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], { env: this.#env })
       return
     }
     using descriptors = new DisposableStack()
@@ -271,7 +272,6 @@ class NetnsMachine implements Machine {
   /** Configures the entity and returns its warnings. */
   async #configure(jail: Jail, memory: SavedMemory | null): Promise<string[]> {
     const { entity } = this.#setup
-    const step = { env: this.#env, timeoutMs: stepTimeoutMs }
     await this.#setUpNetwork(jail)
     const up = (): void => {
       if (!this.#stopping && !this.#failed) this.#setup.events.up()
@@ -283,7 +283,7 @@ class NetnsMachine implements Machine {
     await this.#names?.install(jail)
     await this.#writeFiles(jail)
     const folder = startFolder(entity, this.#program)
-    if (folder !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder], step)
+    if (folder !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', folder])
     this.#hasFiles = true
     const earlyWarnings = (await this.#setup.beforePrograms?.()) ?? []
     // A program may fail until it finds a name that a later version adds.
@@ -367,13 +367,7 @@ class NetnsMachine implements Machine {
     const { files } = copy ?? entity
     const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents)
     for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
-    const input = Buffer.from(own.script + filesAndBindsScript(this.#setup))
-    if (input.length > 0)
-      await runInside(jail, [`${jail.tools}/sh`, '-e'], {
-        env: { PATH: jail.tools },
-        timeoutMs: runTimeoutMs,
-        input
-      })
+    await runScript(jail, own.script + filesAndBindsScript(this.#setup), { timeoutMs: runTimeoutMs })
     if (kept === undefined) await this.#restoreFiles(jail)
   }
 

@@ -12,7 +12,7 @@ import {
   SessionDecoder,
   sessionFrameType,
   type SessionFrame,
-  type SessionRequest
+  type SessionCommand
 } from '#core/base/session.ts'
 import { openPseudoterminal, resizeTerminal } from '#syscalls/pty.ts'
 import {
@@ -50,7 +50,7 @@ interface Output {
 /** Serves a session. The stream ends with `exit`, or with `failed` if the program cannot be started. */
 export function serveSession(
   jail: SessionJail,
-  request: SessionRequest,
+  request: SessionCommand,
   context: ProgramContext,
   stream: Duplex
 ): void {

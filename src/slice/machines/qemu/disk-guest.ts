@@ -5,7 +5,7 @@
 import type { Duplex } from 'node:stream'
 import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData } from '#core/base/errors.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
 import { toolsFolder } from '#images/layout.ts'
@@ -91,7 +91,7 @@ export class DiskGuest implements Guest {
     if (saved === undefined) this.#awaitBoot()
   }
 
-  session(request: SessionRequest, stream: Duplex): void {
+  session(request: SessionCommand, stream: Duplex): void {
     if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
     this.sessions.serve(this.#hasAgent ? request : withoutTerminal(request), stream)
   }
@@ -225,7 +225,7 @@ export class DiskGuest implements Guest {
 }
 
 /** QEMU's guest agent has no terminals, so `script` of util-linux creates one. Its size cannot change. */
-function withoutTerminal({ terminal, ...request }: SessionRequest): SessionRequest {
+function withoutTerminal({ terminal, ...request }: SessionCommand): SessionCommand {
   if (terminal === undefined) return request
   const command = `stty rows ${Number(terminal.rows)} cols ${Number(terminal.columns)}; exec ${request.argv.map((word) => quote(word)).join(' ')}`
   return { ...request, argv: ['script', '-qefc', command, '/dev/null'] }

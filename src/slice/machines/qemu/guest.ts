@@ -1,7 +1,7 @@
 /** The interface between a QEMU machine and the system in it: one of VIOLIN's images, or a disk image. */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand } from '#core/base/session.ts'
 import type { Layer, MachineSetup } from '../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
@@ -60,7 +60,7 @@ export interface Guest {
   /** Runs a short script (`sh -e`). Throws ViolinError. */
   run(script: string): Promise<void>
   /** Serves a session. Never throws. */
-  session(request: SessionRequest, stream: Duplex): void
+  session(request: SessionCommand, stream: Duplex): void
   /** Runs a script (`sh -e`) of a live change. Throws if the machine must restart. */
   change(script: string, state: LiveState): Promise<void>
   checkRawReader(): void

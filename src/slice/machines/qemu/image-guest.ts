@@ -7,7 +7,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData } from '#core/base/errors.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand } from '#core/base/session.ts'
 import { tinyNames } from '#images/layout.ts'
 import { newcArchive } from '#images/newc.ts'
 import { systemRemedy } from '#images/system.ts'
@@ -172,7 +172,7 @@ class ImageGuest implements Guest {
     lifecycle.failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${lastLines()}`)
   }
 
-  session(request: SessionRequest, stream: Duplex): void {
+  session(request: SessionCommand, stream: Duplex): void {
     this.sessions.serve(request, stream)
   }
 

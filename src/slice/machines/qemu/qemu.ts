@@ -9,7 +9,7 @@ import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand } from '#core/base/session.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
@@ -17,6 +17,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { kvmDevice, qemuProgram } from '#process/qemu.ts'
 import type { SliceSpec } from '#slice/contract.ts'
+import { BaseMachine } from '../base-machine.ts'
 import {
   imageDisk,
   type Layer,
@@ -95,7 +96,7 @@ interface Pause {
   readonly steps: SerialQueue
 }
 
-class QemuMachine implements Machine {
+class QemuMachine extends BaseMachine implements Machine {
   readonly #setup: MachineSetup
   #lifecycle: Lifecycle
   #started: Promise<void>
@@ -112,6 +113,7 @@ class QemuMachine implements Machine {
   readonly #requests = new SerialQueue()
 
   constructor(setup: MachineSetup) {
+    super()
     this.#setup = setup
     this.#state = { entity: setup.entity, macs: setup.macs, names: setup.names }
     this.#emulationReason = kvmFaults.get(setup.folder)
@@ -134,7 +136,7 @@ class QemuMachine implements Machine {
     }
   }
 
-  session(request: SessionRequest, stream: Duplex): void {
+  session(request: SessionCommand, stream: Duplex): void {
     if (this.#pause !== null) void this.#pause.end.promise.then(() => this.session(request, stream))
     else if (this.#lifecycle.servesSessions) this.#running?.guest.session(request, stream)
     else failSession(stream, this.#lifecycle.notRunning())

@@ -10,12 +10,13 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { findHostFault } from '#core/run/start-failure.ts'
 import { machineKernel } from '#images/find-kernel.ts'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { SessionCommand } from '#core/base/session.ts'
 import type { SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import { lanMtu } from '#core/spec/words.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import type { ConsoleDevice } from '../../vhost/consoles.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
+import { BaseMachine } from '../base-machine.ts'
 import {
   imageFolder,
   imageProgram,
@@ -56,7 +57,7 @@ const diskSyncMs = 20_000
 export const startUml: StartMachine = (setup) => new UmlMachine(setup, startJail)
 export const startUmlWithoutJail: StartMachine = (setup) => new UmlMachine(setup, startWithoutJail)
 
-class UmlMachine implements Machine {
+class UmlMachine extends BaseMachine implements Machine {
   layer: Layer | undefined
   readonly #setup: MachineSetup
   readonly #startKernel: StartKernel
@@ -80,6 +81,7 @@ class UmlMachine implements Machine {
   #haltTimeoutMs = haltTimeoutMs
 
   constructor(setup: MachineSetup, startKernel: StartKernel) {
+    super()
     this.#startKernel = startKernel
     this.#setup = setup
     this.#entity = setup.entity
@@ -94,7 +96,7 @@ class UmlMachine implements Machine {
     this.#started = this.#start().catch((error: unknown) => this.#lifecycle.fail(errorData(error).message))
   }
 
-  session(request: SessionRequest, stream: Duplex): void {
+  session(request: SessionCommand, stream: Duplex): void {
     if (this.#lifecycle.servesSessions && this.#sessions !== null)
       return this.#sessions.serve(request, stream)
     failSession(stream, this.#lifecycle.notRunning())

@@ -66,7 +66,7 @@ function startSender(image: Image, sessions: Sessions): TreeSender {
       ? [program, 'send', '/', ...skipped(image).split(' ')]
       : [`${tools}/unshare`, '-m', `${tools}/sh`, '-c', uncover]
   const [own, served] = duplexPair()
-  sessions.serve({ violin: '', entity: '', argv }, served)
+  sessions.serve({ argv }, served)
   return {
     write: (command) => void own.write(encodeSessionFrame(sessionFrameType.stdin, Buffer.from(command))),
     output: outputOf(own),

@@ -11,7 +11,7 @@ import {
   SessionDecoder,
   sessionFrameType,
   type SessionFrame,
-  type SessionRequest
+  type SessionCommand
 } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
@@ -95,7 +95,7 @@ export class Sessions {
   }
 
   /** Serves a session; the stream ends with `exit`, or with `failed`. Never throws. */
-  serve(request: SessionRequest, stream: Duplex): void {
+  serve(request: SessionCommand, stream: Duplex): void {
     stream.on('error', () => stream.destroy())
     if (this.#lacksOnlySlot()) void this.#startAfterWait(request, stream)
     else this.#start(request, stream)
@@ -105,7 +105,7 @@ export class Sessions {
     return this.#activeCallers < maxSessions && this.#usedSlots.size >= maxSlots
   }
 
-  async #startAfterWait(request: SessionRequest, stream: Duplex): Promise<void> {
+  async #startAfterWait(request: SessionCommand, stream: Duplex): Promise<void> {
     stream.pause()
     for (let waitedMs = 0; waitedMs < slotWaitMs && this.#lacksOnlySlot(); waitedMs += slotCheckMs)
       await sleep(slotCheckMs)
@@ -114,7 +114,7 @@ export class Sessions {
     stream.resume()
   }
 
-  #start(request: SessionRequest, stream: Duplex): void {
+  #start(request: SessionCommand, stream: Duplex): void {
     try {
       const isShell = request.terminal === undefined && request.argv.length === 0
       const words = quoteWords(isShell ? ['/bin/sh', '-l'] : request.argv)

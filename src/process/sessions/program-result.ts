@@ -1,0 +1,46 @@
+/** Runs the program of a session to its end, for callers that need only its status and a short output. */
+import { addAbortSignal, type Duplex } from 'node:stream'
+import { ViolinError } from '#core/base/errors.ts'
+import { encodeSessionFrame, readSession, type SessionFrame, sessionFrameType } from '#core/base/session.ts'
+import { maxOutputBytes } from '#core/checks/output.ts'
+
+/** Most of standard error that is kept, bytes. */
+const maxErrorBytes = 1_024
+
+export interface RunOptions {
+  /** The time-out. It ends the session. */
+  readonly signal: AbortSignal
+  /** Returns the input for each output of the program. Absent: the program gets no input. */
+  readonly reply?: () => Promise<string>
+}
+
+export interface ProgramResult {
+  /** Null: the session has timed out or was interrupted. */
+  readonly status: number | null
+  readonly stdout: string
+  /** Only its start. */
+  readonly stderr: string
+}
+
+/** Closes the stream. Throws ViolinError if the program cannot start, or prints over {@link maxOutputBytes}. */
+export async function readResult(stream: Duplex, { signal, reply }: RunOptions): Promise<ProgramResult> {
+  const chunks: Uint8Array[] = []
+  let errors = Buffer.alloc(0)
+  let bytes = 0
+  const collect = async ({ type, payload }: SessionFrame): Promise<void> => {
+    bytes += payload.length
+    if (bytes > maxOutputBytes)
+      throw new ViolinError('too-large', `the output has over ${maxOutputBytes / 1_024} KiB`, 'filter it')
+    if (type === sessionFrameType.stderr) errors = Buffer.concat([errors, payload]).subarray(0, maxErrorBytes)
+    if (type !== sessionFrameType.stdout) return
+    chunks.push(Buffer.from(payload))
+    if (reply !== undefined)
+      stream.write(encodeSessionFrame(sessionFrameType.stdin, Buffer.from(await reply())))
+  }
+  if (reply === undefined) stream.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array()))
+  const status = await readSession(addAbortSignal(signal, stream), collect).catch((error: unknown) => {
+    if (error instanceof ViolinError) throw error
+    return null
+  })
+  return { status, stdout: Buffer.concat(chunks).toString(), stderr: errors.toString() }
+}
