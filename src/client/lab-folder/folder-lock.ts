@@ -7,7 +7,7 @@ import { maxFetchMs } from './guest-folder.ts'
 const lockPollMs = 50
 
 /** Waits until no other process copies files of this lab. */
-export async function lockFolder(lab: string): Promise<Disposable> {
+export async function lockFolder(lab: string, waitMs: number = maxFetchMs): Promise<Disposable> {
   const fd = openSync(lab, constants.O_RDONLY | constants.O_DIRECTORY)
   const isFree = (): boolean => {
     try {
@@ -17,7 +17,7 @@ export async function lockFolder(lab: string): Promise<Disposable> {
       return true
     }
   }
-  for (const end = performance.now() + maxFetchMs; !isFree(); await setTimeout(lockPollMs))
+  for (const end = performance.now() + waitMs; !isFree(); await setTimeout(lockPollMs))
     if (performance.now() > end) {
       closeSync(fd)
       throw new Error('another process has locked the folder of the lab')

@@ -1,6 +1,6 @@
 /**
- * Keeps the shared folders of a lab in sync with its folder: `lab-folder SOCKET LAB-FOLDER VIOLIN`. It runs as the user
- * who applied the lab, and ends with the VIOLIN. `violin save` makes the same pass, and reports what fails.
+ * Keeps the shared folders of a lab in sync with its folder: `lab-folder SOCKET LAB-FOLDER VIOLIN RELEASE`. It runs as the
+ * user who applied the lab, and ends with the VIOLIN. `violin save` makes the same pass, and reports what fails.
  */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -11,6 +11,7 @@ import { connectApi } from '#api/client.ts'
 import { errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
 import { FolderSync } from './folder-sync.ts'
+import { endOtherMirrors } from './other-mirrors.ts'
 import { PassRequests } from './pass-requests.ts'
 import { readRunning, RunningLab } from './running-lab.ts'
 import type { SavedFolders } from './save-folders.ts'
@@ -47,6 +48,7 @@ async function follow(socket: string, violin: string, lab: string): Promise<void
   const onPass = ({ troubles = [] }: SavedFolders): void => void (troublesOfStarts = troubles)
   const starts = new Starts({ service, violin, lab, sync, onPass })
   void starts.watch()
+  await endOtherMirrors({ socket, lab, violin })
   let answeredMs = performance.now()
   while (
     [dirname(socket), lab].every((folder) => existsSync(folder)) &&

@@ -4,6 +4,7 @@ import { type Problem, problemOf } from '#core/status/problems/problem.ts'
 import type { Service } from '#api/contract.ts'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
+import { findOtherMirrors } from './other-mirrors.ts'
 import { readTroubles } from './pass-requests.ts'
 import { listRejectedEdits, rejectedFolder } from './rejected-edits.ts'
 import { RunningLab, waitsForHost } from './running-lab.ts'
@@ -24,6 +25,15 @@ export async function labFolderProblems(service: Service, dir: string, show: Sho
     (state === 'running' || state === 'booting') && lab.hasFolderIn(name)
   if (!show.entities.some(needsSync)) return problems
   const troubles = await readTroubles(dir, show.name)
+  const [other] = findOtherMirrors({ socket: join(dir, 'api.sock'), lab: lab.folder, violin: show.name })
+  if (other !== undefined)
+    return [
+      ...problems,
+      problemOf('lab-not-synced', show.name, {
+        detail: `process ${other} of another release keeps ${lab.folder} in sync, and cannot serve all machines`,
+        remedy: `as the user of that process: violin save ${show.name}`
+      })
+    ]
   if (troubles === null)
     return [
       ...problems,

@@ -23,6 +23,7 @@ import { programCommand } from '../base/program.ts'
 import { emptyFolders, filesIn, withBoundFiles, withRunningFiles } from './bound-files.ts'
 import { removeStates } from './copy-state.ts'
 import { FolderSync } from './folder-sync.ts'
+import { mirrorArguments } from './other-mirrors.ts'
 import { type LabFolder, type SavedFolders, saveFolders, type SaveOptions } from './save-folders.ts'
 import { LocalFolder } from './local-folder.ts'
 import { currentFolder, withCurrentBinds } from './current-files.ts'
@@ -264,11 +265,8 @@ export class RunningLab {
   /** Starts the process that repeats {@link save}. It ends at once if one runs already. `dir`: the folder of the host. */
   keepInSync(dir: string, notify: (text: string) => void): void {
     if (this.#topology === null || this.folder === undefined || !this.hasFolders) return
-    const { program, args } = programCommand('lab-folder', [
-      join(dir, 'api.sock'),
-      this.folder,
-      this.#topology.name
-    ])
+    const mirror = { socket: join(dir, 'api.sock'), lab: this.folder, violin: this.#topology.name }
+    const { program, args } = programCommand('lab-folder', mirrorArguments(mirror))
     spawn(program, args, { stdio: 'ignore', detached: true, cwd: '/' })
       .once('error', (error) => notify(`only \`violin save\` copies shared files: ${reasonOf(error)}`))
       .unref()
