@@ -72,9 +72,9 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
     },
     cleanup
   )
-  const { changes, topologies, trash, displacements } = editing
+  const { changes, topologies, trash, dryRuns } = editing
 
-  const rights = createRights({ ...basics, revocations, reconciler, violins, changes }, cleanup)
+  const rights = createRights({ ...basics, revocations, reconciler, violins, changes, dryRuns }, cleanup)
   const moving = createMoving({
     ...basics,
     loads,
@@ -90,8 +90,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
     changes,
     topologies,
     trash,
-    displacements,
-    trashForecast: runtime.trashForecast,
+    dryRuns,
     onLeft,
     shutdown
   })

@@ -23,11 +23,7 @@ export interface Protocols {
   // Placement
   load: 'the load of a host, and its free memory for an owner'
   'round-trips': 'the round trips from a host to others, measured now'
-  refusals: 'which entities a host would refuse'
-  displacements: 'which entities of other VIOLINs it would stop for them'
-  'kernel-gaps': 'the features that the kernels of a host lack'
-  'kernel-settings': 'the settings that its kernel refuses to `netns` machines'
-  'owner-check': 'whether a host would refuse a VIOLIN with a further owner'
+  'dry-run': 'what a host would refuse, stop, delete or lack after a planned change of a VIOLIN'
   handoff: 'moves a vSwitch'
   // Trunks
   trunk: 'exchanges key shares'
@@ -49,7 +45,6 @@ export interface Protocols {
   'kept-release': 'completes their handover'
   checkpoint: 'a step of a checkpoint or a rollback'
   trash: 'lists, restores or deletes items of the trash'
-  'trash-forecast': 'the files of a VIOLIN that the trash could not keep'
   'trash-files': 'the files of an item'
   'kept-reclaim': 'takes kept files back from the trash after a merge'
   // State of a VIOLIN

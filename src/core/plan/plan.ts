@@ -105,13 +105,17 @@ export function planChanges(
   return changes
 }
 
-/** Corrects the changes of the machines whose kept files the trash cannot keep. */
-export function withoutTrash(changes: readonly Change[], machines: readonly string[]): Change[] {
-  return changes.map((change) =>
-    machines.includes(change.name)
-      ? { ...change, why: change.why.replace(trashNotice, deletionNotice) }
-      : change
-  )
+/** Corrects the changes of the machines whose kept files the trash cannot keep, or whose hosts have not answered. */
+export function withoutTrash(
+  changes: readonly Change[],
+  deleted: readonly string[],
+  uncertain: readonly string[]
+): Change[] {
+  return changes.map((change) => {
+    const withFate = (fate: string): Change => ({ ...change, why: change.why.replace(trashNotice, fate) })
+    if (deleted.includes(change.name)) return withFate(deletionNotice)
+    return uncertain.includes(change.name) ? withFate(`${trashNotice} if that has room`) : change
+  })
 }
 
 /** Adds what a restart does to the files of a machine without `keep:`. `host` describes the host that runs it. */

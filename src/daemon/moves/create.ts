@@ -16,9 +16,9 @@ export type DepartureCallbacks = Pick<DepartureParts, 'onLeft' | 'shutdown'>
 interface Needs
   extends
     HostParts<'host' | 'records' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
-    Pick<Runtime, 'reconciler' | 'handoffs' | 'sentFiles' | 'checkpointSteps' | 'trashForecast' | 'isLost'>,
+    Pick<Runtime, 'reconciler' | 'handoffs' | 'sentFiles' | 'checkpointSteps' | 'isLost'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting'>,
-    Pick<Editing, 'changes' | 'topologies' | 'trash' | 'displacements'>,
+    Pick<Editing, 'changes' | 'topologies' | 'trash' | 'dryRuns'>,
     DepartureCallbacks {
   readonly images: Images
   readonly loads: Loads

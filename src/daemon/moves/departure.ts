@@ -19,12 +19,12 @@ import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Topologies } from '../violins/topologies.ts'
 import { type Move, MoveProgress, moveTimeoutMs, progressCheckMs } from './move-progress.ts'
 import { givenUpByDrain } from '../files/given-up-files.ts'
-import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import type { TrashCommands } from '../violins/trash-commands.ts'
 import { olderHostProblem } from '../peers/older-host.ts'
+import type { DryRuns } from '../violins/dry-run/dry-runs.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000
@@ -38,7 +38,7 @@ export interface DepartureParts extends HostParts<'host' | 'records' | 'slices' 
   readonly violins: Violins
   readonly topologies: Topologies
   readonly trash: Pick<TrashCommands, 'reporting' | 'leave'>
-  readonly trashForecast: TrashForecast
+  readonly dryRuns: DryRuns
   readonly handoffs: Handoffs
   readonly statuses: Statuses
   readonly sentFiles: SentFiles
@@ -144,13 +144,13 @@ export class Departure {
   }
 
   async *#warnOfFullTrash(): AsyncGenerator<Progress, void, void> {
-    const { records, reconciler, trashForecast, host } = this.#parts
+    const { records, reconciler, dryRuns, host } = this.#parts
     for (const violin of records.view.violins.values()) {
       const { moving = [], staying = [] } = Object.groupBy(reconciler.entitiesToRun(violin.id), (name) =>
         this.#objectionToMove(violin.id, name) === null ? 'moving' : 'staying'
       )
       if (moving.length === 0) continue
-      const { warnings } = await trashForecast.of(violin, (spec) =>
+      const warnings = await dryRuns.ofRemoval(violin, (spec) =>
         givenUpByDrain(spec, host.identity.id, moving, staying)
       )
       for (const text of warnings) yield { kind: 'warning', text }

@@ -24,9 +24,8 @@ import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import { waitKind } from '#core/status/reasons.ts'
 import { givenUpBy } from '../files/given-up-files.ts'
-import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { Images } from '../images/images.ts'
-import type { Displacements } from '../violins/displacements.ts'
+import type { DryRuns } from '../violins/dry-run/dry-runs.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { withFilesOf } from '../violins/entity-changes.ts'
 import type { HandoffResult, Handoffs } from '../runtime/handoff.ts'
@@ -45,10 +44,9 @@ export interface MovesParts {
   readonly changes: ViolinEditor
   readonly statuses: Statuses
   readonly loads: Loads
-  readonly displacements: Displacements
+  readonly dryRuns: DryRuns
   readonly images: Pick<Images, 'needsOf' | 'topologyFiles'>
   readonly handoffs: Handoffs
-  readonly trashForecast: TrashForecast
   readonly isLost: (host: HostId) => boolean
 }
 
@@ -64,17 +62,16 @@ export class Moves {
   /** Moves an entity; reports the progress until it runs on the new host and on no other. Throws ViolinError. */
   async *moveEntity(request: MoveRequest): AsyncGenerator<Progress, void, void> {
     const { violin: name, entity: entityName, to, timeoutMs } = request
-    const { peers, violins, changes, statuses, displacements } = this.#parts
+    const { peers, violins, changes, statuses } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
     const before = violins.findOwned(name)
-    const { stopped } = entityOf(before.spec as Spec, entityName)
     const { target, members } = await this.#findTarget(to)
-    yield* this.#warnOfFullTrash(before, entityName, target)
+    const { deleted, displaced } = await this.#tryMove(before, entityName, target)
+    for (const text of deleted) yield { kind: 'warning', text }
     const keeper = this.#otherHostWithFolders(before, entityName, target.id)
     const lost = keeper !== null && this.#parts.isLost(keeper) ? keeper : null
     const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
-    const displaced = stopped === true ? [] : await displacements.ofStart(before, [entityName], target.id)
     let formerHosts: readonly HostId[] = []
     const violin = await changes.change(name, async (spec, { runs }) => {
       const entity = entityOf(spec, entityName)
@@ -153,19 +150,16 @@ export class Moves {
     }
   }
 
-  async *#warnOfFullTrash(
-    violin: ViolinView,
-    name: string,
-    target: PlacementHost
-  ): AsyncGenerator<Progress, void, void> {
+  async #tryMove(violin: ViolinView, name: string, target: PlacementHost): ReturnType<DryRuns['ofStart']> {
     const entity = entityOf(violin.spec as Spec, name)
     const source = hostWithFiles(violin.runs, entity)
-    const { warnings } = await this.#parts.trashForecast.of(violin, (spec) =>
-      givenUpBy(spec, withMove(spec, name, target.id, source), violin.runs)
-    )
+    const warnings = await this.#parts.dryRuns.ofStart(violin, entity.stopped === true ? [] : [name], {
+      to: target.id,
+      findGivenUp: (spec) => givenUpBy(spec, withMove(spec, name, target.id, source), violin.runs)
+    })
     // A refused move deletes nothing.
-    if (warnings.length > 0) await this.#assertMovable(entity, target)
-    for (const text of warnings) yield { kind: 'warning', text }
+    if (warnings.deleted.length > 0) await this.#assertMovable(entity, target)
+    return warnings
   }
 
   *#warnOfSharedFolders(violin: ViolinView, name: string, target: HostId): Generator<Progress, void, void> {

@@ -20,12 +20,17 @@ export function assertRecentHost(records: Records, host: HostId): void {
   if (problem !== null) throw refusal(problem)
 }
 
-/** Throws ViolinError `refused` for another member that does not run this release yet. `lacks`: see `upgradeNeeded`. */
-export function assertUpgraded(records: Records, host: HostId, lacks: string): void {
-  assertRecentHost(records, host)
+/** Returns null unless the host is another member that does not run this release yet. `lacks`: see `upgradeNeeded`. */
+export function upgradeProblem(records: Records, host: HostId, lacks: string): Diagnosis | null {
   const body = records.view.members.get(host)?.body
-  if (body !== undefined && !records.hasCapability(host, 'thisRelease'))
-    throw refusal(upgradeNeeded(body.name, lacks))
+  if (body === undefined || records.hasCapability(host, 'thisRelease')) return null
+  return olderHostProblem(records, host) ?? upgradeNeeded(body.name, lacks)
+}
+
+/** Throws ViolinError `refused` with the {@link upgradeProblem} of a host. */
+export function assertUpgraded(records: Records, host: HostId, lacks: string): void {
+  const problem = upgradeProblem(records, host, lacks)
+  if (problem !== null) throw refusal(problem)
 }
 
 /** Returns whether the previous release has started a slice. */

@@ -4,6 +4,7 @@ import type { Revocations } from '../membership/revocations.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Violins } from '../status/violins.ts'
+import type { DryRuns } from '../violins/dry-run/dry-runs.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { Leftovers } from './leftovers.ts'
 import {
@@ -23,6 +24,7 @@ interface Needs extends HostParts<
   readonly reconciler: Reconciler
   readonly violins: Violins
   readonly changes: ViolinEditor
+  readonly dryRuns: DryRuns
 }
 
 export interface Rights {
@@ -39,7 +41,7 @@ export interface Rights {
 export function createRights(needs: Needs, cleanup: AsyncDisposableStack): Rights {
   const copies = cleanup.adopt(new SharedCopies(needs), (one) => one.close())
   const parts = { ...needs, leftovers: new Leftovers(needs) }
-  const sharing = new Sharing({ ...parts, copies, limits: () => needs.settings.limits })
+  const sharing = new Sharing({ ...parts, copies })
   return {
     sharing,
     async reloadSettings() {

@@ -1,55 +1,37 @@
 /** Gives and withdraws the roles of hosts in a VIOLIN, and answers those of this host. */
-import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
-import { hex256, type HostId, type PublicKey, type ViolinId } from '#core/base/ids.ts'
-import { isHostId, publicKeyOf } from '#core/admission/host-id.ts'
-import { type Limits, isOperatorsDoor, newOwnerRefusal } from '#core/layout/limits.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
+import { publicKeyOf } from '#core/admission/host-id.ts'
 import { type Grant, maxSharedHosts, type ShareRole } from '#core/records/format/sharing-body.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
-import { grantedRole, hostAsOwner, ownersOf } from '#core/records/sharing/access.ts'
+import { grantedRole } from '#core/records/sharing/access.ts'
 import { consentTo, grantTo, noConsent } from '#core/records/sharing/consent.ts'
 import { includesRole, resolveRoles, withRole } from '#core/records/sharing/grants.ts'
 import { describeLeftover, endedOwners, leftParts } from '#core/records/sharing/leftovers.ts'
 import { isCreatorKey } from '#core/records/sharing/rights.ts'
 import { grantedHosts } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { namedHosts } from '#core/run/reconcile.ts'
-import type { Spec } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
-import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import type { Mesh } from '#mesh/contract.ts'
-import { text } from '#slice/status.ts'
-import { jsonProtocol } from '../local/wire.ts'
 import type { Host } from '../peers/host.ts'
 import { ownerKeyFor } from '../peers/owner-keys.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
+import type { DryRuns } from '../violins/dry-run/dry-runs.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Leftovers } from './leftovers.ts'
 import type { SharedCopies } from './shared-copies.ts'
-
-const askTimeoutMs = 5_000
-
-/** Asks a host whether its settings would stop a part of a VIOLIN that has a further owner. */
-const ownerCheck = jsonProtocol(
-  'owner-check',
-  z.strictObject({ violin: z.string().regex(hex256), host: z.string().refine(isHostId) }),
-  z.strictObject({ refusal: text.nullable() })
-)
 
 export interface SharingParts {
   readonly host: Host
   readonly records: Records
   readonly peers: Peers
-  readonly mesh: Mesh
   readonly violins: Violins
   readonly changes: ViolinEditor
   readonly copies: SharedCopies
   readonly leftovers: Leftovers
-  readonly slices: { isUnjailed(violin: ViolinId): boolean }
-  readonly limits: () => Limits
+  readonly dryRuns: DryRuns
 }
 
 export class Sharing {
@@ -57,11 +39,6 @@ export class Sharing {
 
   constructor(parts: SharingParts) {
     this.#parts = parts
-    ownerCheck.serve(parts.mesh, ({ violin: id, host }, from) => {
-      const violin = parts.records.view.violins.get(id as ViolinId)
-      const isOwner = violin?.ownerHosts.includes(from) === true
-      return Promise.resolve({ refusal: isOwner ? this.#refusalHere(violin, host as HostId) : null })
-    })
   }
 
   /** Sets the role of a host; null withdraws it. Throws ViolinError. */
@@ -71,7 +48,7 @@ export class Sharing {
     role,
     purge = false
   }: Parameters<Service['share']>[0]): AsyncGenerator<Progress, void, void> {
-    const { host: own, violins, changes, peers } = this.#parts
+    const { host: own, violins, changes, peers, dryRuns } = this.#parts
     if (role === null && [own.identity.id, own.identity.name].includes(hostName))
       return yield* this.answer({ name, accepts: false })
     const known = violins.findOwned(name)
@@ -82,7 +59,7 @@ export class Sharing {
       const text = `${called} ${role === null ? 'has no role' : `is already ${role}`} in ${known.name}`
       return yield { kind: 'done', text }
     }
-    if (role === 'owner') await this.#assertPermitted(known, to)
+    if (role === 'owner') for (const text of await dryRuns.ofOwner(known, to)) yield { kind: 'warning', text }
     // A change that arrives after the new grant is discarded, so fetch the changes first.
     if (includesRole(grantedRole(known, to), 'operator')) {
       for await (const _ of changes.distribute(known)) continue
@@ -223,44 +200,5 @@ export class Sharing {
       `only an earlier owner of ${violin.name} can change the role of ${peers.nameOf(to)}`,
       `run the command on ${seniors.map((one) => peers.nameOf(one)).join(' or ')}`
     )
-  }
-
-  /** Throws ViolinError `refused` if a reachable host would stop its part of the VIOLIN because of a new owner. */
-  async #assertPermitted(violin: ViolinView, owner: HostId): Promise<void> {
-    const { host: own, mesh, peers } = this.#parts
-    const hosts = namedHosts(violin.spec as Spec)
-    await peers.connectNamed(hosts)
-    const question = { violin: violin.id, host: owner }
-    const signal = answerTimeout(askTimeoutMs)
-    const refusals = await Promise.all(
-      hosts.map(async (host) =>
-        host === own.identity.id
-          ? this.#refusalHere(violin, owner)
-          : ((await ownerCheck.ask(mesh, host, question, signal).catch(() => null))?.refusal ?? null)
-      )
-    )
-    const index = refusals.findIndex((refusal) => refusal !== null)
-    if (index < 0) return
-    const where = peers.nameOf(hosts[index] as HostId)
-    const who = peers.nameOf(owner)
-    throw new ViolinError(
-      'refused',
-      `with ${who} as an owner, ${where} would stop a part of ${violin.name}: ${refusals[index]}`,
-      `permit ${who} on ${where} (docs/guides/sharing.md), or give it the role operator`
-    )
-  }
-
-  #refusalHere(violin: ViolinView, owner: HostId): string | null {
-    const { host, records, slices, limits } = this.#parts
-    const self = host.identity.id
-    const jetways = (violin.spec?.entities ?? []).flatMap(({ hosts, jetway }) =>
-      hosts.includes(self) && jetway?.enabled === true ? [jetway] : []
-    )
-    const added = owner === self ? [] : [hostAsOwner(violin, records.view, owner)]
-    const unjailedOn = slices.isUnjailed(violin.id) ? self : undefined
-    const here = (violin.spec?.entities ?? []).filter(({ hosts }) => hosts.includes(self))
-    const lendsNothing = unjailedOn === undefined && here.length > 0 && here.every(isOperatorsDoor)
-    const applying = lendsNothing ? { ...limits(), allow: null } : limits()
-    return newOwnerRefusal({ ...ownersOf(violin, records.view, self), unjailedOn }, added, jetways, applying)
   }
 }

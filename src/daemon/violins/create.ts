@@ -10,12 +10,11 @@ import type { HostParts } from '../peers/host-parts.ts'
 import type { Loads } from '../peers/loads.ts'
 import { RoundTrips } from '../peers/round-trips.ts'
 import type { Status } from '../status/create.ts'
-import { Displacements, type DisplacementsParts } from './displacements.ts'
+import { DryRuns } from './dry-run/dry-runs.ts'
+import { DryRunServer, type ServerParts } from './dry-run/server.ts'
 import { ViolinEditor } from './editor.ts'
 import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
-import { KernelChecks } from './kernel-checks.ts'
-import { SettingsChecks } from './settings-checks.ts'
 import { readLogs } from './logs.ts'
 import { show, wait } from './lookup.ts'
 import { healMachines, machineFault } from './machine-faults.ts'
@@ -34,7 +33,7 @@ interface Needs
   readonly doors: Doors
   readonly images: Images
   readonly loads: Loads
-  readonly reconciler: DisplacementsParts['reconciler']
+  readonly reconciler: ServerParts['reconciler']
   readonly isLost: (host: HostId) => boolean
 }
 
@@ -55,7 +54,7 @@ export interface Editing {
   readonly changes: ViolinEditor
   readonly topologies: Topologies
   readonly trash: TrashCommands
-  readonly displacements: Displacements
+  readonly dryRuns: DryRuns
   readonly sessions: Sessions
   readonly api: Pick<Service, ViolinMethod | EntityMethod> & TrashService
 }
@@ -66,15 +65,10 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
   const self = host.identity.id
   const changes = new ViolinEditor(needs)
   cleanup.adopt(new OrderedStarts({ self, records, statuses, changes, eventLog }), (one) => one.close())
-  const kernels = new KernelChecks(needs)
-  const kernelSettings = new SettingsChecks(needs)
-  const displacements = new Displacements(needs)
-  const topologies = new Topologies(
-    { ...needs, kernels, kernelSettings, displacements, roundTrips: new RoundTrips(mesh) },
-    changes
-  )
-  const entityChanges = new EntityChanges({ ...needs, changes, displacements })
-  const trash = new TrashCommands({ ...needs, self, changes, entityChanges })
+  const dryRuns = new DryRuns({ ...needs, server: new DryRunServer(needs) })
+  const topologies = new Topologies({ ...needs, dryRuns, roundTrips: new RoundTrips(mesh) }, changes)
+  const entityChanges = new EntityChanges({ ...needs, changes, dryRuns })
+  const trash = new TrashCommands({ ...needs, self, changes, entityChanges, dryRuns })
   const jetways = new Jetways({ changes, statuses, peers })
   const sessions = new Sessions(needs, () => settings.limits)
   const sessionParts = { host, records, peers, violins, statuses, sessions }
@@ -108,7 +102,7 @@ export function createEditing(needs: Needs, cleanup: AsyncDisposableStack): Edit
     restoreTrash: (request) => trash.restore(request),
     readTrash: ({ id }) => trash.read(id)
   }
-  return { changes, topologies, trash, displacements, sessions, api }
+  return { changes, topologies, trash, dryRuns, sessions, api }
 }
 
 /** Returns a topology with the parts that only this host stores. */

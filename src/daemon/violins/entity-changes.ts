@@ -16,7 +16,7 @@ import type { Spec, SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import type { OpenedTopology, TopologyFiles } from '../images/topology-files.ts'
-import type { Displacements } from './displacements.ts'
+import type { DryRuns } from './dry-run/dry-runs.ts'
 import type { ViolinEditor } from './editor.ts'
 import { failedChanges, hostsBehind, hostsWithout } from '../status/applied-version.ts'
 import { bootError, withRetry } from '../status/start-errors.ts'
@@ -34,7 +34,7 @@ export interface EntityChangesParts {
   readonly statuses: Statuses
   readonly changes: ViolinEditor
   readonly violins: Violins
-  readonly displacements: Displacements
+  readonly dryRuns: DryRuns
   readonly waiting: StateWaiter
   readonly images: { readonly topologyFiles: Pick<TopologyFiles, 'open'> }
 }
@@ -84,14 +84,14 @@ export class EntityChanges {
 
   /** Stops or starts entities with one version. Throws ViolinError. */
   async power(request: Parameters<Service['power']>[0]): ReturnType<Service['power']> {
-    const { changes, waiting, displacements } = this.#parts
+    const { changes, waiting, dryRuns } = this.#parts
     const { on, reset = false, timeoutMs } = request
     const names = [request.entity].flat()
     const deadline = AbortSignal.timeout(timeoutMs)
     const opened = request.filesOf && (await this.#parts.images.topologyFiles.open(request.filesOf))
     let warnings: string[] = []
     const violin = await changes.change(request.violin, async (former, current) => {
-      if (on) warnings = await displacements.ofStart(current, names)
+      if (on) warnings = (await dryRuns.ofStart(current, names)).displaced
       const stopped = names.filter((name) => findByName(former.entities, name)?.stopped === true)
       let spec = opened === undefined ? former : withFilesOf(former, stopped, opened)
       if (on) spec = await this.#withRetries(current, spec, names)

@@ -49,10 +49,8 @@ import type { RoundTrips } from '../peers/round-trips.ts'
 import { isLarge } from '../records/task-thread.ts'
 import { unjailedWarning } from '../slices/without-jail.ts'
 import type { DefinedMachines } from './defined-machines.ts'
-import type { Displacements } from './displacements.ts'
-import type { KernelChecks } from './kernel-checks.ts'
+import type { DryRuns, Forecast } from './dry-run/dry-runs.ts'
 import { distortedInPlan, linkWarnings } from './distorted-links.ts'
-import type { SettingsChecks } from './settings-checks.ts'
 import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
 import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
 import type { Statuses } from '../status/statuses.ts'
@@ -92,8 +90,6 @@ export interface Planned extends AppliedInputs {
   readonly warnings: readonly string[]
   /** The warnings of machines that go to hosts which the owner has not chosen. */
   readonly unchosen: readonly string[]
-  /** The warnings of machines of other VIOLINs that stop. */
-  readonly displaced: readonly string[]
   /** The links that the warnings name. */
   readonly distorted: DistortedLinks
   /** Entities on unreachable hosts, each with the reason to report. */
@@ -104,10 +100,8 @@ export interface PlannerParts extends HostParts<'host' | 'records' | 'peers' | '
   readonly violins: Violins
   readonly statuses: Statuses
   readonly loads: Loads
-  readonly displacements: Displacements
+  readonly dryRuns: DryRuns
   readonly roundTrips: RoundTrips
-  readonly kernelSettings: SettingsChecks
-  readonly kernels: KernelChecks
   readonly images: Images
   readonly doors: Pick<Doors, 'assertPortsFree' | 'choosePorts' | 'agreed' | 'deviceOf'>
   /** Returns whether a host has been silent for so long that others take over its entities. */
@@ -147,8 +141,7 @@ export class Planner {
     const possible = await resolveOthers()
     const impossible = problems.size
     for (const entity of optional.flatMap(({ name }) => findByName(possible.spec.entities, name) ?? [])) {
-      const spec = { ...possible.spec, entities: [entity] }
-      const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
+      const refusal = await this.#parts.dryRuns.ofEntity(existing, entity)
       if (refusal === null) {
         const clash = await this.#findSubnetClash(entity, existing)
         if (clash !== null) problems.set(entity.name, `${clash}; free that subnet or choose another one`)
@@ -260,10 +253,8 @@ export class Planner {
     const { quality = null } = placement
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
     const unchosen = lastResortWarnings(placement, hosts)
-    const displaced = await this.#parts.displacements.ofVersion(existing?.id ?? null, spec)
     const distorted = await distortedInPlan(this.#parts, existing, spec, hosts, hostOf)
     const warnings = [
-      ...displaced,
       ...unchosen,
       ...nameWarnings(topology),
       ...this.#jailWarnings(existing, spec),
@@ -272,12 +263,10 @@ export class Planner {
       ...dnsWarnings(spec).map(sentenceOf),
       ...linkWarnings(distorted),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
-      ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
-      ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf, topology.labFolder)),
-      ...(await this.#parts.kernelSettings.warningsOf(loaded.entities, hostOf, changes))
+      ...(existing === null ? this.#namesakeWarnings(topology.name) : [])
     ]
     const inputs = { loaded, readings, inherited: last.inherited }
-    const remarks = { skipped: readers.skipped, notes, warnings, unchosen, displaced, distorted, away }
+    const remarks = { skipped: readers.skipped, notes, warnings, unchosen, distorted, away }
     return { ...inputs, ...remarks, existing, spec, changes, quality }
   }
 
@@ -404,7 +393,7 @@ export class Planner {
     return [`this is a new VIOLIN beside that of another owner; for that one, write ${someOf(others)}`]
   }
 
-  format(topology: Topology, planned: Planned): Plan {
+  format(topology: Topology, planned: Planned & Pick<Forecast, 'displaced'>): Plan {
     const steps = planned.changes.map((change) => ({
       ...change,
       ...(topology.hidesValues && change.values && { values: withHiddenValues(change.values) }),

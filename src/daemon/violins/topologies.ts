@@ -6,15 +6,13 @@ import type { WantedPort } from '#core/doors/port-choice.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
-import { replacesAll, startedBy, withoutTrash } from '#core/plan/plan.ts'
+import { replacesAll, startedBy } from '#core/plan/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Check } from '#core/spec/check.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import { asText } from '#store/codecs.ts'
 import { Table } from '#store/table.ts'
-import { givenUpBy } from '../files/given-up-files.ts'
-import type { TrashForecast } from '../files/trash-forecast.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
@@ -24,6 +22,7 @@ import type { StateWaiter } from '../status/state-waiter.ts'
 import { AppliedLabs } from './applied-labs.ts'
 import { DefinedMachines } from './defined-machines.ts'
 import { warnOfFurtherLinks } from './distorted-links.ts'
+import type { Forecast } from './dry-run/dry-runs.ts'
 import type { ViolinEditor } from './editor.ts'
 import { untilFilesArrive } from './file-arrival.ts'
 import { MachineInputs } from './machine-inputs.ts'
@@ -38,7 +37,12 @@ const maxDeletionHolders = 3
 
 interface Parts extends PlannerParts, HostParts<'store' | 'eventLog'> {
   readonly waiting: StateWaiter
-  readonly trashForecast: TrashForecast
+}
+
+/** A plan with the results of its dry run. */
+interface Tried extends Planned, Forecast {
+  /** The spec to sign. */
+  readonly next: Spec
 }
 
 export class Topologies {
@@ -73,15 +77,13 @@ export class Topologies {
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
     const planned = await this.#resolve(opened, update)
-    const { existing } = planned
+    const { existing, next: spec, refusal } = planned
     const owner = signingKeyFor(this.#parts.host.ownerKeys, existing).signer
-    const spec = await this.#nextSpec(topology, planned)
     if (existing === null || !isDeepEqual(existing.spec, spec))
       await this.#parts.records.assertPublishable(
         await draftVersion(this.#parts, existing, { spec, ended: null }),
         owner
       )
-    const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
     const plan = {
       ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
       ...this.#replacedBy(topology, planned)
@@ -111,7 +113,7 @@ export class Topologies {
   }
 
   /** Returns the plan with a change of the checks, which is in no version. */
-  #formatPlan(topology: Topology, planned: Planned): Plan {
+  #formatPlan(topology: Topology, planned: Tried): Plan {
     const plan = this.#planner.format(topology, planned)
     const { name, checks = [] } = topology
     if (planned.existing?.spec == null || isDeepEqual(checks, this.checksOf(planned.existing.id))) return plan
@@ -196,13 +198,12 @@ export class Topologies {
   #sign(
     opened: OpenedTopology,
     update: boolean
-  ): Promise<{ readonly planned: Planned; readonly violin: ViolinView }> {
+  ): Promise<{ readonly planned: Tried; readonly violin: ViolinView }> {
     const { topology } = opened
     return this.#editor.inTurn(async () => {
       for (;;) {
         const planned = await this.#resolve(opened, update)
-        const { existing } = planned
-        const spec = await this.#nextSpec(topology, planned)
+        const { existing, next: spec } = planned
         if (existing !== null && isDeepEqual(existing.spec, spec)) {
           await this.#parts.doors.agreed.set(existing.id, spec.entities)
           await this.#inputs.remember(existing.id, planned)
@@ -256,20 +257,15 @@ export class Topologies {
     })
   }
 
-  async #resolve(opened: OpenedTopology, update: boolean): Promise<Planned> {
-    const existing = this.#planner.findExisting(opened.topology.name)
+  async #resolve(opened: OpenedTopology, update: boolean): Promise<Tried> {
+    const { topology } = opened
+    const existing = this.#planner.findExisting(topology.name)
     this.#editor.assertOwnerValid(existing)
     const planned = await this.#planner.resolve(opened, existing, update)
-    if (existing === null) return planned
-    const { deleted, warnings } = await this.#parts.trashForecast.of(existing, (spec) =>
-      givenUpBy(spec, planned.loaded, existing.runs)
-    )
-    const machines = deleted.filter(({ kind }) => kind === 'kept').map(({ name }) => name)
-    return {
-      ...planned,
-      changes: withoutTrash(planned.changes, machines),
-      warnings: [...planned.warnings, ...warnings]
-    }
+    const next = await this.#nextSpec(topology, planned)
+    const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, spec: next }, topology.labFolder)
+    const warnings = [...forecast.displaced, ...planned.warnings, ...forecast.warnings]
+    return { ...planned, ...forecast, warnings, next }
   }
 
   /**

@@ -24,11 +24,11 @@ import {
 import type { Checkpoint } from '#core/spec/spec.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import { storedFilesOf } from '../files/given-up-files.ts'
-import type { TrashForecast } from '../files/trash-forecast.ts'
 import { type TrashQuestion, type TrashRequests, wrongKindError } from '../files/trash-requests.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
+import type { DryRuns } from './dry-run/dry-runs.ts'
 import type { ViolinEditor } from './editor.ts'
 import type { EntityChanges } from './entity-changes.ts'
 
@@ -53,7 +53,7 @@ interface Parts {
   readonly changes: ViolinEditor
   readonly entityChanges: EntityChanges
   readonly keptFiles: KeptFiles
-  readonly trashForecast: TrashForecast
+  readonly dryRuns: DryRuns
   readonly trashRequests: TrashRequests
 }
 
@@ -81,8 +81,8 @@ export class TrashCommands {
   }
 
   async forecast({ violin: name, only }: Request<'forecastTrash'>): ReturnType<Service['forecastTrash']> {
-    const { violins, trashForecast } = this.#parts
-    const { warnings } = await trashForecast.of(violins.findOwned(name), (spec) => {
+    const { violins, dryRuns } = this.#parts
+    const warnings = await dryRuns.ofRemoval(violins.findOwned(name), (spec) => {
       const givenUp = storedFilesOf(spec).filter(
         (files) =>
           only === undefined || (files.kind === only.kind && files.name === (only.name ?? files.name))
