@@ -224,7 +224,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
   plan(request: { readonly topology: Topology; readonly update?: boolean }): Promise<Plan>
   /**
    * Creates or changes a VIOLIN to match a topology. With `update`, unchanged machines of earlier releases restart if this
-   * release gives them other values or images.
+   * release gives them other values or images. Machines in a slice of the previous release restart with their files.
    */
   apply(request: {
     readonly topology: Topology

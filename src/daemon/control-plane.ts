@@ -63,6 +63,7 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
       isLost,
       keptFiles,
       logs: runtime.logs,
+      renewals: runtime.renewals,
       trashForecast: runtime.trashForecast,
       trashRequests,
       violins,

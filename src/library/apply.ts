@@ -45,7 +45,7 @@ export interface PlanOptions {
   readonly labRoot?: string
   /** Runs all machines on this host. */
   readonly local?: boolean
-  /** Restarts machines that keep values of an earlier release. */
+  /** Restarts machines that keep values or code of an earlier release. */
   readonly update?: boolean
 }
 

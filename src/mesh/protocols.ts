@@ -37,6 +37,7 @@ export interface Protocols {
   'moved-files': 'the changed files of a running machine'
   'moved-folder': 'its bind store, or a shared folder that only it uses'
   'move-state': 'whether the new host still starts the machine that is frozen for it'
+  'renew-slice': 'replaces a slice of the previous release, and keeps the files of its machines'
   'machine-memory': 'its programs with their memory'
   'snapshot-history': 'the history of a stored copy'
   snapshots: 'the stored copy'

@@ -130,7 +130,7 @@ export interface UpdateFlag {
   readonly update?: boolean
 }
 export const updateFlag: { update: SwitchFlag } = {
-  update: switchFlag('Restart machines that keep values of an earlier release')
+  update: switchFlag('Restart machines that keep values or code of an earlier release')
 }
 
 export const yesFlag: { yes: SwitchFlag } = { yes: switchFlag('Do not ask for confirmation') }

@@ -1,7 +1,6 @@
 /** Creates the parts that keep, copy and move the files of machines. */
 import { join } from 'node:path'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { HostId } from '#core/base/ids.ts'
 import { imageFolder } from '../local/build.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { CheckpointSteps } from './checkpoints/steps.ts'
@@ -19,6 +18,7 @@ import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
 import { openSharedNotes, SharedFiles } from './shared-files.ts'
 import { PlannedRestarts, type PlannedRestartsParts } from './planned-restarts.ts'
 import { SentFiles } from './sent-files.ts'
+import { SliceRenewals, type SliceRenewalsParts } from './slice-renewals.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 import { StoredLogs } from './stored-logs.ts'
 import { ReplacedEdits } from './replaced-edits.ts'
@@ -41,8 +41,8 @@ interface Runtime {
   claimOf: KeptHandoverParts['claimOf']
   refusesMachinesOf: SnapshotsParts['refusesMachinesOf']
   runsHere: SnapshotsParts['runsHere']
-  /** Returns the entities with which the slice is configured. */
-  entitiesOf: (violin: ViolinId) => readonly SpecEntity[]
+  configuredIn: SliceRenewalsParts['configuredIn']
+  isAlive: SliceRenewalsParts['isAlive']
   configured: PlannedRestartsParts['configured']
   isUnused: KeptHandoverParts['isUnused']
   freezeOf: FrozenMachinesParts['freezeOf']
@@ -54,6 +54,7 @@ interface Runtime {
 export interface Files {
   readonly movedFiles: MovedFiles
   readonly restarts: PlannedRestarts
+  readonly renewals: SliceRenewals
   readonly frozenMachines: FrozenMachines
   readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
@@ -71,7 +72,7 @@ export interface Files {
 /** Creates the parts; `cleanup` closes them. */
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, mesh, peers, slices, settings, log, runtime } = needs
-  const { claimOf, entitiesOf, configured, runsHere, isUnused, freezeOf, hasStarted } = runtime
+  const { claimOf, configuredIn, isAlive, configured, runsHere, isUnused, freezeOf, hasStarted } = runtime
   const sentFiles = new SentFiles()
   const common = { ...commonParts(needs), ...openTrash(needs, cleanup), sentFiles }
   const takeCopyFor: MachineFilesParts['takeCopyFor'] = (request, to) => snapshots.takeCopyFor(request, to)
@@ -83,14 +84,21 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
       folder: join(dir, 'snapshots'),
       runsHere,
       refusesMachinesOf: runtime.refusesMachinesOf,
-      onOwnCopy: (violin) => movedFiles.provide(violin, entitiesOf(violin))
+      onOwnCopy: (violin) => movedFiles.provide(violin, configuredIn(violin) ?? [])
     }),
     (one) => one.close()
   )
+  const renewals = new SliceRenewals({
+    ...common,
+    files,
+    configuredIn,
+    isAlive,
+    folder: join(dir, 'renewed')
+  })
   const keptFolder = join(dir, 'kept')
   const store = new KeptStore(keptFolder, slices)
   const notes = cleanup.adopt(openSharedNotes(join(dir, 'shared-notes'), log), (one) => one.close())
-  const sharedFiles = new SharedFiles({ ...common, store, notes, keptFolder })
+  const sharedFiles = new SharedFiles({ ...common, store, notes, renewals, keptFolder })
   const losses = cleanup.adopt(new FileLosses({ ...common, sharedFiles, folder: join(dir, 'runs') }), (one) =>
     one.close()
   )
@@ -99,11 +107,11 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, freezeOf, folder })
   const folders = new MovedFolders({ ...common, files, sharedFiles, keptFolder })
   const restarts = new PlannedRestarts({ ...common, snapshots, losses, configured, hasStarted })
-  const sources = { files, folders, sharedFiles, memory, snapshots, restarts }
+  const sources = { files, folders, sharedFiles, memory, snapshots, restarts, renewals }
   const movedFiles: MovedFiles = new MovedFiles({ ...common, ...sources, losses, folder })
   const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
     !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))
-  const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun, restarts })
+  const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun, restarts, renewals })
   const keeping = {
     ...common,
     isUnused,
@@ -129,7 +137,17 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const trashRequests = new TrashRequests({ ...common, ...stores })
   const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
   const logs = new StoredLogs({ ...common, folder: join(dir, 'logs') })
-  return { ...stores, ...diskParts, logs, movedFiles, restarts, frozenMachines, sentFiles, checkpointSteps }
+  return {
+    ...stores,
+    ...diskParts,
+    logs,
+    movedFiles,
+    restarts,
+    renewals,
+    frozenMachines,
+    sentFiles,
+    checkpointSteps
+  }
 }
 
 type CommonParts = HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> &

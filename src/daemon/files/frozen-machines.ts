@@ -11,6 +11,7 @@ import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { machineRequest, openTimeoutMs } from './machine-streams.ts'
 import type { PlannedRestarts } from './planned-restarts.ts'
+import type { SliceRenewals } from './slice-renewals.ts'
 
 const askEveryMs = 500
 const moveStateProtocol = jsonProtocol('move-state', machineRequest, z.boolean())
@@ -23,6 +24,7 @@ export interface FrozenMachinesParts extends HostParts<'records' | 'mesh' | 'sli
   /** Returns whether this host runs a machine, or may start it with the files that it has. */
   readonly mayRun: (violin: ViolinId, entity: string) => boolean
   readonly restarts: Pick<PlannedRestarts, 'isPending'>
+  readonly renewals: Pick<SliceRenewals, 'isPending'>
 }
 
 export class FrozenMachines {
@@ -58,8 +60,8 @@ export class FrozenMachines {
   }
 
   async #hasGivenUp(host: HostId, violin: ViolinId, entity: string): Promise<boolean> {
-    const { self, mesh, records, isLost, restarts } = this.#parts
-    if (host === self) return !restarts.isPending(violin, entity)
+    const { self, mesh, records, isLost, restarts, renewals } = this.#parts
+    if (host === self) return !restarts.isPending(violin, entity) && !renewals.isPending(violin)
     if (isLost(host) || !this.#isListed(host, violin, entity)) return true
     const signal = AbortSignal.timeout(openTimeoutMs)
     if (await moveStateProtocol.ask(mesh, host, { violin, entity }, signal)) return false

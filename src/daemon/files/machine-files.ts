@@ -38,6 +38,7 @@ export interface MachineFilesParts {
   readonly trash: Trash
   /** See snapshots.ts. */
   readonly takeCopyFor: (request: MachineRequest, to: HostId) => Promise<string | null>
+  readonly hasDiskImage: (entity: SpecEntity) => Promise<boolean>
   /** The folder of this host. */
   readonly dir: string
   /** Returns the most space for the files of one machine on its disk, MiB. */
@@ -113,6 +114,13 @@ export class MachineFiles {
     const { mesh, self } = this.#parts
     const request = { violin, entity: name, tree }
     return from === self ? this.#copy(request, self) : openMachineStream(mesh, from, protocol, request)
+  }
+
+  /** Opens a session with the changed files of a machine that starts again on this host, where its bound folders stay. */
+  async openForRenewal(violin: ViolinId, entity: SpecEntity): Promise<Duplex> {
+    const { self, hasDiskImage, limitMiB } = this.#parts
+    const room = (await hasDiskImage(entity)) && { diskRoomMiB: limitMiB() }
+    return this.#copy({ violin, entity: entity.name, tree: 'move', hasBindStore: true, ...room }, self)
   }
 
   /** Returns the space that this host has for an archive of a machine. The trash yields to it. */

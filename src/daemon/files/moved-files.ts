@@ -26,6 +26,7 @@ import type { MachineMemory } from './machine-memory.ts'
 import { receiveArchive } from './machine-streams.ts'
 import type { PlannedRestarts } from './planned-restarts.ts'
 import type { SharedFiles } from './shared-files.ts'
+import type { SliceRenewals } from './slice-renewals.ts'
 import type { Snapshots } from './snapshots.ts'
 import type { MovedFolders } from './moved-folders.ts'
 
@@ -43,6 +44,7 @@ export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'>
   readonly memory: MachineMemory
   readonly snapshots: Snapshots
   readonly restarts: PlannedRestarts
+  readonly renewals: SliceRenewals
   readonly losses: FileLosses
   /** Folder for the files until the machine runs. */
   readonly folder: string
@@ -135,11 +137,12 @@ export class MovedFiles {
    * because the slice restarts a failed machine by itself.
    */
   provide(violin: ViolinId, entities: readonly SpecEntity[]): void {
-    const folder = this.#parts.slices.get(violin)?.movedFolder
+    const { slices, renewals, snapshots } = this.#parts
+    const folder = slices.get(violin)?.movedFolder
     if (folder === undefined) return
     for (const entity of entities) {
       const { path: moved = null, files } = this.#transfers.get(`${violin} ${entity.name}`) ?? {}
-      const archive = moved ?? this.#parts.snapshots.ownCopy(violin, entity)
+      const archive = moved ?? renewals.copyOf(violin, entity) ?? snapshots.ownCopy(violin, entity)
       const isCurrent = moved !== null && files === digestOfFiles(entity)
       setLink(join(folder, copyName(entity.name)), isCurrent ? null : archive)
       setLink(join(folder, entity.name), archive)
@@ -162,19 +165,20 @@ export class MovedFiles {
   /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
   started(violin: ViolinView, machine: MachineSpec, status: EntityStatus): void {
     const { run, claim } = status
-    const { losses, restarts, snapshots, log } = this.#parts
+    const { losses, restarts, renewals, snapshots, log } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
+    const archive = transfer?.path ?? renewals.copyOf(violin.id, machine)
     // An earlier daemon may have fetched the files.
-    const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
+    const hasMoved = archive !== null || (run?.origin != null && machine.snapshotSeconds === undefined)
     const hasFreshCopy = run !== undefined && restarts.started(violin.id, machine.name, run)
     const isComplete = hasMoved || hasFreshCopy || machine.keptSince !== undefined
     const hasFolders = isComplete || transfer?.hasFolders === true
     losses.started(violin, machine, run ?? { id: '', origin: null }, claim, isComplete, hasFolders)
-    if (transfer?.reason !== '') return
+    if (transfer?.reason !== '' && archive === null) return renewals.prune()
     // After a crash, the machine would start from an older copy.
-    if (transfer.path !== null && machine.snapshotSeconds !== undefined)
-      snapshots.storeMoved(violin.id, machine, transfer.path).catch((error: unknown) => {
+    if (archive !== null && machine.snapshotSeconds !== undefined)
+      snapshots.storeMoved(violin.id, machine, archive).catch((error: unknown) => {
         log.warn('copy not stored', {
           violin: violin.id,
           entity: machine.name,
@@ -182,6 +186,7 @@ export class MovedFiles {
         })
       })
     this.#forget(key)
+    renewals.started(violin.id, machine)
     this.provide(violin.id, [machine])
   }
 
@@ -193,10 +198,11 @@ export class MovedFiles {
 
   /** Deletes all files of machines that their owner has stopped or removed, or that must run on other hosts. */
   async prune(): Promise<void> {
-    const { snapshots, losses } = this.#parts
+    const { snapshots, renewals, losses } = this.#parts
     for (const [key, { reason }] of this.#transfers)
       if (reason === '' && !losses.mayStartHere(...(key.split(' ') as [ViolinId, string]))) this.#forget(key)
     snapshots.prune()
+    renewals.prune()
     await losses.prune()
   }
 

@@ -33,6 +33,7 @@ import { LastRuns, storedViolins } from './last-runs.ts'
 import { hostIdText, type KeptStore } from './kept-store.ts'
 import { originOf, removeContent, type Trash } from './trash.ts'
 import { removeStaging } from './kept-formats.ts'
+import type { SliceRenewals } from './slice-renewals.ts'
 
 /** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
 const findWrite = `/busybox find "$1" -exec /busybox stat -c %y {} + 2>&1 |
@@ -66,6 +67,7 @@ export interface SharedFilesParts extends HostParts<'records' | 'slices' | 'log'
   readonly store: KeptStore
   readonly notes: LastRuns<SharedNote>
   readonly trash: Trash
+  readonly renewals: Pick<SliceRenewals, 'isPending'>
   readonly keptFolder: string
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
@@ -102,12 +104,17 @@ export class SharedFiles {
 
   /** Prunes the VIOLINs whose record or slice has changed. All running slices must be adopted. */
   pruneChanged(): void {
-    const { slices, notes } = this.#parts
+    const { notes } = this.#parts
     for (const violin of new Set([...this.#pruned.keys(), ...notes.violins()])) {
       const last = this.#pruned.get(violin)
-      if (last?.hasSlice === (slices.get(violin) !== null) && last.spec === this.#specOf(violin)) continue
+      if (last?.hasSlice === this.#hasSlice(violin) && last.spec === this.#specOf(violin)) continue
       this.#pruneInBackground(violin)
     }
+  }
+
+  /** A slice that is renewed leaves its copies to the next one. */
+  #hasSlice(violin: ViolinId): boolean {
+    return this.#parts.slices.get(violin) !== null || this.#parts.renewals.isPending(violin)
   }
 
   #pruneInBackground(violin: ViolinId): void {
@@ -118,13 +125,13 @@ export class SharedFiles {
 
   /** Removes the copies that are no longer needed. They lose their names at once, so no machine starts with a part of one. */
   async prune(violin: ViolinId, keepsNone: boolean = false): Promise<void> {
-    const { records, slices, notes, keptFolder } = this.#parts
+    const { records, notes, keptFolder } = this.#parts
     const view = records.view.violins.get(violin)
     const paths = [
       ...(this.#pruned.get(violin)?.spec?.entities ?? []).flatMap(copiesOf),
       ...[...notes.of(violin).values()].flatMap(({ copies }) => copies)
     ]
-    const state = { spec: this.#specOf(violin), hasSlice: slices.get(violin) !== null }
+    const state = { spec: this.#specOf(violin), hasSlice: this.#hasSlice(violin) }
     const folder = keptFilesFolder(keptFolder, violin)
     const entries = this.#entriesOf(violin)
     if (state.spec == null && entries.length === 0) this.#pruned.delete(violin)

@@ -407,6 +407,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'kept',
     'checkpoints',
     'moved',
+    'renewed',
     'runs',
     'shared-notes',
     'snapshots',

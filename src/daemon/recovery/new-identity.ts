@@ -24,6 +24,7 @@ const formerState = [
   'kept',
   'checkpoints',
   'moved',
+  'renewed',
   'runs',
   'shared-notes',
   'snapshots',

@@ -166,7 +166,7 @@ export class Claims {
 
   /** Handles the end of a slice: its entities start again, unless their `restart` is `never`. */
   sliceEnded(violin: ViolinId): void {
-    for (const [peer, { up }] of this.#trunks) if (up.has(violin)) this.trunkChanged(violin, peer, false)
+    this.trunksEnded(violin)
     const spec = this.#records.view.violins.get(violin)?.spec
     for (const [name, entry] of this.#ledger.entities(violin)) {
       entry.canEnter = false
@@ -174,6 +174,10 @@ export class Claims {
       const isOver = findByName(spec?.entities ?? [], name)?.restart === 'never'
       Object.assign(entry, isOver ? { state: 'failed', reason: neverRestartsReason } : { state: 'pending' })
     }
+  }
+
+  trunksEnded(violin: ViolinId): void {
+    for (const [peer, { up }] of this.#trunks) if (up.has(violin)) this.trunkChanged(violin, peer, false)
   }
 
   trunkChanged(violin: ViolinId, peer: HostId, isUp: boolean): void {

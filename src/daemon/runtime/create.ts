@@ -20,7 +20,7 @@ interface Needs extends HostParts<
 
 export interface Runtime extends Pick<
   Files,
-  'keptFiles' | 'trash' | 'logs' | 'trashForecast' | 'trashRequests'
+  'keptFiles' | 'trash' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'
 > {
   readonly reconciler: Reconciler
   readonly sentFiles: SentFiles
@@ -53,7 +53,8 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
         refusesMachinesOf: (violin) => claims.refusesMachinesOf(violin),
         runsHere: (violin, entity) =>
           reconciler.violins.get(violin)?.entities.get(entity)?.state === 'running',
-        entitiesOf: (violin) => reconciler.violins.get(violin)?.part?.entities ?? [],
+        configuredIn: (violin) => reconciler.violins.get(violin)?.part?.entities ?? null,
+        isAlive: (violin, entity) => reconciler.violins.isRunning(violin, entity),
         configured: (violin, entity) => reconciler.violins.configured(violin, entity),
         freezeOf: (violin, entity) => reconciler.violins.get(violin)?.entities.get(entity)?.run?.freeze,
         hasStarted: () => reconciler.hasStarted,
@@ -87,6 +88,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     keptFiles: files.keptFiles,
     trash: files.trash,
     logs: files.logs,
+    renewals: files.renewals,
     trashForecast: files.trashForecast,
     trashRequests: files.trashRequests,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })

@@ -30,6 +30,7 @@ import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
 import type { PlannedRestarts } from '../files/planned-restarts.ts'
 import type { SharedFiles } from '../files/shared-files.ts'
+import type { SliceRenewals } from '../files/slice-renewals.ts'
 import type { StoredLogs } from '../files/stored-logs.ts'
 import type { ReplacedEdits } from '../files/replaced-edits.ts'
 import type { Images } from '../images/images.ts'
@@ -53,6 +54,7 @@ interface ReconcilerParts extends HostParts<'host' | 'records' | 'slices' | 'eve
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
   readonly restarts: PlannedRestarts
+  readonly renewals: SliceRenewals
   readonly frozenMachines: FrozenMachines
   readonly diskRules: DiskRules
   readonly keptFiles: KeptFiles
@@ -125,11 +127,16 @@ export class Reconciler {
       ...this.violins.all().keys()
     ])
     const running = new Map(
-      Array.from(localViolins, (violin) => [violin, this.violins.get(violin)?.part ?? null] as const)
+      Array.from(localViolins, (violin) => [violin, this.#appliedPart(violin)] as const)
         // While the record is missing, a slice that this daemon has not configured keeps running unchanged.
         .filter(([violin, part]) => part !== null || !this.#isRecordAwaited(violin))
     )
     for (const step of reconcile(desired, running)) this.#startStep(step)
+  }
+
+  /** Returns the configuration that a slice has; null: it needs a new one. */
+  #appliedPart(violin: ViolinId): LocalPart | null {
+    return this.#parts.renewals.mustReplace(violin) ? null : (this.violins.get(violin)?.part ?? null)
   }
 
   /** Returns the names of a VIOLIN's entities that run or will run here. */
@@ -313,6 +320,8 @@ export class Reconciler {
 
   /** Handles an event of a slice. */
   handleSliceEvent(violin: ViolinId, event: SliceMessage): void {
+    // Its machines keep their claims while the slice is replaced.
+    if (this.#parts.renewals.mustReplace(violin)) return
     if (event.kind === 'status') this.#handleStatus(violin, event.status)
     else if (event.kind === 'entity') this.#handleEntity(violin, event.entity)
     else if (event.kind === 'switch') this.violins.updateSwitch(violin, event.status)
@@ -506,9 +515,15 @@ export class Reconciler {
     )
     await this.#parts.sharedFiles.prune(violin)
     const wasEmpty = running.part?.entities.length === 0 && part.entities.length > 0
-    if (wasEmpty && isPreviousSlice(this.#parts.slices.get(violin))) {
+    if (
+      this.#parts.renewals.mustReplace(violin) ||
+      (wasEmpty && isPreviousSlice(this.#parts.slices.get(violin)))
+    ) {
       this.#closeUnusedDoors(violin, null)
       await this.#parts.slices.remove(violin)
+      this.#parts.claims.trunksEnded(violin)
+      running.entities.clear()
+      running.switches.clear()
     }
     const slice = await this.#ensureSlice(violin, part)
     this.#publisher.signClaims(violin, part.entities)

@@ -29,7 +29,7 @@ interface Needs
   extends
     HostParts<'host' | 'records' | 'store' | 'mesh' | 'peers' | 'slices' | 'settings' | 'eventLog'>,
     Pick<Status, 'violins' | 'statuses' | 'waiting' | 'pointers'>,
-    Pick<Files, 'keptFiles' | 'logs' | 'trashForecast' | 'trashRequests'> {
+    Pick<Files, 'keptFiles' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'> {
   readonly doors: Doors
   readonly images: Images
   readonly loads: Loads

@@ -27,6 +27,7 @@ import type { ViolinEditor } from './editor.ts'
 import { untilFilesArrive } from './file-arrival.ts'
 import { MachineInputs } from './machine-inputs.ts'
 import { type Planned, Planner, type PlannerParts } from './planner.ts'
+import { describeRenewal, hostsToRenew, type RenewalParts, renewSlices } from './renew-slices.ts'
 import { draftVersion } from './version-draft.ts'
 
 /**
@@ -35,7 +36,7 @@ import { draftVersion } from './version-draft.ts'
  */
 const maxDeletionHolders = 3
 
-interface Parts extends PlannerParts, HostParts<'store' | 'eventLog'> {
+interface Parts extends PlannerParts, RenewalParts, HostParts<'store' | 'eventLog'> {
   readonly waiting: StateWaiter
 }
 
@@ -84,8 +85,14 @@ export class Topologies {
         await draftVersion(this.#parts, existing, { spec, ended: null }),
         owner
       )
+    const renewed = update && existing !== null ? await hostsToRenew(this.#parts, existing) : []
+    const notes = [
+      ...planned.notes,
+      ...planned.warnings,
+      ...renewed.map((host) => describeRenewal(this.#parts, host))
+    ]
     const plan = {
-      ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
+      ...this.#formatPlan(topology, { ...planned, notes }),
       ...this.#replacedBy(topology, planned)
     }
     if (refusal === null) return plan
@@ -179,7 +186,15 @@ export class Topologies {
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
-    if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, { kind: 'all', away }, deadline, timeoutMs)
+    const untilRunning = () =>
+      this.#parts.waiting.waitUntilRunning(violin, { kind: 'all', away }, deadline, timeoutMs)
+    const renewed = update ? await hostsToRenew(this.#parts, violin) : []
+    if (renewed.length > 0) {
+      // Only machines that have started can be copied.
+      yield* untilRunning()
+      yield* renewSlices(this.#parts, violin, renewed, deadline)
+    }
+    if (wait) yield* untilRunning()
     if (wait && planned.spec.access !== undefined)
       yield* this.#parts.waiting.waitUntilEnforced(violin, deadline)
     if (wait) yield* untilFilesArrive(this.#parts, violin, deadline)

@@ -20,7 +20,7 @@ import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { clientOf, exec, inside, nearMs, remove, show, succeeded, until } from '../../support/world.ts'
 import { giveRouterImage } from '../../images/router-image.ts'
-import { unpackRelease } from './release.ts'
+import { unpackRelease, upgrade } from './release.ts'
 
 const release = unpackRelease()
 const mesh = await Lab.create(['home', 'user', 'old'].map((name) => ({ name, delayMs: nearMs })))
@@ -97,8 +97,17 @@ class Node {
     writeFileSync(this.path(path), text)
   }
 
-  apply(): Promise<string> {
-    return this.#owner.violin('apply', this.path(''), '--driver', this.#driver, '--pull', 'never', '--yes')
+  apply(...flags: string[]): Promise<string> {
+    return this.#owner.violin(
+      'apply',
+      this.path(''),
+      '--driver',
+      this.#driver,
+      '--pull',
+      'never',
+      '--yes',
+      ...flags
+    )
   }
 
   command(verb: string, ...args: string[]): Promise<string> {
@@ -304,5 +313,18 @@ test('a lab of the previous release starts at once on a newer host', async () =>
   await node.command('restart')
   await node.assertWhole()
   assert.deepEqual((await show(home, node.name)).entities[0]?.warnings, [])
+  await node.down()
+})
+
+test('a lab that the previous release started keeps its binds at `--update`, and is mirrored again', async () => {
+  const node = new Node('upgraded', 'netns', old)
+  await node.begin()
+  await upgrade(old)
+  await node.sh('echo 2 >conf; echo 2 >/out/new; echo mine >/root/note')
+  await node.apply('--update')
+  await node.assertWhole()
+  assert.equal(await node.sh('cat /root/note'), 'mine')
+  await old.violin('save', node.name)
+  assert.deepEqual([node.read('app/conf'), node.read('out/new')], ['2\n', '2\n'])
   await node.down()
 })

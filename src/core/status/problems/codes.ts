@@ -130,6 +130,10 @@ export const problemCodes = {
     severity: 'warning',
     meaning: 'A machine of a VIOLIN waits or has a warning, or a concurrent change replaced a version.'
   },
+  'violin-previous-release': {
+    severity: 'warning',
+    meaning: 'Machines on an upgraded host still run with the code of the previous release.'
+  },
   'program-failed': {
     severity: 'error',
     meaning: 'The program of a machine has ended with a status other than 0, and does not start again.'

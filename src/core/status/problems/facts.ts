@@ -69,6 +69,7 @@ export interface ViolinFacts {
     readonly onBackupUplink?: readonly string[]
   })[]
   readonly trouble?: string
+  readonly olderSlices?: readonly string[]
   readonly lost: string | null
   readonly faults?: readonly PathRule[]
 }

@@ -1,4 +1,5 @@
 /** Finds what does not work in each VIOLIN. Stopped machines and cut links are their owner's choice. */
+import { renewalNeeded } from '../../spec/releases.ts'
 import { silentSliceReason } from '../reasons.ts'
 import type { Facts, ViolinFacts } from './facts.ts'
 import { type Problem, problemOf } from './problem.ts'
@@ -10,7 +11,19 @@ export function violinProblems({ violins, networks, isRevoked }: Facts): Problem
   // The check of the membership or of the private network names the cause.
   if (isRevoked) return []
   const troubled = networks.filter(({ diagnoses }) => diagnoses?.trouble !== undefined).map(({ id }) => id)
-  return violins.filter(({ id }) => !troubled.includes(id)).flatMap(problemsOfViolin)
+  return violins
+    .filter(({ id }) => !troubled.includes(id))
+    .flatMap((violin) => [...problemsOfViolin(violin), ...renewalProblems(violin)])
+}
+
+function renewalProblems({ name, olderSlices }: ViolinFacts): Problem[] {
+  if (olderSlices === undefined) return []
+  const diagnosis = renewalNeeded(
+    name,
+    olderSlices.join(', '),
+    'has no logs, no faults of machines and no mirror of folders'
+  )
+  return [problemOf('violin-previous-release', name, diagnosis)]
 }
 
 function problemsOfViolin({ name, entities, jetways, trouble, lost }: ViolinFacts): Problem[] {

@@ -1,0 +1,48 @@
+/** The part of `up --update` that replaces the slices of the previous release (files/slice-renewals.ts). */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Progress } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { oldestPeer } from '#core/spec/capabilities.ts'
+import type { SliceRenewals } from '../files/slice-renewals.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Status } from '../status/create.ts'
+
+const askEveryMs = 100
+
+export interface RenewalParts extends Pick<Status, 'violins'> {
+  readonly peers: Peers
+  readonly renewals: SliceRenewals
+}
+
+/** Returns the upgraded hosts on which machines of a VIOLIN run in a slice of the previous release. */
+export async function hostsToRenew({ violins }: RenewalParts, violin: ViolinView): Promise<HostId[]> {
+  const statuses = await violins.statusesOf(violin)
+  return [...statuses].flatMap(([host, status]) => (status?.needsRenewal === true ? host : []))
+}
+
+export function describeRenewal({ peers }: RenewalParts, host: HostId): string {
+  return `the machines that release ${oldestPeer} started on ${peers.nameOf(host)} restart with their files`
+}
+
+/** Renews one host after the other. Throws ViolinError. */
+export async function* renewSlices(
+  parts: RenewalParts,
+  violin: ViolinView,
+  hosts: readonly HostId[],
+  deadline: AbortSignal
+): AsyncGenerator<Progress> {
+  for (const host of hosts) {
+    yield { kind: 'step', text: describeRenewal(parts, host) }
+    while (!(await parts.renewals.ask(host, violin.id))) {
+      if (deadline.aborted)
+        throw new ViolinError(
+          'timeout',
+          `${parts.peers.nameOf(host)} still copies the machines of ${violin.name}`,
+          'it continues there; repeat the command with a longer --timeout'
+        )
+      await sleep(askEveryMs)
+    }
+  }
+}

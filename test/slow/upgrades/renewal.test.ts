@@ -1,0 +1,47 @@
+/** `up --update` replaces a slice of the previous release, and loses no file if the daemon is killed meanwhile. */
+import assert from 'node:assert/strict'
+import { globSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import { Lab } from '#test-mesh/lab.ts'
+import { writeFiles } from '../../daemon/up.ts'
+import { inside, nearMs, show } from '../../support/world.ts'
+import { unpackRelease, upgrade } from './release.ts'
+
+const release = unpackRelease()
+after(() => release[Symbol.dispose]())
+const topology = `name: net
+driver: netns
+lans: { l: {} }
+hosts: { a: { lan: l, shared: { /data: data } }, b: { lan: l, driver: uml } }
+`
+/** The files that exist at each step. */
+const steps = { 'while it copies': 'renewed/*.new/a.*', 'after the copies': 'renewed/*[0-9a-f]/b.*' }
+
+for (const [when, pattern] of Object.entries(steps))
+  test(`a daemon that is killed ${when} loses no file`, async () => {
+    await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+    const home = lab.host('home')
+    home.program = release.program
+    await lab.foundMesh()
+    const project = writeFiles(join(lab.plan.folder, 'net'), {
+      'net.violin.yaml': topology,
+      'data/given': ''
+    })
+    await home.violin('up', project)
+    for (const name of ['a', 'b']) await inside(home, `net/${name}`, 'sh', '-c', 'echo mine >/root/note')
+    await inside(home, 'net/a', 'sh', '-c', 'echo shared >/data/note')
+    await upgrade(home)
+
+    const updating = home.runViolin(['up', project, '--update'])
+    while (globSync(pattern, { cwd: home.folder }).length === 0) await setTimeout(2)
+    await home.killDaemon()
+    await updating
+    await home.startDaemon()
+    await home.violin('up', project, '--update')
+
+    assert.equal((await show(home, 'net')).olderSlices, undefined)
+    assert.equal(await inside(home, 'net/a', 'cat', '/root/note', '/data/note'), 'mine\nshared')
+    assert.equal(await inside(home, 'net/b', 'cat', '/root/note'), 'mine')
+  })
