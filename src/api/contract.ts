@@ -235,7 +235,7 @@ export interface Service extends ClassService, DeviceService, TrashService {
   /** Returns the topology of a VIOLIN of this host's owner. Applied unchanged, it changes nothing. */
   topology(request: {
     readonly name: string
-    /** Permits the field `ownLab` in the result, which clients of release 0.3.0 reject. */
+    /** Permits the field `ownLab` in the result. */
     readonly withOwnLab?: boolean
   }): Promise<Topology>
   /** Lists the VIOLINs that this host knows. */

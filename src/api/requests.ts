@@ -202,7 +202,6 @@ export const topology: z.ZodType<Topology> = z.strictObject({
         .max(specLimits.entities)
     })
     .exactOptional(),
-  former: z.strictObject(topologyParts).exactOptional(),
   ...wordSchemas(violinWords)
 } satisfies Shape<Topology>)
 topology.register(z.globalRegistry, { id: 'Topology' })

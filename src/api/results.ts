@@ -197,8 +197,6 @@ export interface Plan {
    * places. If they are equal, no better places exist. Absent without such machines.
    */
   readonly placement?: { readonly costMs: number; readonly boundMs: number }
-  /** Hosts that run nothing because of their release, each as a sentence; absent: none. */
-  readonly skipped?: readonly string[]
   /** Hosts that get machines although the owner has not chosen them, each as a sentence; absent: none. */
   readonly unchosen?: readonly string[]
   /** Machines of other VIOLINs that their hosts stop to make room, as sentences; absent: none. */
@@ -422,7 +420,7 @@ export interface ShowEntity {
   /** Id of the host on which its start waits for the files of the lab's folder. During a move, that is the new host. */
   readonly waitsForMirrorOn?: string
   readonly bootMs: number | null
-  /** Its `memory:`; absent: the daemon is of release 0.5.0. */
+  /** Its `memory:`. */
   readonly memoryMiB?: number
   /** The words of its `entrypoint:` and `command:`; absent: it has neither. */
   readonly command?: readonly string[]

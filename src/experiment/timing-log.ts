@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Stats } from '#api/results.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
-import { noTiming, type Timing, timingBetween } from '#core/status/timing.ts'
+import { type Timing, timingBetween } from '#core/status/timing.ts'
 import type { LongLinkSpan, LossSample, ShortCableSpan, TimingSample } from '#core/status/verdict.ts'
 import { type LongLink, stretchOf } from '#core/wires/long-links.ts'
 import type { PathLoss } from '#core/wires/lossy-links.ts'
@@ -51,10 +51,8 @@ export class TimingLog {
     for (const path of stats?.pathLosses ?? []) this.#addPathLoss(path, atMs)
     this.#latestAtMs = atMs
     for (const { host } of stats?.nics ?? []) this.#hosts.add(host)
-    for (const { host, timing: reported } of stats?.hosts ?? []) {
-      if (reported === null) continue
-      // A daemon of release 0.5.0 reports fewer fields.
-      const timing = { ...noTiming, ...reported }
+    for (const { host, timing } of stats?.hosts ?? []) {
+      if (timing === null) continue
       const before = this.#totals.get(host)
       const sample = before && { host, fromMs: before.atMs, atMs, ...timingBetween(before.timing, timing) }
       if (sample?.elapsedMs === 0 && atMs - sample.fromMs >= pauseMs) {

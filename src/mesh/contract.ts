@@ -3,7 +3,7 @@
  * exchanges requests, streams and gossip with them. It does not interpret the bytes; {@link
  * MeshOptions.admit} decides who is a member.
  */
-import type { Server, Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { HostId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
@@ -60,8 +60,6 @@ export interface MeshOptions {
   readonly proxyTo?: ((host: string, port: number) => OpenSocket | null) | undefined
   /** Returns how to reach an address without a proxy; null, the default: as any other program does. */
   readonly directTo?: MeshOptions['proxyTo']
-  /** Sets the options of a server that has begun to listen. Default: none. */
-  readonly prepareListener?: (server: Server) => void
   /** Returns whether the peer's kernel acknowledges the data of a socket. Default: unknown, which counts as no. */
   readonly isAcknowledged?: (socket: Socket) => boolean
   /** Limits the unsent bytes of a socket in the kernel. Default: its whole send buffer can fill. */

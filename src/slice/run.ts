@@ -30,11 +30,6 @@ export async function runSlice(parts: Pick<SliceParts, 'machines' | 'program'>):
   // Programs in `netns` machines inherit it. Other users cannot enter the folder with the sockets.
   process.umask(0o022)
   const start = readStart(process.env['VIOLIN_SLICE'])
-  // A daemon of release 0.1.0 starts the installed program, even after an upgrade, and opens no socket for it.
-  if (typeof start.socket !== 'number') {
-    process.stderr.write('violin was upgraded: restart the daemon (systemctl restart violin)\n')
-    return 1
-  }
   const { withoutJail } = start
   if (withoutJail !== undefined) dropPrivileges(withoutJail.user)
   await mkdir(join(start.folder, sliceFiles.entities), { recursive: true })

@@ -214,8 +214,7 @@ const timing = z.object({
   busyMs: count,
   waitMs: count,
   stolenMs: count,
-  /** Release 0.5.0 does not count it. */
-  stalledMs: count.default(0)
+  stalledMs: count
 })
 
 /** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */

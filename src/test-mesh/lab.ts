@@ -207,12 +207,9 @@ export function assertUnderlay(lab: LabState): void {
   )
 }
 
-/**
- * Returns whether the process in a lab's file is its keeper. Keepers of release 0.1.0 do not have the lab's name as
- * argument.
- */
+/** Returns whether the process in a lab's file is its keeper. */
 function isKeeper({ name, keeper }: LabPlan & { readonly keeper: ProcessId }): boolean {
-  const [, program = '', command, lab = name] = argumentsOf(keeper.pid)
+  const [, program = '', command, lab] = argumentsOf(keeper.pid)
   return /\/lab(\.js|\/main\.ts)$/.test(program) && command === 'keep' && lab === name
 }
 

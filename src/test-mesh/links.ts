@@ -10,17 +10,10 @@ export interface HostLink {
   readonly link: LinkSettings
 }
 
-/** Returns the links of a lab's hosts; with a name, that of one host. Throws ViolinError `usage`, `refused`. */
+/** Returns the links of a lab's hosts; with a name, that of one host. Throws ViolinError `usage`. */
 export function linksOf(lab: LabState, host?: string): HostLink[] {
-  const { name, links } = lab
-  if (links === undefined)
-    throw new ViolinError(
-      'refused',
-      `an earlier release started the test mesh ${name}, which cannot change its links`,
-      'start it again: `violin lab down`, then `violin lab up`'
-    )
   const hosts = host === undefined ? lab.hosts : [hostNamed(lab, host)]
-  return hosts.map((one) => ({ host: one.name, link: links[one.name] ?? {} }))
+  return hosts.map((one) => ({ host: one.name, link: lab.links?.[one.name] ?? {} }))
 }
 
 /** Changes the link of a host, in both directions, and returns it. Zero removes a setting, missing ones stay. */

@@ -46,7 +46,7 @@ export interface LabState extends LabPlan {
   readonly keeper: ProcessId
   /** The lab stays until `violin lab down`; otherwise it ends with the process that created it. */
   readonly lingers: boolean
-  /** Links of the hosts to the underlay, by name. The keeper reads them again on SIGHUP; those of release 0.1.0 cannot. */
+  /** Links of the hosts to the underlay, by name. The keeper reads them again on SIGHUP. */
   readonly links?: Readonly<Record<string, LinkSettings>>
 }
 

@@ -5,7 +5,6 @@ import { decodeCbor, encodeCbor } from '#core/base/cbor.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { parseTopology } from '#topology/parse.ts'
 
@@ -19,10 +18,6 @@ function specOf(words: string): Spec {
   const text = `{ name: n, lans: { lan1: { subnet: 10.0.0.0/24 } }, hosts: { a: { lan: lan1, ${words} } } }`
   return resolveTopology(parseTopology(text, { file: 'f', readFile: () => assert.fail() }), placement, null)
 }
-
-test('the driver needs a record format that older hosts are not sent', () => {
-  assert.deepEqual(recordVersionOf(specOf('driver: qemu')), { version: 14, words: ['`driver: qemu` of a'] })
-})
 
 test('its words reach the record, and their defaults add nothing', () => {
   const spec = specOf('driver: qemu, firmware: uefi, disk: ide, seed: none, nic: e1000, cpus: 2')
@@ -52,5 +47,4 @@ test('its words are refused for other drivers, and a script is refused without a
 test('`users:` changes only the record of a `netns` machine, because virtual machines always have users', () => {
   for (const driver of ['qemu', 'uml'])
     assert.deepEqual(specOf(`driver: ${driver}, users: true`), specOf(`driver: ${driver}`))
-  assert.deepEqual(recordVersionOf(specOf('driver: netns, users: true')).words, ['`users:` of a'])
 })

@@ -15,7 +15,6 @@ const { decodeCbor, encodeCbor } = await import('#core/base/cbor.ts')
 const { topologyOfSpec } = await import('#core/layout/editable-topology.ts')
 const { resolveTopology } = await import('#core/layout/resolve.ts')
 const { specFromWire, specToWire } = await import('#core/records/format/spec-body.ts')
-const { recordVersionOf } = await import('#core/records/format/versions.ts')
 const { planChanges } = await import('#core/plan/plan.ts')
 const { writeTopologyText } = await import('#topology/output/write.ts')
 const { parseTopology } = await import('#topology/parse.ts')
@@ -39,13 +38,6 @@ test('a declared word reaches the record, and the saved file', () => {
   const spec = specFromWire(decodeCbor(encodeCbor(specToWire(specOf('5m', true))), Infinity))
   assert.partialDeepStrictEqual(spec, { lans: [{ ageingSeconds: 300 }], entities: [{ quiet: true }] })
   assert.match(writeTopologyText(topologyOfSpec(spec), '').yaml, /ageing: 5m[^]*quiet: true/)
-})
-
-test('a declared word decides the format of the record', () => {
-  assert.deepEqual(recordVersionOf(specOf('5m', true)), {
-    version: 7,
-    words: ['`ageing:` of lan1', '`quiet:` of a']
-  })
 })
 
 test('the plan shows the values of a declared word, and its restart', () => {

@@ -25,7 +25,7 @@ function summarise(plan: Plan): Progress[] {
   const entities = entitiesOf(plan)
   const lans = plan.steps.filter(({ what }) => what === 'lan')
   const hosts = listFirst([...new Set(entities.flatMap(({ hosts }) => hosts.slice(0, 1)))], maxNamedHosts)
-  const remarks = [...(plan.notes ?? []), ...(plan.skipped ?? [])]
+  const remarks = plan.notes ?? []
   return [
     {
       kind: 'step',

@@ -24,7 +24,6 @@ export function formatPlan(plan: Plan, stream: NodeJS.WriteStream = process.stdo
     ...values.map(({ of, from, to }) => paragraph(`${of}: ${from ?? '-'} → ${to ?? '-'}`, stream)),
     ...(unchanged === 0 ? [] : [line(`${unchanged} unchanged`)]),
     ...notes,
-    ...(plan.skipped ?? []).map((text) => paragraph(text, stream)),
     ...(plan.placement === undefined || isPlain ? [] : [line(describeQuality(plan.placement))])
   )
 }

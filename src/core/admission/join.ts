@@ -42,7 +42,7 @@ import type { Token } from './token.ts'
 
 /** Longest request or answer, bytes: the limit for non-members. */
 export const maxJoinBytes: number = maxChainBytes + 1024
-/** Format numbers in the join protocol. Releases before 0.4.0 send `plain`, whose answer has no name. */
+/** Format numbers in the join protocol. The answer to `plain` has no name. */
 const joinFormats = { plain: 1, named: 5 } as const
 type JoinFormat = keyof typeof joinFormats
 

@@ -11,10 +11,7 @@ import type { PublicKey, ViolinId } from '../base/ids.ts'
 import { type Chain, slotOf } from './chain.ts'
 import type { Token } from './token.ts'
 
-/**
- * Each further digit makes an invite take 16 times as long. Releases before 0.5.0 do not avoid the mark, so one in 4,096
- * of their invites has it by chance.
- */
+/** Each further digit makes an invite take 16 times as long. One in 4,096 old invites has the mark by chance. */
 const keyMark = 'ace'
 const seedTag = ascii('net1')
 export const networkIdBytes = 12

@@ -73,10 +73,7 @@ export function decodeNetworkAnswer(bytes: Uint8Array): NetworkSubnets | ViolinE
   })
   if (fields === null) {
     const answer = decodeJoinAnswer(bytes)
-    // A member of release 0.5.0 takes the question for a malformed invite.
-    return answer.kind === 'refused' && answer.error.code !== 'token-malformed'
-      ? errorFrom(answer.error)
-      : null
+    return answer.kind === 'refused' ? errorFrom(answer.error) : null
   }
   const { name, subnet, ipv6 } = fields
   if (name === undefined) return null

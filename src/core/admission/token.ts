@@ -44,7 +44,7 @@ export const inviteGraceMs: number = 14 * 24 * 3600 * 1000
 const maxAddress = 256
 const maxTokenBytes = 2048
 export const tokenFormat = 1
-/** The same fields. Releases before 0.4.0 reject it, because they would join as ordinary members. */
+/** The same fields. A host that does not know the format must not join as an ordinary member. */
 const ephemeralFormat = 2
 
 /** A parsed invite whose link was verified. */

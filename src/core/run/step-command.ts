@@ -1,6 +1,6 @@
 /** Builds the command of an `exec` step of an experiment. Pure. */
 
-/** Syntax that busybox's shell and bash have, and dash lacks. Scenarios of releases up to 0.5.0 can use it. */
+/** Syntax that busybox's shell and bash have, and dash lacks. */
 const extendedSyntax: readonly RegExp[] = [
   /\[\[ |\[ [^\]]* == /,
   /&>|[<>]\(|(?:^|[\s=])\$'/,

@@ -16,7 +16,7 @@ export interface Want {
 export interface Grant {
   readonly kind: 'grant'
   readonly host: HostKey
-  /** Round trip between the vSwitch and that host, in whole ms. Only slices of release 0.4.0 use it, which a host of 0.5.0 can run. */
+  /** Round trip between the vSwitch and that host, in whole ms. */
   readonly rttMs: number
   readonly macs: readonly Mac[]
 }

@@ -1,4 +1,4 @@
-/** The further names of a machine. Hosts of release 0.5.0 read a single short one, so a record has one of two fields. */
+/** The further names of a machine. A record has a single short one in `alias`, and others in `aliases`. */
 import { isAlias } from '../base/name.ts'
 
 export interface Aliases {

@@ -73,10 +73,5 @@ export function hasCapability(host: Announcer | undefined, capability: HostCapab
 
 /** Returns whether the record of a host shows a daemon that is older than {@link oldestPeer}. False without a record. */
 export function isOlderHost(host: Announcer | undefined): boolean {
-  return host !== undefined && !readsFormat(host, recordFormats.computedRoutes)
-}
-
-/** Returns whether a host reads a version of the record format. All hosts read the first. */
-export function readsFormat(host: Announcer | undefined, version: number): boolean {
-  return version === 1 || announces(host, 'record', version)
+  return host !== undefined && !announces(host, 'record', recordFormats.computedRoutes)
 }

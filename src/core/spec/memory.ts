@@ -1,7 +1,7 @@
 /** The memory of machines: its defaults, and when it limits programs. */
 import { type DriverName, isNamespace } from './drivers.ts'
 import { type ImageRef, tinyImage } from './image.ts'
-import { formerMaxNics, type SpecEntity, type TopologyEntity } from './spec.ts'
+import type { SpecEntity, TopologyEntity } from './spec.ts'
 import { sizeOfFile } from './stored-files.ts'
 
 /** Default memory of a machine, MiB: enough for Debian's UML kernel. */
@@ -61,8 +61,10 @@ export function hasStandardUmlMemory(
 /** Memory for 64 vNICs, MiB. The kernel lends each up to 256 pages for received frames. */
 const manyNicsMiB = 96
 
+const standardNics = 16
+
 /**
- * Returns the memory that vNICs add to a machine, MiB. The standard memory has room for as many as release 0.2.0 permits. It is
+ * Returns the memory that vNICs add to a machine, MiB. The standard memory has room for `standardNics`. It is
  * one step, because each change of the memory restarts the machine.
  */
 export function nicsMemory({
@@ -72,7 +74,7 @@ export function nicsMemory({
   readonly driver: DriverName
   readonly nics: readonly unknown[]
 }): number {
-  return driver === 'uml' && nics.length > formerMaxNics ? manyNicsMiB : 0
+  return driver === 'uml' && nics.length > standardNics ? manyNicsMiB : 0
 }
 
 /** Size of a page. Each file in memory occupies whole ones. */

@@ -1,4 +1,4 @@
-/** The versions of the record format, each by what it added. A record has the lowest version that can express it. */
+/** The versions of the record format, each by what it added. Every peer reads all of them, so a new one needs the gate of releases.ts. */
 export const recordFormats = {
   /** Hosts keep the fields that they do not know. */
   extensibleRecords: 2,
@@ -48,5 +48,3 @@ export const recordFormats = {
   /** The host of a router computes its static routes. */
   computedRoutes: 31
 } as const
-
-export type RecordFormat = keyof typeof recordFormats

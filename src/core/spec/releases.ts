@@ -50,8 +50,5 @@ export function adoptingRelease(version: string): string {
 export function olderHostRemedy(name: string, version: string): string {
   const next = adoptingRelease(version)
   const further = isOlderRelease(next) ? `, and repeat that with each release up to ${oldestPeer}` : ''
-  const steps = isOlderRelease(version)
-    ? `upgrade ${name} to ${next} and reboot it${further}`
-    : `reboot ${name}`
-  return `save the files of its machines, then ${steps} (docs/guides/upgrade.md)`
+  return `save the files of its machines, then upgrade ${name} to ${next} and reboot it${further} (docs/guides/upgrade.md)`
 }

@@ -90,7 +90,7 @@ export interface SharedFolder {
   readonly source: string
   /** Its first files, by their paths inside it, which begin with `/`. Empty with `archive`. */
   readonly files: readonly EntityFile[]
-  /** Absent: it has single files, as in labs and classes, which compare each file, and in release 0.5.0. */
+  /** Absent: it has single files, as in labs and classes, which compare each file. */
   readonly archive?: FolderArchive
 }
 
@@ -180,15 +180,13 @@ export interface Topology extends ViolinWords {
   readonly entities: readonly TopologyEntity[]
   /** In a request: the input from which the entities were read. A program that edits them must omit it. */
   readonly inputs?: TopologyInputs
-  /** Programs that were written for release 0.4.0 can send it. It has no effect. */
-  readonly former?: Pick<Topology, 'lans' | 'entities'>
   /** It has values from the user's environment or from a `.env`, which a plan must not print. */
   readonly hidesValues?: true
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string
   /**
    * From the daemon, if another host has bound further folders: the lab's folder, and those in it that this host bound.
-   * It replaces `labFolder`, with which a process of release 0.3.0 would sync all of them.
+   * It replaces `labFolder`, which stands for all of them.
    */
   readonly ownLab?: { readonly folder: string; readonly sources: readonly string[] }
   /** Only the host that applies the topology stores them. */
@@ -338,8 +336,6 @@ export interface Spec extends ViolinWords {
 export const hostsPerEntity = 3
 /** Maximum vNICs of an entity. */
 export const maxNicsPerEntity = 64
-/** More vNICs of an entity need a later format of the record. */
-export const formerMaxNics = 16
 /** Maximum vNICs on a vLAN with `cable:`. */
 export const maxCableEnds = 2
 /** Smallest MTU with which Linux runs IPv6 on an interface (RFC 8200). */

@@ -55,14 +55,8 @@ export interface Word<Type = WordType> {
   readonly isRequired?: true
   /** The field follows from other words, and no file has it. */
   readonly isDerived?: true
-  /** The first record format with the field (capabilities.ts); null: records do not have it. */
+  /** The first record format with the field, which decides whether records always have it; null: they never do. */
   readonly format: number | null
-  /** The values that need a later format than the field. Messages show `name` in place of such a value. */
-  readonly later?: {
-    readonly format: number
-    readonly includes: (value: unknown) => boolean
-    readonly name?: string
-  }
   /** For entities: a change restarts the machine. */
   readonly restarts?: true
   /** For entities: `defaults:` can have it. */

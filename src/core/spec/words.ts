@@ -2,7 +2,7 @@
  * Declares the words of topology files whose value stays the same from the file to the record. The schemas of files and
  * requests, the record's codec and format, the plan, the writer and the reference derive from these tables.
  *
- * A new word is a field of an interface and an entry of its table. It needs a new record format (capabilities.ts).
+ * A new word is a field of an interface and an entry of its table. It needs a new record format (record-formats.ts).
  */
 import { type Aliases, isLongAlias, maxAliases } from './aliases.ts'
 import { isAddress, isPrefix } from '../ip/address.ts'
@@ -21,8 +21,6 @@ export const lanMtu = 1500
 /** Limits of a vLAN's `mtu`. */
 export const minLanMtu = 576
 export const maxLanMtu = 9_500
-/** A higher MTU needs a later format of the record. */
-export const formerMaxLanMtu = 9_000
 /** Maximum number of names in `after`, `near` and `apart`. */
 const maxNames = 64
 /** Maximum number of anycast addresses of a vHost. */
@@ -86,12 +84,7 @@ export const violinWords: Words<ViolinWords> = {
   access: {
     type: { kind: 'map', words: accessWords },
     brief: 'Access rules of a private network (default: those that it has, at first none)',
-    format: recordFormats.networkAccess,
-    later: {
-      format: recordFormats.siteRules,
-      includes: (access) => (access as Access).sites !== undefined,
-      name: 'sites:'
-    }
+    format: recordFormats.networkAccess
   },
   dns: {
     type: { kind: 'map', words: dnsWords },
@@ -127,11 +120,7 @@ export const lanWords: Words<LanWords> = {
   mtu: {
     type: integer(minLanMtu, maxLanMtu),
     brief: `MTU of its vNICs; ${lanMtu} when left out`,
-    format: 2,
-    later: {
-      format: recordFormats.labWiring,
-      includes: (value) => Number(value) > formerMaxLanMtu
-    }
+    format: 2
   },
   reliability: {
     type: choice(['fec']),
@@ -144,8 +133,7 @@ export const lanWords: Words<LanWords> = {
     usual: 'direct',
     brief:
       '`central`: all frames between hosts pass the vSwitch, as in the paper; `hub`: every vNIC also receives every frame (default: unicast takes the direct way)',
-    format: 2,
-    later: { format: recordFormats.labWiring, includes: (value) => value === 'hub' }
+    format: 2
   },
   cable: {
     type: { kind: 'flag' },

@@ -1,14 +1,14 @@
 /** Opens the mesh's TCP connections: outside the tunnels, with small segments, and through an uplink that works. */
 import { once } from 'node:events'
 import { closeSync } from 'node:fs'
-import { isIP, isIPv4, isIPv6, type Server, Socket } from 'node:net'
+import { isIP, isIPv4, isIPv6, Socket } from 'node:net'
 import { isOnLink } from '#core/admission/local-addresses.ts'
 import { bypassMark } from '#core/doors/mesh-bypass.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
 import type { OpenSocket } from '#mesh/contract.ts'
 import { backupUplinks, localAddresses } from '#mesh/interfaces.ts'
 import { bindToDevice, openMarkedSocket, openSocket } from '#syscalls/sockets/socket.ts'
-import { descriptorOf, limitSegments } from '#syscalls/sockets/tcp.ts'
+import { limitSegments } from '#syscalls/sockets/tcp.ts'
 import { isMarkingSockets, resolveMember } from './bypass.ts'
 
 /**
@@ -71,11 +71,6 @@ export function meshSocketFor(
     throw error
   }
   return new Socket({ ...options, fd })
-}
-
-/** Limits the segments of the connections that a server accepts, because a dialling host of release 0.3.0 does not. */
-export function prepareListener(server: Server): void {
-  limitSegments(descriptorOf(server), maxSegmentBytes)
 }
 
 /** Ends a connection on a backup uplink as soon as its address answers by the routing table. The mesh then dials again. */

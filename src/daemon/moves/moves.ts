@@ -272,7 +272,7 @@ export class Moves {
     }
   }
 
-  /** Accepts the move of a wire's vSwitch, so that scripts for release 0.4.0 keep working. Returns what `show` names in its place. */
+  /** Accepts the move of a wire's vSwitch, so that a script can move those of all vLANs. Returns what `show` names in its place. */
   async #leaveWire(name: string, lan: string, to: string | undefined): ReturnType<Moves['placeVswitch']> {
     const { violins, records, peers } = this.#parts
     if (to !== undefined) findMember(to, records)

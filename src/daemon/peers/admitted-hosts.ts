@@ -24,7 +24,7 @@ const answerTimeoutMs = 1_000
 
 type Admission = z.infer<typeof admission>
 const admission = z.object({
-  /** Null: the host has a release before 0.4.0. */
+  /** Null: its request to join had the format `plain`. */
   name: z.string().refine(isName).nullable(),
   chain: z.base64().max(2 * maxChainBytes),
   at: z.number()

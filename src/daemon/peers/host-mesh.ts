@@ -9,7 +9,7 @@ import { isAcknowledged, limitUnsentOf } from '#syscalls/sockets/tcp.ts'
 import { crypto } from '../local/crypto.ts'
 import { type Identity, networkKeyName } from '../local/identity.ts'
 import { proxyTo } from '../local/mesh-proxy.ts'
-import { directTo, prepareListener } from '../local/mesh-sockets.ts'
+import { directTo } from '../local/mesh-sockets.ts'
 import type { HostParts } from './host-parts.ts'
 import { localMembership } from './host.ts'
 import { knownPeers } from './known-peers.ts'
@@ -35,7 +35,6 @@ export function createHostMesh(
       options.dialsPrivate?.() === false && isPrivateBeyondUplink(address)
         ? () => Promise.reject(new Error(`the setting dialPrivate forbids ${address}`))
         : directTo(address, port),
-    prepareListener,
     isAcknowledged,
     limitUnsent: limitUnsentOf,
     hostSeed: identity.hostSeed,

@@ -37,7 +37,7 @@ export class Connections {
     const hosts = ids.filter(isHostId)
     const reports = this.#connected(hosts).map(async (host) => {
       const signal = requestTimeout(this.#mesh, host, answerTimeoutMs)
-      // A host of release 0.5.0 lacks the protocol. Its peers still report their connections to it.
+      // If a host does not answer, its peers still report their connections to it.
       const connections = await protocol.ask(this.#mesh, host, { hosts }, signal).catch(() => null)
       return connections === null ? [] : [{ host, connections }]
     })

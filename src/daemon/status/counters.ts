@@ -100,7 +100,6 @@ export function surroundingsOf(reports: Reports): Surroundings {
       rttMs = null,
       delay
     } = reports.get(host)?.[0]?.trunks.find((one) => one.peer === peer) ?? {}
-    // A host of release 0.5.0 can run a slice of 0.4.0, which reports only the mean.
     return up && rttMs !== null ? [delay ?? { baseMs: rttMs, recentMs: rttMs }] : []
   }
   const pathOf = (a: HostId, b: HostId): PathRoundTrips | null => {

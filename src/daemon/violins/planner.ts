@@ -52,7 +52,7 @@ import type { DefinedMachines } from './defined-machines.ts'
 import type { DryRuns, Forecast } from './dry-run/dry-runs.ts'
 import { distortedInPlan, linkWarnings } from './distorted-links.ts'
 import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
-import { olderHostWarnings, readersOf } from './outdated-hosts.ts'
+import { olderHostWarnings } from './outdated-hosts.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import { lastResortWarnings, leftOutNotes, withChosenHosts } from '#core/layout/placement/unchosen-hosts.ts'
@@ -83,8 +83,6 @@ export interface Planned extends AppliedInputs {
   readonly changes: readonly Change[]
   /** Null: there are no new entities. */
   readonly quality: Quality | null
-  /** A warning for each host that is skipped as too old. */
-  readonly skipped: readonly string[]
   readonly notes: readonly string[]
   /** `plan` lists these among its notes. */
   readonly warnings: readonly string[]
@@ -223,30 +221,23 @@ export class Planner {
     const needs = await this.#parts.images.needsOf([...images, ...keptImages(inherited, formerSpec)])
     const { view, thread } = this.#parts.records
     const runs = (existing && view.runs.get(existing.id)) ?? new Map()
-    const place = (
-      candidates: readonly PlacementHost[],
-      staying: readonly Inherited[]
-    ): Promise<PlannedSpec> =>
-      thread.runIf(isLarge(topology) || isLarge(formerSpec), 'planSpec', {
-        topology: completeTopology,
-        former: formerSpec,
-        hosts: candidates,
-        inherited: staying,
-        fileSets,
-        runs,
-        images,
-        needs,
-        programs,
-        ...this.#stateOfHosts(formerSpec, runs, hosts)
-      })
-    const first = await place(hosts, inherited)
-    const readers = readersOf(first.spec, hosts, view.members, existing?.sharing != null)
-    const last = readers.hosts === null ? first : await place(readers.hosts, first.inherited)
-    const { placement, spec, loaded, changes } = last
-    await this.#assertRunnable(existing, last)
+    const planned = await thread.runIf(isLarge(topology) || isLarge(formerSpec), 'planSpec', {
+      topology: completeTopology,
+      former: formerSpec,
+      hosts,
+      inherited,
+      fileSets,
+      runs,
+      images,
+      needs,
+      programs,
+      ...this.#stateOfHosts(formerSpec, runs, hosts)
+    })
+    const { placement, spec, loaded, changes } = planned
+    await this.#assertRunnable(existing, planned)
     const away = awayIn(placement)
     const notes = [
-      ...planNotes(topology, changes, last.inherited, spec),
+      ...planNotes(topology, changes, planned.inherited, spec),
       ...leftOutNotes(placement, hosts, formerSpec),
       ...this.#sharingNotes(existing)
     ]
@@ -265,8 +256,8 @@ export class Planner {
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : [])
     ]
-    const inputs = { loaded, readings, inherited: last.inherited }
-    const remarks = { skipped: readers.skipped, notes, warnings, unchosen, distorted, away }
+    const inputs = { loaded, readings, inherited: planned.inherited }
+    const remarks = { notes, warnings, unchosen, distorted, away }
     return { ...inputs, ...remarks, existing, spec, changes, quality }
   }
 
@@ -399,12 +390,11 @@ export class Planner {
       ...(topology.hidesValues && change.values && { values: withHiddenValues(change.values) }),
       hosts: change.hosts.map((host) => this.#parts.peers.nameOf(host))
     }))
-    const { quality, skipped, notes, unchosen, displaced } = planned
+    const { quality, notes, unchosen, displaced } = planned
     return {
       name: topology.name,
       steps,
       ...(quality === null ? {} : { placement: quality }),
-      ...(skipped.length === 0 ? {} : { skipped }),
       ...(unchosen.length === 0 ? {} : { unchosen }),
       ...(displaced.length === 0 ? {} : { displaced }),
       ...(notes.length === 0 ? {} : { notes })

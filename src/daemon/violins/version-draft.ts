@@ -1,12 +1,11 @@
 /** Builds the next version of a VIOLIN, or its deletion, before the owner signs it. */
 import { randomBytes } from 'node:crypto'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, Signer, WallTime } from '#core/base/ids.ts'
+import type { Signer, WallTime } from '#core/base/ids.ts'
 import { withNewGenerations } from '#core/run/generations.ts'
 import { type ViolinBody, violinIdOf } from '#core/records/format/bodies.ts'
-import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
+import { losesUnknownFields } from '#core/records/format/unknown-fields.ts'
 import { nextLineage } from '#core/records/lineage.ts'
-import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxLifetimeMs, maxVersion, type ViolinDraft } from '#core/records/record.ts'
 import { type Grant, maxGrants, type Sharing } from '#core/records/format/sharing-body.ts'
 import { currentSharing, nextSharing } from '#core/records/sharing/access.ts'
@@ -15,9 +14,6 @@ import { signAnswer, signCreator } from '#core/records/sharing/grants.ts'
 import type { SharedState } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withKeptPlaces } from '#core/files/kept-files.ts'
-import { namedHosts } from '#core/run/reconcile.ts'
-import { readsFormat } from '#core/spec/capabilities.ts'
-import { recordFormats } from '#core/spec/record-formats.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { HostParts } from '../peers/host-parts.ts'
@@ -79,9 +75,7 @@ export async function draftVersion(
     } as ViolinBody,
     chain: ownerChain
   }
-  const packed = await withPacking(records, draft, signer)
-  assertReadable({ host, records, peers }, packed.body, before)
-  return packed
+  return withPacking(records, draft, signer)
 }
 
 async function withPacking(
@@ -140,49 +134,4 @@ export function draftCopy(parts: DraftParts, violin: ViolinView, sharing: Shared
     chain
   }
   return withPacking(records, draft, signer)
-}
-
-/**
- * Throws ViolinError `refused` if a host that keeps the VIOLIN's records, now or after the change, could not read the
- * new version.
- */
-function assertReadable(
-  { host, records, peers }: DraftParts,
-  { spec, packed, sharing }: ViolinBody,
-  existing: ViolinView | null
-): void {
-  if (spec === null) return
-  const { version } = recordVersionOf(spec, packed, sharing !== undefined)
-  const { members } = records.view
-  const { signer } = signingKeyFor(host.ownerKeys, existing)
-  const owners = hostsOfOwner(records.set.tree('hosts'), signer.publicKey)
-  const granted = (sharing?.grants ?? []).flatMap(({ to, role }) => (role === null ? [] : [to]))
-  const holders = new Set([...namedHosts(spec), ...owners, ...granted, ...(existing?.holders ?? [])])
-  const lacking = (format: number): HostId[] =>
-    [...holders].filter((holder) => {
-      const body = members.get(holder)?.body
-      return holder !== host.identity.id && body !== undefined && !readsFormat(body, format)
-    })
-  const outdated = lacking(version)
-  if (outdated.length === 0) return
-  const { words } = recordVersionOf(
-    spec,
-    packed,
-    sharing !== undefined,
-    (format) => lacking(format).length === 0
-  )
-  const isTooLarge =
-    packed === 'large' || (packed !== undefined && lacking(recordFormats.packedRecords).length > 0)
-  const names = outdated.map((holder) => peers.nameOf(holder)).join(', ')
-  if (sharing !== undefined)
-    throw new ViolinError(
-      'refused',
-      `${names} would not understand ${words[0]}`,
-      `upgrade violin there, or use only hosts of this release for ${spec.name}`
-    )
-  throw new ViolinError(
-    'refused',
-    `${names} would not understand ${packed === 'large' ? words[0] : words.join(', ')}`,
-    `upgrade violin there, or ${isTooLarge ? 'split the VIOLIN' : 'do without it'}`
-  )
 }

@@ -63,7 +63,7 @@ function createSwitchStories(): (row: EventRow) => Story | null {
   const latestByLan = new Map<string, string>()
   return ({ at, text, host }) => {
     const [, active, lan = ''] = /^(\S+) is the active vSwitch of (\S+)/.exec(text) ?? []
-    // Hosts of release 0.5.0 report the time between two vSwitches as a vSwitch on `nobody`.
+    // Stored events can name the time between two vSwitches as a vSwitch on `nobody`.
     if (active === undefined || active === 'nobody') return null
     if (Date.parse(at) - (shownAtMs.get(text) ?? -Infinity) < sameReportMs) return null
     // A host that joins or returns reports the vSwitch that the others already have.

@@ -6,6 +6,5 @@ import { ask } from './api.ts'
 const maxLoads = 64
 
 export function askHosts(): Promise<readonly HostRow[]> {
-  // A daemon of release 0.5.0 rejects the limit.
-  return ask('hosts', { maxLoads }).catch(() => ask('hosts', {}))
+  return ask('hosts', { maxLoads })
 }

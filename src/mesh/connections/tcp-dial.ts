@@ -1,6 +1,6 @@
 /** Opens TCP connections to other daemons: directly, or through a proxy where that is slow or fails. */
 import { once } from 'node:events'
-import { connect, type Server, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { errorData } from '#core/base/errors.ts'
@@ -16,9 +16,7 @@ export type Dialers = Pick<MeshOptions, 'proxyTo' | 'directTo'>
 type Connect = (address: Multiaddr, options: { readonly signal: AbortSignal }) => Promise<Socket>
 
 /** Returns libp2p's TCP transport, which opens the connections that have a dialer with {@link openTcp}. */
-export function tcpTransport(
-  dialers: Dialers & Pick<MeshOptions, 'prepareListener'>
-): ReturnType<typeof tcp> {
+export function tcpTransport(dialers: Dialers): ReturnType<typeof tcp> {
   return (components) => {
     const transport = tcp({
       dialOpts: socketOptions,
@@ -33,13 +31,6 @@ export function tcpTransport(
       [dialers.proxyTo, dialers.directTo].every((dialer) => dialer?.(...endpointOf(address)) == null)
         ? connectDirectly(address, options)
         : openTcp(address, dialers, options.signal)
-    const createListener = transport.createListener.bind(transport)
-    transport.createListener = (options) => {
-      const listener = createListener(options)
-      const { server } = listener as unknown as { readonly server: Server }
-      server.on('listening', () => dialers.prepareListener?.(server))
-      return listener
-    }
     return transport
   }
 }

@@ -11,10 +11,8 @@ import { exitWarnings, withDevice } from '#core/networks/devices.ts'
 import { withGuests, withoutEntity } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
-import { recordFormats } from '#core/spec/record-formats.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
@@ -60,7 +58,6 @@ test('rules pass unchanged through the record and the exported file, and need th
   assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
   assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
   assert.deepEqual(specFromWire(specToWire(applied('{}'))).access, {})
-  assert.equal(recordVersionOf(applied('{}', null, [])).version, recordFormats.networkAccess)
 })
 
 test('each port has its addresses, and only routers and exits have more', () => {
@@ -169,7 +166,6 @@ test('a site needs its router and the new format, and only its hosts open connec
   )
   assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
   assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
-  assert.equal(recordVersionOf(spec).version, recordFormats.siteRules)
   assert.throws(() => explain(spec, '192.168.8.9', 'cafe', '22'), /cannot open connections/)
   assert.throws(() => applied(`{ ${rule} }`), /`from: 192.168.0.0\/16` is at no site/)
   assert.throws(() => applied('{ sites: { nsa: 192.168.7.0/24 } }'), /nsa, which is no member/)
@@ -196,7 +192,6 @@ test('`routes:` permits only offers within the subnets of their router, also in 
     assert.equal(boundPorts(spec)[0]?.routes.length, count, access)
     assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
     assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
-    assert.equal(recordVersionOf(spec).version, recordFormats.routeRules)
   }
   assert.throws(() => applied('{ routes: { nas: 198.51.100.0/24 } }'), /not the subnet of a site/)
   assert.throws(() => applied('{ routes: { members: 192.168.7.0/24 } }'), /contains members/)

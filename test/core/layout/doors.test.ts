@@ -27,7 +27,6 @@ import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import { addNic, withJetwayEnabled } from '#core/layout/nics.ts'
 import { type Limits, refusals, defaultLimits } from '#core/layout/limits.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
@@ -168,7 +167,6 @@ test('published ports are open at once, and the record accepts only valid ones',
   const spec = settle(topology(entity('a', 'host', 'lan1'), jetwayOf(ports)))
   assert.deepEqual(spec.entities[1]?.jetway, { mode: 'ports', bridge: '', ports, enabled: true })
   assert.deepEqual(specFromWire(specToWire(spec)), spec)
-  assert.deepEqual(recordVersionOf(spec), { version: 5, words: ['`ports:` of web'] })
   for (const wrong of [
     [],
     ['80'],

@@ -10,7 +10,6 @@ import { entryOf, networkTopology, withoutAttachedHosts } from '#core/layout/net
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { withStatedEntries } from '#core/networks/stated-entries.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
@@ -45,7 +44,6 @@ const portalsOf = (spec: Spec): unknown =>
 
 test('a record keeps devices, and needs hosts that know them', () => {
   assert.deepEqual(devicesOf(specFromWire(specToWire(home))), devicesOf(home))
-  assert.ok(recordVersionOf(home).words.includes('the device phone'))
 })
 
 test('a device is not the entry of its portal', () => {

@@ -10,7 +10,6 @@ import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { withLink } from '#core/layout/edits.ts'
 import { gossipMessageOf, type GossipMessage, recordInGossip } from '#core/records/delta.ts'
 import { applyPatch, createPatch, readPatch } from '#core/records/format/patch.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import { maxDeltaSteps } from '#core/records/history.ts'
 import { chooseSyncPartner, directRecipients, holderNeighbours, wantsRecord } from '#core/records/holders.ts'
 import {
@@ -22,7 +21,6 @@ import {
 } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { answerSync, applySync, maxSyncBytes, syncRequest } from '#core/records/sync.ts'
-import { recordFormats } from '#core/spec/record-formats.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto, founder, root, start } from '../admission/keys.ts'
 import { accessToScopes } from './access.ts'
@@ -112,7 +110,6 @@ test('a patch rebuilds any bytes from any base', async () => {
 test('a record above the limits of older hosts is large, needs their upgrade, and has the same spec for its reader', () => {
   assert.ok(isLargeRecord(first))
   assert.deepEqual((setWith(first.bytes).entries(id)[0] as ViolinRecord).body.spec, spec)
-  assert.equal(recordVersionOf(spec, first.body.packed).version, recordFormats.largeRecords)
   const lans = Array.from({ length: 1_025 }, (_, n) => ({ name: `l${n}`, hosts: [] }))
   assert.ok(isLargeRecord(signed({ ...empty, lans }, 1)))
   assert.ok(!isLargeRecord(signed({ ...empty, lans: lans.slice(1) }, 1)))

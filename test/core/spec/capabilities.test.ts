@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { announcements, hasCapability, isOlderHost, readsFormat } from '#core/spec/capabilities.ts'
+import { announcements, announces, hasCapability, isOlderHost } from '#core/spec/capabilities.ts'
 
 test('a host announces all capabilities except those that it lacks', () => {
   const host = { protocols: announcements(['movedMemory']) }
@@ -10,7 +10,7 @@ test('a host announces all capabilities except those that it lacks', () => {
 test('a format includes all below it', () => {
   const host = { protocols: [{ name: 'record', versions: [40] }] }
   assert.deepEqual(
-    [7, 40, 41].map((version) => readsFormat(host, version)),
+    [7, 40, 41].map((version) => announces(host, 'record', version)),
     [true, true, false]
   )
 })

@@ -5,7 +5,6 @@ import { ViolinError } from '#core/base/errors.ts'
 import { hostsRowsOf, withoutPrefixLength } from '#core/layout/addresses.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import { multihomedOf, ReachableNames } from '#core/routing/reachable-names.ts'
 import { realmsOf } from '#core/spec/realms.ts'
 import type { ImageHash } from '#core/spec/image.ts'
@@ -58,7 +57,6 @@ test('a vLAN lies in the realm of the innermost NAT with a kind', () => {
     text.replace('{ outside: inet, kind: symmetric }', 'inet').replace('inet: {', '$& gateway: core,')
   )
   assert.equal(realmsOf(plain).has('access'), false)
-  assert.equal(recordVersionOf(spec).version, 29)
 })
 
 test('no IPv4 route leads into a realm, and default routes lead outwards', () => {

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { uploadFiles } from '#api/file-upload.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
 import { fileSetsOf } from '#core/spec/stored-files.ts'
@@ -69,11 +68,11 @@ async function untilConfigured(name: string): Promise<unknown> {
 test('a slice gets the same machine when its files leave the record, and when they return', async () => {
   const small = configured('forms', [100, 100])
   const large = configured('forms', [100, 50_000])
-  assert.equal(recordVersionOf(await apply(small)).version, 1)
+  assert.ok((await apply(small)).entities.every(({ fileSets }) => fileSets === undefined))
   const machine = await untilConfigured('forms')
   assert.deepEqual(await restarted(large), [large.entities[1]?.name])
   const spec = await apply(large)
-  assert.equal(recordVersionOf(spec).version, 10)
+  assert.ok(spec.entities.some(({ fileSets }) => fileSets !== undefined))
   assert.ok(owner.violins.find('forms').record.bytes.length < 2_000)
   assert.deepEqual(await untilConfigured('forms'), machine)
   assert.deepEqual(await apply(large), spec)

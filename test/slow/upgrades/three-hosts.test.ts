@@ -1,7 +1,7 @@
 /** A running mesh of the previous release is upgraded host by host, as docs/guides/upgrade.md describes. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
@@ -18,7 +18,7 @@ const stack = new AsyncDisposableStack()
 after(() => stack.disposeAsync())
 const release = stack.use(unpackRelease())
 const lab = stack.use(await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs }))))
-const [h1, h2, h3] = lab.hosts as [LabHost, LabHost, LabHost]
+const [h1, , h3] = lab.hosts as [LabHost, LabHost, LabHost]
 const work = join(lab.plan.folder, 'work')
 const project = writeFiles(join(work, 'net'), {
   'net.violin.yaml': `name: net
@@ -27,7 +27,7 @@ lans: { lan: { subnet: 10.0.0.0/24 } }
 hosts:
   plain: { lan: lan, on: h1, ip: 10.0.0.1, shared: { /data: data } }
   vm: { lan: lan, on: h2, ip: 10.0.0.2, driver: uml }
-  copied: { lan: lan, on: h2, snapshot: 1h }
+  copied: { lan: lan, snapshot: 1h }
   once: { lan: lan, on: h2, restart: never }
   kept: { lan: lan, on: h3, ip: 10.0.0.3, keep: true, command: "sh -c 'echo started; exec sleep 3600'" }
 `,
@@ -120,6 +120,7 @@ test('the checkpoint and the trash of the previous release open', async () => {
   await h1.violin('rollback', 'net', 'early', '--yes')
   assert.equal(await inside(h1, 'net/kept', 'cat', '/root/note'), 'early')
   const { items } = (await h1.json('trash', 'old')) as TrashList
-  await h1.violin('trash', 'restore', items[0]?.id ?? '', join(work, 'restored'))
-  assert.equal(readFileSync(join(work, 'restored/root/note'), 'utf8'), 'trashed\n')
+  await h1.violin('up', join(work, 'old'))
+  await h1.violin('trash', 'restore', items[0]?.id ?? '', '--yes')
+  assert.equal(await inside(h1, 'old/a', 'cat', '/root/note'), 'trashed')
 })

@@ -25,9 +25,6 @@ export interface Unit<Field extends string = LinkField> {
 const time = { max: 10_000_000, least: 0, scales: { us: 1, ms: 1_000, s: 1_000_000 } }
 const share = { max: 1_000_000, least: 0, scales: { '%': 10_000 } }
 
-/** Longest queue in frames that a record before the format `longQueues` can have. */
-export const formerMaxQueueFrames = 4_096
-
 /** Records list the numbers in this order. */
 export const linkParameters: Readonly<Record<LinkParameter, Unit>> = {
   delay: { ...time, field: 'delayUs', example: '20ms', brief: 'One-way delay, at most 10s' },

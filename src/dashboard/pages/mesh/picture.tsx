@@ -92,7 +92,7 @@ function useMesh(hosts: readonly HostRow[], matching: ReadonlySet<string>): Draw
   const ids = drawn.map(({ id }) => id)
   before.current = new Set(ids)
   const connected = drawn.filter(isConnected).map(({ id }) => id)
-  // Without an answer, as from a daemon of release 0.5.0, the picture still has the paths of this host.
+  // Without an answer, the picture still has the paths of this host.
   const { value, problem } = usePolled(() => ask('connections', { hosts: ids }), everyMs, ids.join())
   const reports = problem === '' ? (value ?? []).filter(({ host }) => connected.includes(host)) : []
   const reporters = new Set(reports.map(({ host }) => host))

@@ -5,7 +5,6 @@ import * as fc from 'fast-check'
 import { encodeCbor, MalformedDataError } from '#core/base/cbor.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { hostIdOf, keyFromBytes } from '#core/admission/host-id.ts'
-import { recordVersionOf } from '#core/records/format/versions.ts'
 import { packList, unpackList } from '#core/records/format/packed-spec.ts'
 import {
   type ViolinDraft,
@@ -54,7 +53,6 @@ function draft(count: number): ViolinDraft {
 
 test('a record has space for 1,000 entities', () => {
   const large = packedIfLarge(draft(1_000), author, crypto)
-  assert.equal(recordVersionOf(network(1_000), large.body.packed).version, 4)
   const record = signRecord(large, root.publicKey, owner.owner, crypto)
   assert.deepEqual((record as ViolinRecord).body, large.body)
 })
