@@ -137,17 +137,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const trashRequests = new TrashRequests({ ...common, ...stores })
   const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
   const logs = new StoredLogs({ ...common, folder: join(dir, 'logs') })
-  return {
-    ...stores,
-    ...diskParts,
-    logs,
-    movedFiles,
-    restarts,
-    renewals,
-    frozenMachines,
-    sentFiles,
-    checkpointSteps
-  }
+  const moving = { movedFiles, restarts, renewals, frozenMachines, sentFiles }
+  return { ...stores, ...diskParts, ...moving, logs, checkpointSteps }
 }
 
 type CommonParts = HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> &
