@@ -8205,11 +8205,6 @@ components:
               type: number
             boundMs:
               type: number
-        skipped:
-          description: "Hosts that run nothing because of their release, each as a sentence; absent: none."
-          type: array
-          items:
-            type: string
         unchosen:
           description: "Hosts that get machines although the owner has not chosen them, each as a sentence; absent: none."
           type: array
