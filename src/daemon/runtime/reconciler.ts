@@ -478,6 +478,19 @@ export class Reconciler {
     }
   }
 
+  /** Stops a slice of the previous release when its machines are copied, or when the first of them starts again. */
+  async #endPreviousSlice(violin: ViolinId, next: LocalPart): Promise<void> {
+    const { slices, renewals, claims } = this.#parts
+    const running = this.violins.getOrAdd(violin)
+    const wasEmpty = running.part?.entities.length === 0 && next.entities.length > 0
+    if (!isPreviousSlice(slices.get(violin)) || !(wasEmpty || renewals.mustReplace(violin))) return
+    this.#closeUnusedDoors(violin, null)
+    await slices.remove(violin)
+    claims.trunksEnded(violin)
+    running.entities.clear()
+    running.switches.clear()
+  }
+
   async #runStep(step: ReconcileStep): Promise<void> {
     const { violin } = step
     if (step.kind === 'stop') {
@@ -514,17 +527,7 @@ export class Reconciler {
       this.#parts.movedFiles.isArriving(violin, name)
     )
     await this.#parts.sharedFiles.prune(violin)
-    const wasEmpty = running.part?.entities.length === 0 && part.entities.length > 0
-    if (
-      this.#parts.renewals.mustReplace(violin) ||
-      (wasEmpty && isPreviousSlice(this.#parts.slices.get(violin)))
-    ) {
-      this.#closeUnusedDoors(violin, null)
-      await this.#parts.slices.remove(violin)
-      this.#parts.claims.trunksEnded(violin)
-      running.entities.clear()
-      running.switches.clear()
-    }
+    await this.#endPreviousSlice(violin, part)
     const slice = await this.#ensureSlice(violin, part)
     this.#publisher.signClaims(violin, part.entities)
     this.#parts.movedFiles.provide(violin, part.entities)

@@ -21,7 +21,7 @@ function renewalProblems({ name, olderSlices }: ViolinFacts): Problem[] {
   const diagnosis = renewalNeeded(
     name,
     olderSlices.join(', '),
-    'has no logs, no faults of machines and no mirror of folders'
+    'has no logs, no faults of machines and no exact saves of folders'
   )
   return [problemOf('violin-previous-release', name, diagnosis)]
 }
