@@ -1,18 +1,7 @@
 /** Gives the hosts of students the role operator in their copies, and ends it. */
 import type { Service } from '#api/contract.ts'
 import type { Student } from '#core/class/class.ts'
-import { formerHostId } from '#core/class/hosts.ts'
-import { inParallel } from '#core/async/in-parallel.ts'
-import { findCopy, parallelCopies, type Warn } from './copies.ts'
-
-/** Adds the ids that a class of release 0.3.0 lacks, from the roles in its copies. */
-export function withFormerHostIds(service: Service, students: readonly Student[]): Promise<Student[]> {
-  return inParallel(students, parallelCopies, async (student) =>
-    student.host === null || student.hostId !== undefined
-      ? student
-      : { ...student, hostId: formerHostId(student, await operatorsOf(service, student)) }
-  )
-}
+import { findCopy, type Warn } from './copies.ts'
 
 /** Ends the role of each host that the roster no longer names for its student. */
 export async function withdrawFormerHosts(
@@ -29,9 +18,10 @@ export async function withdrawFormerHosts(
 
 /** Ends the role of a student's host, and returns whether it had one. Throws ViolinError. */
 export async function withdrawRole(service: Service, student: Student, warn: Warn): Promise<boolean> {
-  const operators = await operatorsOf(service, student)
-  const { violin, hostId = formerHostId(student, operators) } = student
-  if (violin === null || hostId === null || !operators.some(({ id }) => id === hostId)) return false
+  const { violin, hostId = null } = student
+  const roles = (await findCopy(service, student))?.roles ?? []
+  const isOperator = roles.some(({ id, role }) => id === hostId && role === 'operator')
+  if (violin === null || hostId === null || !isOperator) return false
   for await (const row of service.share({ name: violin, host: hostId, role: null }))
     if (row.kind === 'warning') warn(row.text)
   return true
@@ -49,9 +39,4 @@ export async function restoreRole(service: Service, student: Student, warn: Warn
 export async function giveRole(service: Service, violin: string, host: string, warn: Warn): Promise<void> {
   for await (const row of service.share({ name: violin, host, role: 'operator' }))
     if (row.kind === 'warning') warn(row.text)
-}
-
-async function operatorsOf(service: Service, student: Student): Promise<{ id: string; name: string }[]> {
-  const roles = (await findCopy(service, student))?.roles ?? []
-  return roles.flatMap(({ id, host, role }) => (role === 'operator' ? { id, name: host } : []))
 }

@@ -156,7 +156,7 @@ export class CopyVersions {
     return own.length > 0 ? own : (checksOfFile(stored, student) ?? [])
   }
 
-  /** A copy of release 0.3.0 has no version, but the daemon has the topology and the checks with which it started. */
+  /** For a copy without a version, the daemon has the topology and the checks with which it started. */
   async topologyOf(student: Student): Promise<Topology> {
     const version = await this.#versionOf(student)
     const topology = version && topologyIn(version, student.id)

@@ -15,6 +15,7 @@ import { runProgram } from '#process/program.ts'
 import { printable } from '#core/base/printable.ts'
 import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importFromFile, pullContainer, pullLabImages } from './local/build.ts'
+import { readFolderVersion } from './local/folder-version.ts'
 import { joinNetworkRequest } from './local/pending-joins-file.ts'
 import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
@@ -132,6 +133,14 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   }
 }
 
+/** These tasks also run in the folder of a later release. They only read it, except that `exit-off` unblocks the Internet. */
+const tasksForAnyVersion: ReadonlySet<keyof Tasks> = new Set(['read-backup', 'folder', 'doctor', 'exit-off'])
+
+async function runTask(name: keyof Tasks, dir: string): Promise<unknown> {
+  if (!tasksForAnyVersion.has(name)) await readFolderVersion(dir)
+  return tasks[name](dir)
+}
+
 interface RunFlags {
   readonly listen: readonly string[]
   readonly announce: readonly string[]
@@ -140,6 +149,8 @@ interface RunFlags {
 }
 
 async function run(dir: string, { listen, announce, temporary, debug }: RunFlags): Promise<number> {
+  // The log and the guard of an exit would already change the folder of a later release.
+  await readFolderVersion(dir)
   if (temporary !== undefined) await foundMesh(dir, { name: temporary, listen })
   // Standard output may be a file on a full disk.
   process.stdout.on('error', () => undefined)
@@ -196,7 +207,7 @@ async function main(): Promise<number> {
   if (dir === undefined) throw new ViolinError('usage', 'no folder given', 'daemon run --dir DIR')
   const [mode = ''] = positionals
   if (mode === 'run') return run(dir, values)
-  if (Object.hasOwn(tasks, mode)) return once(() => tasks[mode as keyof Tasks](dir))
+  if (Object.hasOwn(tasks, mode)) return once(() => runTask(mode as keyof Tasks, dir))
   throw new ViolinError('usage', `no mode ${mode}`, `run, ${Object.keys(tasks).join(', ')}`)
 }
 

@@ -19,6 +19,7 @@ import { Settings } from './local/settings.ts'
 import { nextGeneration } from './local/start-counter.ts'
 import { hostMemoryMiB, type Host, loadHost } from './peers/host.ts'
 import { renewExpiredMembership } from './membership/renewal.ts'
+import { migrateFolder } from './migrations/migrate.ts'
 import { Records } from './records/records.ts'
 import { assertNoOlderSlices } from './recovery/older-slices.ts'
 import { finishRestore } from './recovery/restore.ts'
@@ -43,7 +44,7 @@ export interface OpenHost {
 
 /**
  * Opens a host; `cleanup` closes it. Throws ViolinError: `not-initialised`, `already-running`, `not-a-member`,
- * `store-damaged`, `refused`.
+ * `store-damaged`, `refused`, `disk-full`.
  */
 export async function openHost(
   dir: string,
@@ -62,6 +63,7 @@ export async function openHost(
   cleanup.defer(() => reserve.close())
   await finishRestore(dir, identity, store)
   const generation = await nextGeneration(store, repair !== null)
+  await migrateFolder(dir, identity.mesh, store, daemonLog)
   const imageStore = await openImageStore(dir)
   const programs = await copyPrograms(join(dir, 'programs'))
   const eventLog = openEventLog(dir, daemonLog)

@@ -424,7 +424,7 @@ export class Entities {
     const hasMirror = this.#waitsForMirror && saved === undefined && mirroredFoldersOf(spec).length > 0
     const beforePrograms = hasMirror ? () => this.#waitForMirror(entry, run) : undefined
     const run: MachineRun = this.#launch(entry, spec, saved, (setup) =>
-      start({ ...setup, ...places, bindStore: binds?.path, keptMiB: this.#keptMiB, beforePrograms })
+      start({ ...setup, ...places, bindStore: binds?.path, beforePrograms })
     )
     run.hasBindStore = binds !== null
     const stop = (problem: string | null): void => {

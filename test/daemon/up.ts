@@ -35,7 +35,7 @@ export function serviceOf(host: TestHost, images: readonly string[] = []): Servi
       const topology = topologyOfSpec(loadedSpec(host, name))
       return {
         ...topology,
-        ...(await host.topologies.labs.fieldsOf(host.violins.find(name).id, topology, true))
+        ...host.topologies.labs.fieldsOf(host.violins.find(name).id, topology, true)
       }
     },
     plan: async ({ topology, update }: PlanRequest) =>

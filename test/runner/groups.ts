@@ -75,7 +75,7 @@ export const groups: Readonly<Record<string, Group>> = {
   upgrades: {
     sources:
       src(`core/records/ core/records/sharing/ core/records/revocation/ core/records/format/checkpoint-body.ts
-      core/spec/capabilities.ts mesh/protocols.ts api/`)
+      core/spec/capabilities.ts mesh/protocols.ts api/ daemon/migrations/`)
   },
   packages: {
     sources: [

@@ -6,8 +6,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after, test } from 'node:test'
+import { zstdCompressSync } from 'node:zlib'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
+import { encodeHeader } from '#slice/copies/archive.ts'
 import { Entities } from '#slice/entities.ts'
 import type { MachineSetup } from '#slice/machines/contract.ts'
 import { SharedFolders } from '#slice/machines/shared-folders.ts'
@@ -103,7 +105,8 @@ test('a machine with `wait:` starts after that time, which a new version does no
 test('`wait:` delays the start from a copy, but not a move', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const moved = mkdtempSync(join(folder, 'moved-'))
-  for (const name of ['moving', 'copied', '.copied.copy']) writeFileSync(join(moved, name), '')
+  const copy = Buffer.concat([encodeHeader([], specEntity('moving', {})), zstdCompressSync('')])
+  for (const name of ['moving', 'copied', '.copied.copy']) writeFileSync(join(moved, name), copy)
   const { entities, starts } = slice(moved)
   const machines = ['moving', 'copied'].map((name) => ({
     ...specEntity(name, { driver: 'uml', nics: [] }),

@@ -97,6 +97,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'violins',
       'networks'
     ],
+    migrations: ['local', 'files', 'recovery'],
     moves: ['local', 'records', 'peers', 'images', 'files', 'runtime', 'status', 'violins'],
     share: ['local', 'events', 'records', 'peers', 'membership', 'runtime', 'status', 'violins']
   }

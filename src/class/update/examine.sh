@@ -14,7 +14,7 @@ has() {
   [ "$hash" != - ] && is_whole "$file" && [ "$(sha256sum <"$file")" = "$hash  -" ]
 }
 
-# Succeeds for a file of the host or the image. Machines of release 0.3.0 have no age, so the files of their image count as
+# Succeeds for a file of the host or the image. Old kept files can lack an age. Then the files of their image count as
 # edited.
 is_given() {
   local file="$1"

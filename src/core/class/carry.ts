@@ -28,12 +28,12 @@ export interface PendingWork extends Changes {
   readonly savesFrr: boolean
   /** The update may have stopped or frozen the machine, and has not applied the version that starts it. */
   readonly isStopped?: boolean
-  /** Release 0.4.0 has stored entries of shared folders in it. */
+  /** An unfinished update has left entries of shared folders in it (class/update/updated-copies.ts). */
   readonly hasLeftovers?: boolean
 }
 
 export interface MachineRecord {
-  /** Absent: it has not run yet, or release 0.3.0 started it. */
+  /** Absent: none was recorded, as before its first run. */
   readonly baseline?: Baseline | undefined
   readonly pending?: PendingWork
 }

@@ -17,13 +17,13 @@ export interface Student {
   readonly email?: string
   /** The host that gets the role operator, as in the roster; null: none. */
   readonly host: string | null
-  /** The id that `host` had when it was first seen; null: it was not seen yet. Absent: release 0.3.0 stored the student. */
+  /** The id that `host` had when it was first seen; null or absent: it was not seen yet. */
   readonly hostId?: string | null
   /** Name of the copy. Other owners can use the same name, so requests use {@link violin}. */
   readonly copy: string
   /** Id of the copy; null: it was not created yet. */
   readonly violin: string | null
-  /** The version of the exercise in the copy; absent: it has no copy, or one of release 0.3.0, which counts as version 0. */
+  /** The version of the exercise in the copy; absent: it has no copy, or its class has stored no version for it. */
   readonly version?: number
   /** The version of an update that has yet to return work to the copy. */
   readonly unfinished?: number

@@ -22,13 +22,6 @@ export function withHostIds(students: readonly Student[], members: readonly Name
   )
 }
 
-/** Returns the id of the host that release 0.3.0 gave the role in a student's copy; null: none. */
-export function formerHostId({ host }: Student, operators: readonly NamedHost[]): string | null {
-  const [only, other] = operators
-  const named = operators.find(({ id, name }) => id === host || name === host)
-  return (named ?? (other === undefined ? only : undefined))?.id ?? null
-}
-
 /** Returns why the host that has the name in a student's row gets no role; null: it gets it. */
 export function hostWarning({ host, hostId = null }: Student, members: readonly NamedHost[]): string | null {
   const remedy = "if it is this student's, write its id of `violin hosts --wide` into the roster"

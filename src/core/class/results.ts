@@ -28,7 +28,7 @@ export interface NewResult {
 export interface Result extends NewResult {
   /** Counts the results of a student from 1. */
   readonly number: number
-  /** When its measurement ended. Work until then can be in it. Absent: release 0.4.0 stored it. */
+  /** When its measurement ended. Work until then can be in it. Absent: unknown. */
   readonly endedMs?: number
 }
 

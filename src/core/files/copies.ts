@@ -29,11 +29,17 @@ export function copyKeyOf({ image, users, rollback }: SpecEntity): string {
 
 /** Names the root on which a machine's layer lies. On another root, a copy only adds its files. */
 export function baseOf({ driver, image, users, usr }: SpecEntity): string {
-  const kind = driverTraits[driver].sharesHostKernel
-    ? `netns${users === true ? ' with users' : ''}`
-    : 'virtual'
-  return `${kind} ${image.hash ?? usr ?? image.name}`
+  const root = image.hash ?? usr ?? image.name
+  if (!driverTraits[driver].sharesHostKernel) return virtualBaseOf(root)
+  return `netns${users === true ? ' with users' : ''} ${root}`
 }
+
+export function virtualBaseOf(root: string): string {
+  return `virtual ${root}`
+}
+
+/** The base of a copy that has only the changed files of its machine, and so fits any root. */
+export const changesBase = 'changes'
 
 /** The files of the topology with which a machine runs: each path with the digest of its content and mode. */
 export type FileDigests = readonly (readonly [path: string, digest: string])[]

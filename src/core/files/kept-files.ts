@@ -166,7 +166,7 @@ export function withKeptPlaces(
 
 /** In a machine: a file for each one that the host has installed, with its path. */
 export const stampsFolder = '/var/lib/violin/stamps'
-/** In a machine: a file that is newer than all those of its first image. Release 0.3.0 did not write it. */
+/** In a machine: a file that is newer than all those of its first image. Old kept files can lack it. */
 export const firstStartPath = '/var/lib/violin/first-start'
 
 /** Time for a machine to stop, and for the new host to take over after the last byte. Then the machine runs again. */

@@ -37,7 +37,7 @@ export interface TrashOrigin {
   readonly keys: readonly PublicKey[]
   /** The hosts that have accepted the role owner. */
   readonly hosts: readonly HostId[]
-  /** The host for which its files count; absent: the record was missing, or release 0.4.0 stored the item. */
+  /** The host for which its files count; absent: unknown, as when the record was missing. */
   readonly owner?: HostId
 }
 

@@ -25,7 +25,7 @@ export function subnetsOfLan(lan: SpecLan | undefined): readonly string[] {
 
 /**
  * Returns the subnets that a member may install. A network can get IPv6 after the join, so a member without a prefix also
- * takes one unique local /64. `stored` is absent in a membership of release 0.3.0, which has installed those of the record.
+ * takes one unique local /64. A membership without `stored` takes the subnets of the record.
  */
 export function joinedSubnets(
   stored: readonly string[] | undefined,

@@ -2,7 +2,7 @@
  * Creates, copies and removes the files of a machine with `keep:`. A `netns` machine has a folder, and a virtual machine a
  * sparse disk, whose content only its own jail interprets. Both are copied in a jail that contains nothing else.
  */
-import { chown, type FileHandle, lstat, mkdir, open, readdir, rmdir, stat } from 'node:fs/promises'
+import { chown, lstat, mkdir, open, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
@@ -68,12 +68,10 @@ export function treeFormat(kind: KeptKind): KeptFormat {
 }
 
 /** Creates the empty files of a machine. Needs and leaves the same as {@link KeptFormat.unpack}. */
-export function createEntry(entry: KeptEntry, kind: KeptKind, sizeMiB: number): Promise<void> {
-  if (kind !== 'disk') return placeFolder(entry, () => Promise.resolve())
-  return placeDisk(entry, async (disk, path) => {
-    await disk.truncate(sizeMiB * 2 ** 20)
-    await formatDisk(path)
-  })
+export async function createEntry(entry: KeptEntry, kind: KeptKind, sizeMiB: number): Promise<void> {
+  const path = kind === 'disk' ? await makeDisk(entry, sizeMiB) : await makeStaging(entry)
+  await syncPath(path)
+  await renameDurably(path, join(entry.folder, entry.name))
 }
 
 /** Removes an entry if it exists, and what an interrupted write of it has left. */
@@ -87,7 +85,7 @@ export function removeStaging(entry: KeptEntry): Promise<void> {
 }
 
 /** Throws ViolinError if a copy would lose the owners of a machine's files without an error. */
-export async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
+async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
   const problem = idsProblem()
   if (problem !== null)
     throw new ViolinError('refused', `its files would lose their owners: ${problem.detail}`, problem.remedy)
@@ -99,26 +97,15 @@ export async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
     )
 }
 
-/** Fills a folder where the slice cannot reach it, and then gives it to the slice. */
-export async function placeFolder(entry: KeptEntry, fill: (path: string) => Promise<void>): Promise<void> {
-  const staging = await makeStaging(entry)
-  await fill(staging)
-  await ((await readdir(staging)).length === 0 ? syncPath(staging) : syncFileSystem(staging))
-  await renameDurably(staging, join(entry.folder, entry.name))
-}
-
-/** Writes a disk where the slice cannot reach it, and then gives it to the slice. */
-export async function placeDisk(
-  { folder, name }: KeptEntry,
-  write: (disk: FileHandle, path: string) => Promise<void>
-): Promise<void> {
-  const staging = stagingPath({ folder, name })
-  const { uid, gid } = await stat(folder)
+/** Formats a disk where the slice cannot reach it, and returns its path. */
+async function makeDisk(entry: KeptEntry, sizeMiB: number): Promise<string> {
+  const staging = stagingPath(entry)
+  const { uid, gid } = await stat(entry.folder)
   await using disk = await open(staging, 'w', 0o600)
-  await write(disk, staging)
+  await disk.truncate(sizeMiB * 2 ** 20)
+  await formatDisk(staging)
   await disk.chown(uid, gid)
-  await disk.sync()
-  await renameDurably(staging, join(folder, name))
+  return staging
 }
 
 async function makeStaging(entry: KeptEntry): Promise<string> {

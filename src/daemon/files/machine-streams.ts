@@ -1,10 +1,7 @@
 /** The streams in which hosts send the files and the memory of a machine: a request, and then session frames. */
-import { createReadStream } from 'node:fs'
 import { chmod, open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
-import { createGunzip } from 'node:zlib'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
@@ -110,7 +107,10 @@ export async function receiveArchive(
   const partial = `${path}.new`
   try {
     if (!(await receive(await openStream(), partial, room))) return false
-    if (!isTreeArchive(partial)) await assertWhole(partial)
+    if (!isTreeArchive(partial)) {
+      const remedy = 'upgrade violin on the host that stores it'
+      throw new ViolinError('refused', `the copy has a former format; ${remedy}`, remedy)
+    }
     // The user of the slice reads it, whatever the daemon's umask.
     await chmod(partial, 0o644)
     if (!isTemporary) await syncPath(partial)
@@ -120,16 +120,6 @@ export async function receiveArchive(
   } finally {
     await rm(partial, { force: true })
   }
-}
-
-/** Throws ViolinError if an archive of cpio lacks its last entry, as a copy that release 0.2.0 has stored can. */
-async function assertWhole(path: string): Promise<void> {
-  let end = Buffer.alloc(0)
-  await pipeline(createReadStream(path), createGunzip(), async (chunks: AsyncIterable<Buffer>) => {
-    for await (const chunk of chunks) end = Buffer.concat([end, chunk.subarray(-1_024)]).subarray(-1_024)
-  })
-  if (!/070701[0-9A-Fa-f]{104}TRAILER!!!\0+$/.test(end.toString('latin1')))
-    throw new ViolinError('refused', 'their archive is incomplete', 'it is retried')
 }
 
 /**

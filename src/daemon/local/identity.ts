@@ -18,6 +18,7 @@ import { parseJson } from '#core/base/json.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { dialHintsName } from './dial-hints-file.ts'
+import { folderVersion, readFolderVersion, stopFile, versionName } from './folder-version.ts'
 import { pendingJoinsName } from './pending-joins-file.ts'
 import { allowMarkName, settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
@@ -32,8 +33,6 @@ const hostFile = z.object({
   /** The mesh: its root's public key. */
   mesh: z.string().regex(hex256),
   listen: z.array(z.string()),
-  /** Written by older releases; the addresses are now in the file {@link announceName}. */
-  announce: z.array(z.string()).readonly().exactOptional(),
   /** UDP ports of trunks. */
   ports: z.object({ first: z.int().min(1).max(65_535), last: z.int().min(1).max(65_535) })
 })
@@ -92,16 +91,18 @@ export const inviteName = 'invite'
  * because backups contain it, and a restored host without addresses could not request a renewal.
  */
 const addressesName = 'addresses'
-/**
- * Addresses at which others reach this host, one per line. They are not in `host.json`, because a host may return to
- * release 0.1.0, which rejects a `host.json` with unknown fields.
- */
+/** Addresses at which others reach this host, one per line. */
 const announceName = 'announce'
 /** Maximum number of addresses that are read: some eight members with a few addresses each. */
 const maxAddresses = 64
 
-/** Further owner keys have files of their own, which release 0.2.0 ignores. */
-export const furtherOwnerName: RegExp = /^owner-[\w-]+\.key$/
+/** Returns whether a file of the identity has a further owner key. */
+export function isFurtherOwnerName(name: string): boolean {
+  return /^owner-[\w-]+\.key$/.test(name) && name !== stopFile.name
+}
+
+/** The folders that outlive a host that leaves its mesh. */
+const lastingFolders = ['trash', 'classes']
 
 const newHostCommands = '`violin init` or `violin join TOKEN`'
 
@@ -135,7 +136,7 @@ export async function saveOwnerKey(dir: string, seed: Uint8Array): Promise<void>
 }
 
 async function furtherOwnerNames(folder: string): Promise<string[]> {
-  return (await readdir(folder)).filter((name) => furtherOwnerName.test(name)).toSorted()
+  return (await readdir(folder)).filter(isFurtherOwnerName).toSorted()
 }
 
 /** Returns the signers of further owner keys, without duplicates and without the host's own key. */
@@ -176,13 +177,6 @@ function addressText(addresses: readonly string[]): string {
 async function loadAddresses(folder: string, name: string): Promise<readonly string[]> {
   const text = await readFile(join(folder, name), 'utf8').catch(() => '')
   return text.split('\n', maxAddresses).filter((line) => line.length <= 256 && /^\/[\x21-\x7e]+$/.test(line))
-}
-
-/** Moves announced addresses from `host.json` to their own file, and keeps all other fields. */
-async function moveAnnounced(folder: string, text: string, announce: readonly string[]): Promise<void> {
-  const file = { ...(JSON.parse(text) as object), announce: undefined }
-  await replace(join(folder, announceName), addressText(announce))
-  await replace(join(folder, 'host.json'), hostFileText(file))
 }
 
 function hostFileText(file: object): string {
@@ -254,10 +248,10 @@ export async function assertNotInitialised(dir: string): Promise<void> {
   )
 }
 
-/** Returns whether no key file has content, as after a power cut that followed `init` of release 0.2.0. */
+/** Returns whether no key file has content, as a power cut can leave them. */
 async function hasLostAllKeys(folder: string): Promise<boolean> {
   try {
-    const names = (await readdir(folder)).filter((name) => name.endsWith('.key'))
+    const names = (await readdir(folder)).filter((name) => name.endsWith('.key') && name !== stopFile.name)
     const keys = await Promise.all(names.map((name) => readFile(join(folder, name))))
     // Some file systems keep the length of a lost file, and return zeroes.
     return keys.every((bytes) => bytes.every((byte) => byte === 0))
@@ -302,6 +296,8 @@ export function saveIdentity(dir: string, identity: NewIdentity): Promise<void> 
     await writeFile(join(staging, addressesName), addressText(addresses), { mode: 0o600 })
     await writeFile(join(staging, announceName), addressText(announce), { mode: 0o600 })
     await writeFile(join(staging, 'host.json'), hostFileText({ name, mesh, listen, ports }))
+    await writeFile(join(staging, versionName), `${folderVersion}\n`, { mode: 0o600 })
+    await writeFile(join(staging, stopFile.name), stopFile.text, { mode: 0o600 })
   })
 }
 
@@ -323,6 +319,9 @@ async function placeIdentity(dir: string, write: (staging: string) => Promise<vo
   }
   try {
     await write(staging)
+    // The data of a former host can have any version, so the first daemon runs all migrations.
+    if (lastingFolders.some((name) => existsSync(join(dir, name))))
+      await rm(join(staging, versionName), { force: true })
     if (await hasLostAllKeys(folderOf(dir))) await rename(folderOf(dir), asideOf(dir))
     // Fails if another command has created an identity meanwhile.
     await placeFolder(staging, folderOf(dir))
@@ -333,8 +332,9 @@ async function placeIdentity(dir: string, write: (staging: string) => Promise<vo
   }
 }
 
-/** Reads the identity. Throws `not-initialised`, or `store-damaged` if a file is invalid. */
+/** Reads the identity. Throws `not-initialised`, `refused` for a later release, or `store-damaged` if a file is invalid. */
 export async function loadIdentity(dir: string): Promise<Identity> {
+  await readFolderVersion(dir)
   const folder = folderOf(dir)
   if ((await hasLostAllKeys(folder)) && (await readdir(folder)).length > 0)
     throw new ViolinError(
@@ -354,7 +354,7 @@ export async function loadIdentity(dir: string): Promise<Identity> {
   })
   const parsed = hostFile.safeParse(parseJson(text))
   if (!parsed.success) throw damagedIdentity(dir, 'host.json')
-  const { name, mesh, listen, announce, ports } = parsed.data
+  const { name, mesh, listen, ports } = parsed.data
   const loadSeed = async (file: string): Promise<Uint8Array> => {
     const seed = await readSeed(join(folder, file))
     if (seed === null) throw damagedIdentity(dir, file)
@@ -368,7 +368,6 @@ export async function loadIdentity(dir: string): Promise<Identity> {
   if (isInvalidChain(chain) || chain.subject !== host.publicKey) throw damagedIdentity(dir, 'membership')
   // `violin status` also reads a folder that is read-only.
   await chmod(folder, 0o700).catch(nullOn('EROFS'))
-  if (announce !== undefined) await moveAnnounced(folder, text, announce)
   return {
     name,
     mesh: mesh as PublicKey,

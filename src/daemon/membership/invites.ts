@@ -30,7 +30,7 @@ const inviteNoticeMs: number = 3600 * 1000
 const storedInvite = z.strictObject({
   slots: z.number(),
   redeemBy: z.number(),
-  /** The public part of the token, as CBOR in base64. Releases before 0.3.0 did not store it. */
+  /** The public part of the token, as CBOR in base64. Absent: only its token can cancel the invite. */
   link: z.string().optional()
 })
 /** Entries that only a newer release can read stay in the store. */

@@ -37,7 +37,7 @@ export interface NetworkMembership extends MemberOptions {
   readonly entity: string | null
   /** First version of the VIOLIN that contains this host's entity. */
   readonly version: number
-  /** As `admit`, which a stored record of release 0.2.0 lacks. Null: another host created the network. */
+  /** As `admit`, for a record that lacks it. Null: another host created the network. */
   readonly admits: 'members' | 'offered' | null
   /** The name of the network when this host joined it; absent: none is stored yet. */
   readonly network?: string

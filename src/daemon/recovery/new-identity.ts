@@ -14,6 +14,7 @@ import { waitForExit } from '#process/process-id.ts'
 import { openOrRepair } from '#store/level.ts'
 import { eventsFolderName, loadIdentity } from '../local/identity.ts'
 import { dialHintsName } from '../local/dial-hints-file.ts'
+import { readFolderVersion, saveFolderVersion } from '../local/folder-version.ts'
 import { pendingJoinsName } from '../local/pending-joins-file.ts'
 import { readJail } from '../slices/start.ts'
 import { joinMesh, nameOf } from '../membership/founding.ts'
@@ -65,6 +66,8 @@ export async function replaceIdentity(
   const trashed = await trashFiles()
   // First, so that an interruption never leaves the new keys with the records of the former host.
   for (const folder of formerState) await discardGuestFiles(join(dir, folder))
+  // The trash and the classes stay, and may still need a migration.
+  await saveFolderVersion(staging, await readFolderVersion(dir))
   // Kept, because they can be the only copy of a root key or an owner key.
   const formerKeys = await mkdtemp(join(dir, 'identity.former-'))
   await renameDurably(join(dir, 'identity'), formerKeys)

@@ -9,7 +9,8 @@ import { hex256, type PublicKey } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { savedClassNames } from '../classes/saved.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
-import { furtherOwnerName } from '../local/identity.ts'
+import { knownVersion, versionName } from '../local/folder-version.ts'
+import { isFurtherOwnerName } from '../local/identity.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 import { damagedFile } from './file.ts'
 
@@ -24,7 +25,7 @@ export interface SavedHost {
   readonly ownerSeeds: readonly Uint8Array[]
 }
 
-/** Throws ViolinError `refused` if a key or the membership is missing or invalid; `path` names the file in errors. */
+/** Throws ViolinError `refused` for a later release, or an invalid key or membership; `path` names the file in errors. */
 export function readSavedHost(content: Recovery, path: string): SavedHost {
   const { identity, writtenAt } = content
   const invalid = (name: string): ViolinError => damagedFile(path, `identity/${name} in it is not valid`)
@@ -35,6 +36,7 @@ export function readSavedHost(content: Recovery, path: string): SavedHost {
     return seed
   }
   const optionalSeed = (name: string): Uint8Array | null => (name in identity ? seedOf(name) : null)
+  knownVersion(versionName in identity ? bytesOf(versionName).toString() : null, path)
   const host = hostFile.safeParse(parseJsonBytes(bytesOf('host.json'))).data
   if (host === undefined) throw invalid('host.json')
   const hostSeed = seedOf('host.key')
@@ -42,7 +44,7 @@ export function readSavedHost(content: Recovery, path: string): SavedHost {
   if (isInvalidChain(chain) || chain.subject !== publicKeyOfSeed(hostSeed)) throw invalid('membership')
   const rootSeed = optionalSeed('root.key')
   if (rootSeed !== null && publicKeyOfSeed(rootSeed) !== chain.root) throw invalid('root.key')
-  const further = Object.keys(identity).filter((name) => furtherOwnerName.test(name))
+  const further = Object.keys(identity).filter(isFurtherOwnerName)
   const ownerSeeds = ['owner.key', ...further].map(seedOf)
   const classes = savedClassNames(content)
   const summary = {

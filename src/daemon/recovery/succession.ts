@@ -141,7 +141,7 @@ async function inheritRoles({ records, changes }: SuccessionParts, { hostSeed }:
   }
 }
 
-/** Takes over who may join the lost host's private networks. Records of release 0.2.0 do not say that. */
+/** Takes over who may join the lost host's private networks. A record without `admit` does not say that. */
 async function inheritAdmission({ memberships }: SuccessionParts, { entries }: Recovery): Promise<void> {
   for (const { section, key, value } of entries) {
     const created =

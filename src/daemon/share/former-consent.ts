@@ -1,4 +1,4 @@
-/** Derives the consent of a host that has signed for a VIOLIN without storing one: release 0.3.0, or after a lost store. */
+/** Derives the consent of a host that has signed for a VIOLIN and has no stored consent, as after a lost store. */
 import type { HostId } from '#core/base/ids.ts'
 import { type Consent, consentTo, grantTo, hasAccepted, noConsent } from '#core/records/sharing/consent.ts'
 import { historyOf, roleOfRecord, signerOf } from '#core/records/sharing/shared-state.ts'

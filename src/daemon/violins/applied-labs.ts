@@ -1,30 +1,19 @@
 /** Stores the folder of each lab that this host applied, and the folders in it that this `apply` bound. No record can add one. */
 import type { ViolinId } from '#core/base/ids.ts'
-import type { ViolinView } from '#core/records/view.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { asText } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import { labSourcesOf } from '#core/files/lab-paths.ts'
 import { Table } from '#store/table.ts'
-import type { TopologyFiles } from '../images/topology-files.ts'
 
 export class AppliedLabs {
   readonly #folders: Table<ViolinId, string>
   /** As JSON. */
   readonly #sources: Table<ViolinId, string>
-  readonly #upgraded: Promise<unknown>
 
-  /** `violins`: those in the store at the daemon's start. */
-  constructor(store: Store, violins: Iterable<ViolinView>, files: Pick<TopologyFiles, 'specOf'>) {
+  constructor(store: Store) {
     this.#folders = new Table(store, 'lab-folders', asText)
     this.#sources = new Table(store, 'lab-sources', asText)
-    // Release 0.3.0 stored no sources. Its labs keep those that they have now; a failed write leaves them none.
-    const former = [...violins].filter(
-      ({ id }) => this.folderOf(id) !== undefined && this.#sources.get(id) === undefined
-    )
-    this.#upgraded = Promise.allSettled(
-      former.map((one) => this.#setSources(one.id, files.specOf(one)?.entities ?? []))
-    )
   }
 
   /** Returns the folder of the lab that this host applied last; undefined: none. */
@@ -47,12 +36,11 @@ export class AppliedLabs {
   }
 
   /** Returns the fields that say which folders of this host follow the shared folders of a topology. */
-  async fieldsOf(
+  fieldsOf(
     violin: ViolinId,
     { entities }: Topology,
     withOwnLab: boolean
-  ): Promise<Pick<Topology, 'labFolder' | 'ownLab'>> {
-    await this.#upgraded
+  ): Pick<Topology, 'labFolder' | 'ownLab'> {
     const folder = this.folderOf(violin)
     if (folder === undefined) return {}
     const sources = JSON.parse(this.#sources.get(violin) ?? '[]') as string[]

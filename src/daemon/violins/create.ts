@@ -115,6 +115,6 @@ async function localTopology(
   const { id } = violins.find(name)
   const topology = violins.topology(name)
   const checks = topologies.checksOf(id)
-  const lab = await topologies.labs.fieldsOf(id, topology, withOwnLab)
+  const lab = topologies.labs.fieldsOf(id, topology, withOwnLab)
   return { ...topology, ...(checks.length === 0 ? {} : { checks }), ...lab }
 }

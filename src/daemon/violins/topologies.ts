@@ -64,7 +64,7 @@ export class Topologies {
     this.#defined = new DefinedMachines(parts.store)
     this.#inputs = new MachineInputs(parts.store)
     this.#planner = new Planner(parts, this.#defined, this.#inputs)
-    this.labs = new AppliedLabs(parts.store, parts.records.view.violins.values(), parts.images.topologyFiles)
+    this.labs = new AppliedLabs(parts.store)
     this.#checks = new Table(parts.store, 'checks', asText)
   }
 

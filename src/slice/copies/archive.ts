@@ -7,13 +7,12 @@ import { closeSync, createReadStream, openSync, readSync } from 'node:fs'
 import { pipeline } from 'node:stream'
 import { createZstdDecompress } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
-import { baseOf, type FileDigests, topologyChanges } from '#core/files/copies.ts'
+import { baseOf, changesBase, type FileDigests, topologyChanges } from '#core/files/copies.ts'
 import type { FileHistory } from '#core/files/file-history.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { IncomingCopy } from '../machines/contract.ts'
 import { encodeHistory, historyEnd } from './archive-history.ts'
 
-/** In an archive of release 0.3.0, a gzip member follows the history instead. */
 const mark = 'violin-tree-1 '
 const firstReadBytes = 2 ** 16
 const maxHeaderBytes = 2 ** 25
@@ -24,8 +23,11 @@ interface Header {
 }
 
 export function encodeHeader(history: FileHistory, entity: SpecEntity): Uint8Array {
-  const fields = JSON.stringify({ base: baseOf(entity), files: digestsOf(entity) })
-  return Buffer.concat([encodeHistory(history), Buffer.from(`${mark}${fields}\n`)])
+  return encodeHeaderFields(history, { base: baseOf(entity), files: digestsOf(entity) })
+}
+
+export function encodeHeaderFields(history: FileHistory, header: Header): Uint8Array {
+  return Buffer.concat([encodeHistory(history), Buffer.from(`${mark}${JSON.stringify(header)}\n`)])
 }
 
 /** Returns whether an archive has this format. Throws the errors of the file system. */
@@ -34,13 +36,13 @@ export function isTreeArchive(path: string): boolean {
   return headerOffset(readStart(opened.adopt(openSync(path, 'r'), closeSync), firstReadBytes)) !== null
 }
 
-/** Opens the copy from which a machine starts; undefined: it has the format of release 0.3.0. Throws if it is damaged. */
-export function openCopy(path: string, entity: SpecEntity): IncomingCopy | undefined {
+/** Opens the copy from which a machine starts. Throws if it is damaged. */
+export function openCopy(path: string, entity: SpecEntity): IncomingCopy {
   using opened = new DisposableStack()
   const fd = opened.adopt(openSync(path, 'r'), closeSync)
   let start = readStart(fd, firstReadBytes)
   const offset = headerOffset(start)
-  if (offset === null) return undefined
+  if (offset === null) throw damagedError(new TypeError('it has no header'))
   if (!start.includes('\n')) start = readStart(fd, maxHeaderBytes)
   const end = start.indexOf('\n')
   const { base, files } = parseHeader(start.toString('utf8', offset, end))
@@ -50,6 +52,7 @@ export function openCopy(path: string, entity: SpecEntity): IncomingCopy | undef
   const input = createReadStream('', { fd, start: end + 1, highWaterMark: 2 ** 20 })
   return {
     hasSameBase,
+    hasOnlyChanges: base === changesBase,
     files: entity.files.filter((file) => !hasSameBase || written.has(file.path)),
     removed,
     formerPaths: files.map(([path]) => path),
@@ -64,11 +67,13 @@ function parseHeader(text: string): Header {
     if (typeof base === 'string' && Array.isArray(files) && files.every(isDigest)) return { base, files }
     throw new TypeError('the header has wrong fields')
   } catch (error: unknown) {
-    const remedy = 'use violin restart'
-    throw new ViolinError('boot-failed', `the copy of its files is damaged; ${remedy}`, remedy, {
-      cause: error
-    })
+    throw damagedError(error)
   }
+}
+
+function damagedError(cause: unknown): ViolinError {
+  const remedy = 'use violin restart'
+  return new ViolinError('boot-failed', `the copy of its files is damaged; ${remedy}`, remedy, { cause })
 }
 
 function isDigest(pair: unknown): pair is FileDigests[number] {

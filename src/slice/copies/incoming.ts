@@ -12,7 +12,7 @@ import { openCopy } from './archive.ts'
 export function filesAtStart(
   folder: string | null,
   entity: SliceEntity
-): Pick<MachineSetup, 'copy' | 'movedFiles' | 'isCopy' | 'movedMemory'> & { readonly identity: EntityRun } {
+): Pick<MachineSetup, 'copy' | 'movedMemory'> & { readonly identity: EntityRun } {
   const { name, keptSince } = entity
   const archive = movedArchive(folder, name)
   const copy = archive === null ? undefined : openCopy(archive, entity)
@@ -23,8 +23,6 @@ export function filesAtStart(
       ...(keptSince === undefined ? {} : { keptSince })
     },
     copy,
-    movedFiles: copy === undefined ? archive : null,
-    isCopy: movedArchive(folder, copyName(name)) !== null,
     movedMemory: movedArchive(folder, movedMemoryName(name))
   }
 }

@@ -39,18 +39,12 @@ export interface MachineSetup {
   readonly images: string
   /** Absent: it starts from its image, or with `kept`. */
   readonly copy?: IncomingCopy | undefined
-  /** Instead of `copy`, the archive in which release 0.3.0 has packed its changed files; null: none. */
-  readonly movedFiles: string | null
-  /** That archive can be older than the topology, as a copy of `snapshot:` is. */
-  readonly isCopy?: boolean
   /** Archive of the programs that ran in the machine on its former host, with their memory; null: none. */
   readonly movedMemory: string | null
   /** The folder (`netns`) or disk (`uml`, `qemu`) for its changed files; absent: they are in memory. */
   readonly kept?: string | undefined
   /** The folder (`netns`) or disk for its writable binds; absent: they are in memory. A machine with `kept` has none. */
   readonly bindStore?: string | undefined
-  /** The host's limit for the files of one machine on its disk; absent: the default. */
-  readonly keptMiB?: number
   /**
    * A folder that {@link Machine.save} has written; absent: the machine boots. The machine loads it, reports `up` and
    * `running`, and stays paused until {@link Machine.resume}. `kept` is as it was during the save. The driver may move
@@ -98,6 +92,8 @@ export interface IncomingCopy {
   readonly stream: Readable
   /** Whether its machine had the same image and kind of driver. */
   readonly hasSameBase: boolean
+  /** Whether it has only changed files, and no placeholders for mount points or files of an image. */
+  readonly hasOnlyChanges: boolean
   /** The files of the topology that the copy lacks, and the paths of those that the topology has lost. */
   readonly files: readonly EntityFile[]
   readonly removed: readonly string[]

@@ -6,10 +6,14 @@ import type { IncomingCopy } from './contract.ts'
 /** A copy with another base is unpacked here, because its deletions would damage this root. */
 export const foreignCopyPath = '/.violin-copy'
 
-const merge = withVariables(readShellFile('merge-copy.sh', import.meta.url), { copy_folder: foreignCopyPath })
+const mergeScript = readShellFile('merge-copy.sh', import.meta.url)
 
 /** Returns a script (`sh -e`); empty: there is nothing to do. */
-export function installScript({ hasSameBase, removed }: IncomingCopy): string {
+export function installScript({ hasSameBase, hasOnlyChanges, removed }: IncomingCopy): string {
+  const merge = withVariables(mergeScript, {
+    copy_folder: foreignCopyPath,
+    has_only_changes: String(hasOnlyChanges)
+  })
   const removals = removed.map((path) => `[ ! -f ${quote(path)} ] || rm ${quote(path)} || :\n`)
   return (hasSameBase ? '' : `${merge}\n`) + removals.join('')
 }

@@ -25,7 +25,7 @@ export function versionFile(classFolder: string, number: number): string {
   return join(classFolder, 'versions', `${number}.json.gz`)
 }
 
-/** Returns 0 for a class of release 0.3.0. */
+/** Returns 0 for a class without stored versions. */
 export async function latestVersion(classFolder: string): Promise<number> {
   return numberOf((await numberedFiles(join(classFolder, 'versions'))).at(-1))
 }

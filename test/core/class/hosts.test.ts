@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Student } from '#core/class/class.ts'
-import { formerHostId, hostWarning, withHostIds } from '#core/class/hosts.ts'
+import { hostWarning, withHostIds } from '#core/class/hosts.ts'
 
 const student = (host: string, hostId?: string | null): Student => ({
   id: host,
@@ -25,14 +25,6 @@ test('a name is bound once, and never to a host that the class knows by another 
   assert.deepEqual(idsOf([student('ada', 'A'), student('ada')], { A: 'away', B: 'ada' }), ['A', 'A'])
   assert.deepEqual(idsOf([student('ada', 'A'), student('eve', null)], { A: 'eve' }), ['A', null])
   assert.deepEqual(idsOf([student('ada')], { A: 'ada', B: 'ada' }), [null])
-})
-
-test('a student of release 0.3.0 keeps the host that has the role, also under another name', () => {
-  const cases = [{ A: 'away' }, { T: 'tutor', A: 'ada' }, { T: 'tutor', A: 'away' }, {}]
-  assert.deepEqual(
-    cases.map((names) => formerHostId(student('ada'), hosts(names))),
-    ['A', 'A', null, null]
-  )
 })
 
 test('the teacher is warned of a host that has taken a name, is missing or has left', () => {

@@ -49,24 +49,6 @@ test('reads an identity file with unknown fields, and never replaces an existing
   assert.equal(await readFile(joinPath(joining, 'join.key'), 'utf8'), 'v2 key')
 })
 
-test('release 0.1.0 can read the identity of a host with announced addresses', async () => {
-  await using stack = new AsyncDisposableStack()
-  const dir = await folder(stack)
-  await foundMesh(dir, { name: 'princeton', announce: ['192.0.2.1'] })
-  const path = joinPath(dir, 'identity', 'host.json')
-  const known = ['name', 'mesh', 'listen', 'ports']
-  const written = await readFile(path, 'utf8')
-  assert.deepEqual(Object.keys(JSON.parse(written) as object), known)
-  const { announce } = await loadIdentity(dir)
-  assert.equal(announce.length, 1)
-  // Where earlier builds wrote them.
-  await rm(joinPath(dir, 'identity', 'announce'))
-  await writeFile(path, JSON.stringify({ ...(JSON.parse(written) as object), announce }))
-  assert.deepEqual((await loadIdentity(dir)).announce, announce)
-  assert.deepEqual((await loadIdentity(dir)).announce, announce)
-  assert.equal(await readFile(path, 'utf8'), written)
-})
-
 test('an unreadable invite stays in the store', async () => {
   await using stack = new AsyncDisposableStack()
   const dir = await folder(stack)

@@ -107,7 +107,6 @@ function startGuest(
     names: [{ name: 'other', ip: '10.0.0.9' }],
     folder,
     images,
-    movedFiles: null,
     movedMemory: null,
     attach: (nic, source) => attach(nic, macs.get(nic) as Mac, source),
     detach: () => undefined,

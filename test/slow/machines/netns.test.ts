@@ -72,7 +72,6 @@ async function start(
     names,
     folder,
     images: root,
-    movedFiles: null,
     movedMemory,
     attach: (_nic, source) => assert.equal(source.kind, 'tap'),
     detach: () => undefined,

@@ -42,7 +42,7 @@ import { startCopy } from '#class/start-copy.ts'
 import { lockClasses } from '#class/lock.ts'
 import { readCurrentVersion, taskFileOf } from '#class/versions.ts'
 import { forEachCopy, reportOutcomes } from './outcomes.ts'
-import { giveRole, withdrawFormerHosts, withFormerHostIds } from '#class/roles.ts'
+import { giveRole, withdrawFormerHosts } from '#class/roles.ts'
 import { listClasses, readClass } from '#store/classes/class-file.ts'
 
 interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinNameFlag {
@@ -102,7 +102,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const members = (await service.hosts({})).filter(
       ({ state, hasNotStarted }) => state !== 'left' && !hasNotStarted
     )
-    const before = await withFormerHostIds(service, former?.students ?? [])
+    const before = former?.students ?? []
     const enrolled = withRoster({ name, exercise, students: before }, roster, taken)
     const stored = { ...enrolled, students: withHostIds(enrolled.students, members) }
     reportRoster(roster, stored.students.slice(before.length))

@@ -38,7 +38,6 @@ import { storedViolins } from '../last-runs.ts'
 import { type KeptEntry, keptKindOf, removeEntry, treeFormat } from '../kept-formats.ts'
 import type { KeptId, KeptStore } from '../kept-store.ts'
 import { checkpointManifest, originOf, type Trash } from '../trash.ts'
-import { packedFormat } from './packed-formats.ts'
 
 /** The free space of the disk is read again after this many bytes. */
 const spaceCheckBytes = 8 * 2 ** 20
@@ -52,16 +51,13 @@ export interface Archive {
   readonly kind: 'files' | 'memory'
   readonly bytes: number
   readonly sha256: string
-  /** Absent: release 0.3.0 has packed it. */
-  readonly isTree?: true
 }
 
 const archive: z.ZodType<Archive> = z.object({
   entity: z.string(),
   kind: z.enum(['files', 'memory']),
   bytes: z.number(),
-  sha256: z.string(),
-  isTree: z.literal(true).exactOptional()
+  sha256: z.string()
 })
 
 /** A checkpoint or a rollback on this host. */
@@ -143,9 +139,7 @@ export class CheckpointStore {
         if (saved === undefined) throw damagedError(machine.name)
         const entry = this.#stagedEntry(violin, stagedName(machine.name, id, kind))
         await this.assertSpace(violin, entry.folder, saved.bytes)
-        const format = (saved.isTree ? treeFormat : packedFormat)(
-          kind === 'memory' ? 'folder' : keptKindOf(machine)
-        )
+        const format = treeFormat(kind === 'memory' ? 'folder' : keptKindOf(machine))
         // An unpacker would report damage as its own failure.
         for await (const _ of readVerified(folder, saved, signal)) continue
         await format.unpack(entry, readVerified(folder, saved, signal))
@@ -313,7 +307,7 @@ export class CheckpointStore {
       hash.update(chunk)
       await file.writeFile(chunk)
     }
-    return { ...name, bytes, sha256: hash.digest('hex'), isTree: true }
+    return { ...name, bytes, sha256: hash.digest('hex') }
   }
 
   #folderOf(violin: ViolinId, id: string): string {

@@ -4,7 +4,6 @@
  */
 import type { Duplex } from 'node:stream'
 import { closeSync, readFileSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ignoring, ViolinError } from '#core/base/errors.ts'
 import { firewallPath, startedPath } from '#core/routing/config-paths.ts'
@@ -60,7 +59,6 @@ import {
 import { startFolder, watchedProgram } from '../watched-program.ts'
 import { needsDiskWatch } from '../full-disk.ts'
 import { reportProgram, watchDisk, watchProgram } from './watch.ts'
-import { installScripts } from '../unpack-scripts.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
@@ -368,17 +366,8 @@ class NetnsMachine extends BaseMachine implements Machine {
     const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents)
     for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
     await runScript(jail, own.script + filesAndBindsScript(this.#setup), { timeoutMs: runTimeoutMs })
-    if (kept === undefined) await this.#restoreFiles(jail)
-  }
-
-  /** Marks the time from which files count as changed, and restores those that release 0.3.0 has packed. */
-  async #restoreFiles(jail: Jail): Promise<void> {
-    writeInside(jail, { path: startedPath, mode: 0o644, data: new Uint8Array(0) })
-    const { movedFiles } = this.#setup
-    if (movedFiles === null) return
-    const options = { env: { PATH: jail.tools }, input: await readFile(movedFiles), timeoutMs: runTimeoutMs }
-    for (const script of installScripts(this.#setup))
-      await runInside(jail, [`${jail.tools}/sh`, '-c', script], { ...options, name: 'unpacking its files' })
+    // Files count as changed from this time on.
+    if (kept === undefined) writeInside(jail, { path: startedPath, mode: 0o644, data: new Uint8Array(0) })
   }
 
   async #stopProgram(jail: Jail): Promise<void> {

@@ -169,8 +169,8 @@ function mountUsr(image: string, { program, fileFolders = [] }: UsrOptions): str
 }
 
 /**
- * Returns the script that restores the folders of the image's users after a copy was received; empty: it has none. In
- * release 0.5.0 these folders were part of a mount, so a copy from that release deletes them and the links beside them.
+ * Returns the script that restores the folders of the image's users after a copy was received; empty: it has none. A
+ * copy without `userFoldersMark` had these folders in a mount, so it deletes them and the links beside them.
  */
 export function userFoldersScript(image: string | null): string {
   const folders = image === null ? [] : userFolders(image)

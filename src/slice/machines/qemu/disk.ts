@@ -1,13 +1,12 @@
 /** Prepares the boot of a disk image: its overlay, seed and firmware. */
 import { join } from 'node:path'
-import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { findUefi } from '#process/qemu.ts'
 import type { MachineSetup } from '../contract.ts'
 import { slots } from './command-line.ts'
 import { receiveOverlay } from './overlay-layer.ts'
 import { DiskGuest } from './disk-guest.ts'
 import { type PreparedGuest, refuse } from './guest.ts'
-import { type BaseDisk, baseMount, copiedOverlay, keptOverlay, ownOverlay } from './overlay.ts'
+import { type BaseDisk, baseMount, copiedOverlay, keptOverlay, newOverlay } from './overlay.ts'
 import { savedNames } from './saving/saved-folder.ts'
 import { seedInJail, seedLabel, writeSeed } from './seed.ts'
 
@@ -54,11 +53,11 @@ export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<
 }
 
 function prepareOverlay(setup: MachineSetup, base: BaseDisk): Promise<string> {
-  const { folder, kept, saved, movedFiles: archive, keptMiB: limitMiB = defaultKeptMiB } = setup
+  const { folder, kept, saved } = setup
   if (kept !== undefined) return keptOverlay(base, folder, kept)
   if (saved !== undefined) return copiedOverlay(folder, join(saved, savedNames.overlay))
   if (setup.copy?.hasSameBase === true) return receiveOverlay(folder, setup.copy)
-  return ownOverlay(base, folder, archive === null ? null : { archive, limitMiB })
+  return newOverlay(base, folder)
 }
 
 function uefiArguments(): string[] {

@@ -3,7 +3,7 @@
  * guest mounts the image from a read-only disk, and folders of the host by 9P.
  */
 import { existsSync } from 'node:fs'
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData } from '#core/base/errors.ts'
@@ -39,7 +39,7 @@ const foldersExport = '/export/folders'
 
 /** Writes the initrd of a machine. Throws ViolinError. */
 export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> {
-  const { folder, images, movedFiles } = setup
+  const { folder, images } = setup
   const disk = setup.kept ?? setup.bindStore
   const system = join(images, 'tiny', tinyNames.current)
   check(setup, system)
@@ -49,13 +49,11 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
   const [version = ''] = await readdir(modules)
   if (!existsSync(join(modules, version, 'kernel/fs/erofs')))
     refuse('the kernel for QEMU on this host is that of another release', systemRemedy)
-  const moved = movedFiles === null ? null : await readFile(movedFiles)
   const archives = [
     newcArchive(await moduleEntries(modules, version, bootModules)),
     entityArchive({
       ...setup,
       program,
-      moved,
       folders,
       mountScript: mountScript(folders, setup.entity.shared !== undefined)
     })

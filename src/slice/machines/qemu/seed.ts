@@ -50,7 +50,7 @@ export async function writeSeed(setup: MachineSetup): Promise<Seed> {
   const archiveOf = ({ entity, ...state }: LiveState): Uint8Array => {
     const env = { PATH: `/usr/local/sbin:/usr/local/bin:${guestPath}`, ...entity.env }
     const input = { ...setup, ...state, entity: { ...entity, env }, folders, mountScript }
-    return entityArchive({ ...input, program: null, moved: null, hasOwnSystem: true })
+    return entityArchive({ ...input, program: null, hasOwnSystem: true })
   }
   const files = {
     // JSON is YAML.

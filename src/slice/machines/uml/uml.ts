@@ -2,7 +2,6 @@
  * The `uml` driver runs an entity as a virtual machine: a User-Mode Linux kernel as one jailed process. The forwarding
  * worker serves its vNICs. A worker of this driver serves the ports of its console, for control and sessions.
  */
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { SerialQueue } from '#core/async/serial-queue.ts'
@@ -159,13 +158,12 @@ class UmlMachine extends BaseMachine implements Machine {
     const initrd = join(folder, 'initrd.img')
     const program = imageProgram(this.#setup)
     this.#haltTimeoutMs += stopMsOf(entity, program)
-    const { movedFiles, kept, bindStore } = this.#setup
+    const { kept, bindStore } = this.#setup
     if ((kept ?? bindStore) !== undefined) this.#haltTimeoutMs += diskSyncMs
-    const moved = movedFiles === null ? null : await readFile(movedFiles)
     const plugScript = nicDevices.slice(ownInterrupts, entity.nics.length).map(plugCommands).join('')
     await writeInitrd(
       images,
-      entityArchive({ ...this.#setup, program, moved, plugScript, folders: hostFolders(this.#setup) }),
+      entityArchive({ ...this.#setup, program, plugScript, folders: hostFolders(this.#setup) }),
       initrd
     )
     this.#consoles = useConsoles()

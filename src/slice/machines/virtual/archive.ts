@@ -25,7 +25,6 @@ import type { HostFolder } from '../stored-files.ts'
 import { commandCheck, programScript, programStopMs, readyScript } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
 import { leastFree, needsDiskWatch } from '../full-disk.ts'
-import { installScripts } from '../unpack-scripts.ts'
 import { installScript } from '../install-script.ts'
 import type { IncomingCopy, MachineSetup } from '../contract.ts'
 import { receiveScript } from './layer.ts'
@@ -41,12 +40,9 @@ export interface ArchiveInput {
   /** The program of its image; null: none. */
   readonly program: ImageProgram | null
   readonly copy?: IncomingCopy | undefined
-  /** The archive in which release 0.3.0 has packed its files; null: none. */
-  readonly moved: Uint8Array | null
   /** As in `MachineSetup`. */
   readonly contents?: string
   readonly bindStore?: string | undefined
-  readonly isCopy?: boolean
   readonly beforePrograms?: MachineSetup['beforePrograms']
   readonly folders?: readonly HostFolder[]
   /** The script that mounts these folders; absent: that for User-Mode Linux. */
@@ -87,11 +83,6 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (check !== '') scripts.push(text('violin/command', check))
   const ready = readyScript(entity)
   if (ready !== '') scripts.push(text('violin/ready', ready))
-  if (input.moved !== null) {
-    const [prepare, unpack] = installScripts(input)
-    scripts.push(text('violin/prepare', prepare), text('violin/unpack', unpack))
-    scripts.push({ kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved })
-  }
   if (entity.run !== '')
     scripts.push(text('violin/run', runScriptOf(entity, startFolder(entity, input.program))))
   const texts = [

@@ -19,8 +19,7 @@ function listing(change: Partial<SpecEntity>): string[] {
     entity: specEntity('h1', { driver: 'uml', ...change }),
     macs: new Map(),
     names: [],
-    program: null,
-    moved: null
+    program: null
   })
   const text = execFileSync(busyboxPath, ['cpio', '-t', '-v', '--quiet'], {
     input: archive

@@ -1,0 +1,51 @@
+/** The contract between the chain of migrations and its steps. */
+import { chmod, readdir, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { nullOn } from '#core/base/errors.ts'
+import type { Log } from '#core/base/log.ts'
+import type { MeshView } from '#core/records/view.ts'
+import { syncPath } from '#process/durable.ts'
+import type { Store } from '#store/contract.ts'
+
+export interface HostFolder {
+  readonly dir: string
+  readonly store: Store
+  /** Verifies all stored records, which takes long in a large mesh. */
+  readonly readRecords: () => MeshView
+  readonly log: Log
+}
+
+export interface Step {
+  /** The data that it converts, for messages. */
+  readonly subject: string
+  /**
+   * It runs again after a kill or a full disk, so it must skip converted data. It replaces data only by a complete copy, and
+   * changes no file that a running slice uses.
+   */
+  run(folder: HostFolder): Promise<void>
+}
+
+/** Returns the paths of the entries of a folder; none if it is missing, or a file. */
+export async function pathsIn(folder: string): Promise<string[]> {
+  const names = (await readdir(folder).catch(nullOn('ENOENT', 'ENOTDIR'))) ?? []
+  return names.map((name) => join(folder, name))
+}
+
+/**
+ * Writes and syncs a file, and removes it after a failure. Its name is fixed, unlike that of the temporary file of
+ * `replaceFile`, so the next attempt replaces what a kill has left.
+ */
+export async function writeWhole(
+  path: string,
+  mode: number,
+  content: AsyncIterable<Uint8Array>
+): Promise<void> {
+  try {
+    await writeFile(path, content, { mode })
+    await chmod(path, mode)
+    await syncPath(path)
+  } catch (error: unknown) {
+    await rm(path, { force: true })
+    throw error
+  }
+}
