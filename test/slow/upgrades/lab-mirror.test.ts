@@ -87,10 +87,11 @@ test('`drain` moves a machine with its files to the new code, where it is frozen
   assert.equal((await exec(home, 'depot/a', '/violin/freeze')).status, 127)
 })
 
-test('`up --update` keeps the files of a lab', async () => {
+test('`up --update` keeps the files of a lab, which is frozen again', async () => {
   await write('store', 'kept')
   await home.violin('up', folderOf('store'), '--update', ...upOptions)
   assert.equal(await inside(home, 'store/a', 'cat', '/work/kept'), '1')
+  assert.doesNotMatch((await home.runViolin(['save', 'store'])).stderr, /frozen/)
 })
 
 test('`down` saves the last files', async () => {

@@ -121,6 +121,6 @@ test('the checkpoint and the trash of the previous release open', async () => {
   assert.equal(await inside(h1, 'net/kept', 'cat', '/root/note'), 'early')
   const { items } = (await h1.json('trash', 'old')) as TrashList
   await h1.violin('up', join(work, 'old'))
-  await h1.violin('trash', 'restore', items[0]?.id ?? '', '--yes')
+  await h1.violin('trash', 'restore', items[0]?.id ?? '')
   assert.equal(await inside(h1, 'old/a', 'cat', '/root/note'), 'trashed')
 })
