@@ -44,6 +44,11 @@ export function stores(release: Release, data: keyof typeof firstReleases): bool
   return releases.indexOf(release) >= releases.indexOf(firstReleases[data])
 }
 
+/** Returns the machines with `snapshot:`. Release 0.3.0 is the last whose copies need a migration, so it has both drivers. */
+export function copiedMachines(release: Release): Readonly<Record<string, string>> {
+  return { copied: 'netns', ...(release === '0.3.0' && { virtual: 'uml' }) }
+}
+
 /** Packs the folders of the hosts, and the recovery file beside them. */
 export function packFolders(release: Release, parent: string, notes: Notes): void {
   writeFileSync(join(parent, notesName), JSON.stringify(notes))

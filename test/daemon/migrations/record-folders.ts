@@ -15,7 +15,7 @@ import type { LabHost } from '#test-mesh/host.ts'
 import { Lab } from '#test-mesh/lab.ts'
 import { bootsOf, importCounter } from '../../support/boot-sectors.ts'
 import { nearMs, succeeded, until } from '../../support/world.ts'
-import { hostNames, packFolders, recoveryName, type Release, stores } from './folders.ts'
+import { copiedMachines, hostNames, packFolders, recoveryName, type Release, stores } from './folders.ts'
 
 const checkout = resolve(process.argv[2] ?? '')
 const manifest = readFileSync(join(checkout, 'package.json'), 'utf8')
@@ -70,11 +70,15 @@ hosts:
 }
 
 async function addCopies(): Promise<void> {
-  await apply(h1, `name: copies\ndriver: netns\n${lans}\nhosts: { copied: { lan: l, snapshot: 10s } }`)
-  await h1.violin('migrate', 'copies/copied', '--to', 'h1')
-  await run('copies/copied', 'cd /root; mkdir -m 750 own; echo copied >own/note; ln -s own/note link')
+  const machines = Object.entries(copiedMachines(release))
+  const entries = machines.map(([name, driver]) => `${name}: { lan: l, driver: ${driver}, snapshot: 10s }`)
+  await apply(h1, `name: copies\n${lans}\nhosts: { ${entries.join(', ')} }`)
+  const names = machines.map(([name]) => name)
+  for (const name of names) {
+    await h1.violin('migrate', `copies/${name}`, '--to', 'h1')
+    await run(`copies/${name}`, 'cd /root; mkdir -m 750 own; echo copied >own/note; ln -s own/note link')
+  }
   await run('copies/copied', 'rm /sbin; mkdir /sbin; echo replaced >/sbin/note')
-  const names = ['copied']
   if (stores(release, 'disk image')) {
     await importCounter(h1, 'counter')
     const machine = '{ lan: l, driver: qemu, image: counter, seed: none, memory: 32M, snapshot: 10s }'

@@ -3,10 +3,12 @@ import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import type { ImageRow } from '#api/results.ts'
+import type { TrashList } from '#api/trash.ts'
 import { folderVersion, readFolderVersion } from '#daemon/local/folder-version.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { joinMesh, Lab } from '#test-mesh/lab.ts'
 import {
+  copiedMachines,
   hostNames,
   recoveryName,
   type Release,
@@ -39,8 +41,9 @@ async function assertKeptFiles(h1: LabHost): Promise<void> {
 
 async function assertCopies(release: Release, h1: LabHost): Promise<void> {
   await h1.violin('wait', 'copies', '--for', 'running')
-  const script = 'cat /root/link /sbin/note; stat -c %a /root/own'
-  assert.equal(await sh(h1, 'copies/copied', script), 'copied\nreplaced\n750')
+  for (const name of Object.keys(copiedMachines(release)))
+    assert.equal(await sh(h1, `copies/${name}`, 'cat /root/link; stat -c %a /root/own'), 'copied\n750')
+  assert.equal(await inside(h1, 'copies/copied', 'cat', '/sbin/note'), 'replaced')
   if (!stores(release, 'disk image')) return
   await h1.violin('wait', 'disks', '--for', 'running')
   assert.equal(await bootsOf(h1, 'disks'), 2)
@@ -53,9 +56,9 @@ async function assertClass(h1: LabHost): Promise<void> {
 }
 
 async function assertTrash(h1: LabHost): Promise<void> {
-  const [item] = (await h1.json('trash')) as { readonly id: string }[]
+  const { items } = (await h1.json('trash')) as TrashList
   await apply(h1, 'name: bin\nlans: { l: {} }\nhosts: { a: { lan: l, driver: netns, on: h1, keep: true } }')
-  await h1.violin('trash', 'restore', item?.id ?? '', 'bin/a')
+  await h1.violin('trash', 'restore', items[0]?.id ?? '', 'bin/a')
   assert.equal(await inside(h1, 'bin/a', 'cat', '/root/note'), 'trashed')
 }
 
