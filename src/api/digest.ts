@@ -7,9 +7,9 @@ const digests = new WeakMap<object, string>()
 /** Returns SHA-256 in hexadecimal. The order of an object's keys does not matter, and an undefined field equals an absent one. */
 export function digestOf(value: unknown): string {
   if (typeof value !== 'object' || value === null) return hash('sha256', JSON.stringify(value ?? null))
-  const digest = digests.get(value) ?? hash('sha256', value instanceof Uint8Array ? value : textOf(value))
-  digests.set(value, digest)
-  return digest
+  return digests.getOrInsertComputed(value, () =>
+    hash('sha256', value instanceof Uint8Array ? value : textOf(value))
+  )
 }
 
 function textOf(value: object): string {

@@ -86,8 +86,7 @@ export async function copyReader(
       listsFolders: true,
       ...(driver && { driver })
     } as const
-    const topology = topologies.get(key) ?? readTopology(file, service, options)
-    topologies.set(key, topology)
+    const topology = topologies.getOrInsertComputed(key, () => readTopology(file, service, options))
     // The shared folders of a student must not reach the exercise.
     const { labFolder: _, ...lab } = await topology
     const copy = { ...lab, name: student.copy, among, ...chosenHostsOf(stored) }

@@ -32,14 +32,13 @@ export function summarize(runs: readonly MeasuredRun[]): SummaryRow[] {
     for (const value of values) {
       const { step, quantity } = value
       const key = JSON.stringify([...variables.values(), step, quantity])
-      const group = groups.get(key) ?? {
+      const group = groups.getOrInsertComputed(key, () => ({
         variables: Object.fromEntries(variables),
         step,
         quantity,
         values: []
-      }
+      }))
       group.values.push(value)
-      groups.set(key, group)
     }
   return Array.from(groups.values(), ({ values, ...group }) => {
     const mean = values.reduce((sum, { value }) => sum + value, 0) / values.length
@@ -125,7 +124,7 @@ export function summaryPlots(rows: readonly SummaryRow[], variables: readonly st
     const lines = new Map<string, SummaryRow[]>()
     for (const row of rows.filter((one) => one.quantity === quantity)) {
       const name = [row.step, ...others.map((other) => `${other}=${row.variables[other] ?? ''}`)].join(', ')
-      lines.set(name, [...(lines.get(name) ?? []), row])
+      lines.getOrInsert(name, []).push(row)
     }
     const series = Array.from(lines, ([name, own]): Series => {
       const x = (row: SummaryRow): number => numbers.get(row.variables[axis] ?? '') as number

@@ -97,8 +97,7 @@ export class Dht {
    */
   async get(dht: KadDHT, key: string, signal: AbortSignal): Promise<Uint8Array | null> {
     const bytes = keyBytes(key)
-    const values = this.#valuesFound.get(key) ?? new Set<Uint8Array>()
-    this.#valuesFound.set(key, values)
+    const values = this.#valuesFound.getOrInsert(key, new Set())
     try {
       for await (const event of dht.get(bytes, { signal })) {
         if (event.name === 'VALUE') values.add(new Uint8Array(event.value))

@@ -58,8 +58,7 @@ export class Traffic {
   }
 
   #track(stream: Stream): void {
-    const bytes = this.#bytes.get(stream.protocol) ?? { received: 0, sent: 0 }
-    this.#bytes.set(stream.protocol, bytes)
+    const bytes = this.#bytes.getOrInsert(stream.protocol, { received: 0, sent: 0 })
     const dispatchEvent = stream.dispatchEvent.bind(stream)
     const send = stream.send.bind(stream)
     // A listener would start the stream before its protocol reads it.

@@ -15,9 +15,7 @@ const names = new WeakMap<SharedFolder, string>()
 
 /** Returns the name of a host's copy. No name of an entity begins with an underscore. */
 export function sharedName(folder: SharedFolder): string {
-  const name = names.get(folder) ?? `_shared-${digestOf(sharedIdentity(folder))}`
-  names.set(folder, name)
-  return name
+  return names.getOrInsertComputed(folder, () => `_shared-${digestOf(sharedIdentity(folder))}`)
 }
 
 const bindStorePrefix = '_binds-'

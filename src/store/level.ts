@@ -254,10 +254,9 @@ class LevelStore implements Store {
       throw reported
     }
     for (const { section, key, value } of changes) {
-      const keys = this.#keys.get(section) ?? new Set()
+      const keys = this.#keys.getOrInsertComputed(section, () => new Set())
       if (value === null) keys.delete(key)
       else keys.add(key)
-      this.#keys.set(section, keys)
     }
   }
 

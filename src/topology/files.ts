@@ -360,8 +360,7 @@ export class LocalFiles {
     at: Path,
     convert: (data: Uint8Array) => Uint8Array
   ): LocalFile & { readonly original: Uint8Array | null } {
-    const file = this.#read.get(local) ?? this.#open(local, at)
-    this.#read.set(local, file)
+    const file = this.#read.getOrInsertComputed(local, () => this.#open(local, at))
     const content = file.stored?.hash ?? file.data
     if (!this.#counted.has(content)) this.#bytes += sizeOfFile(file)
     this.#counted.add(content)

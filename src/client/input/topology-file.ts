@@ -415,9 +415,7 @@ export function readBeside(
     },
     readFile: (local, maxBytes = maxFilesBytes) => {
       const path = resolve(folder, local)
-      const file = files.get(path) ?? read(path, maxBytes)
-      files.set(path, file)
-      return file
+      return files.getOrInsertComputed(path, () => read(path, maxBytes))
     },
     writeFile: (local, data) => {
       const listed = found.get(resolve(folder, local))

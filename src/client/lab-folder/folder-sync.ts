@@ -260,9 +260,7 @@ export class FolderSync {
 
   #localOf({ source, bind }: Copy): LocalFolder {
     const key = JSON.stringify([source, bind?.path])
-    const local = this.#locals.get(key) ?? new LocalFolder(this.#lab, source, bind?.path)
-    this.#locals.set(key, local)
-    return local
+    return this.#locals.getOrInsertComputed(key, () => new LocalFolder(this.#lab, source, bind?.path))
   }
 
   #guestOf(mount: Mount): GuestFolder {
@@ -274,9 +272,7 @@ export class FolderSync {
   }
 
   #stateOf({ id }: Pick<Copy, 'id'>): CopyStateFile {
-    const file = this.#states.get(id) ?? new CopyStateFile(this.#lab, id)
-    this.#states.set(id, file)
-    return file
+    return this.#states.getOrInsertComputed(id, () => new CopyStateFile(this.#lab, id))
   }
 }
 

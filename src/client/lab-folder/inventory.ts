@@ -70,10 +70,9 @@ function formatInventory({ hosts }: ForeignInventory, addresses: ReadonlyMap<str
   const children = new Map<string, { readonly hosts: Map<string, object> }>()
   for (const { node, name, groups, hasAddress, user, password } of hosts)
     for (const group of groups) {
-      const members = children.get(group) ?? { hosts: new Map<string, object>() }
+      const members = children.getOrInsert(group, { hosts: new Map() })
       const address = hasAddress ? addresses.get(node) : undefined
       members.hosts.set(name, { ansible_host: address, ansible_user: user, ansible_password: password })
-      children.set(group, members)
     }
   // Ansible reads YAML 1.1, in which a name such as `no` needs quotes.
   return stringify({ all: { vars: { ansible_httpapi_use_proxy: false }, children } }, { compat: 'yaml-1.1' })

@@ -371,8 +371,7 @@ export class Portals implements DevicePorts {
       exit === null ? () => Promise.resolve(null) : this.#parts.exits().forwardAt(violin, exit.host, client)
     const via = entity.device.exit === undefined ? undefined : viaExit
     const hasIpv6Off = (host: HostId): boolean => this.#parts.records.hasCapability(host, 'ipv6Off')
-    const zone = this.#zones.get(violin) ?? zoneOf(spec, reachableNames(spec, hasIpv6Off))
-    this.#zones.set(violin, zone)
+    const zone = this.#zones.getOrInsertComputed(violin, () => zoneOf(spec, reachableNames(spec, hasIpv6Off)))
     return this.#parts.member().withOwnerNames(violin, client, {
       zone,
       forward: this.#forwarder.forClient(client, via)

@@ -284,9 +284,9 @@ export class FileLosses {
 }
 
 function settingsOf(machine: MachineSpec): string {
-  const digest = digests.get(machine) ?? hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
-  digests.set(machine, digest)
-  return digest
+  return digests.getOrInsertComputed(machine, () =>
+    hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
+  )
 }
 
 /** Returns the last runs after another host has reported a claim. Undefined: the machine has had no files yet. */

@@ -263,9 +263,7 @@ export class KeptFiles {
   }
 
   #removalOf(id: KeptId): Promise<void> {
-    const removal = this.#removals.get(keyOf(id)) ?? this.#remove(id)
-    this.#removals.set(keyOf(id), removal)
-    return removal
+    return this.#removals.getOrInsertComputed(keyOf(id), () => this.#remove(id))
   }
 
   async #remove(id: KeptId): Promise<void> {

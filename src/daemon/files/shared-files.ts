@@ -421,7 +421,7 @@ function usersOfLabCopies(entities: readonly SpecEntity[]): Map<string, string[]
     const store = bindStoreName(entity)
     const shared = (entity.shared ?? []).filter(isLabFolder).map(sharedName)
     for (const name of store === null ? shared : [store, ...shared])
-      users.set(name, [...(users.get(name) ?? []), entity.name])
+      users.getOrInsert(name, []).push(entity.name)
   }
   return users
 }

@@ -226,8 +226,7 @@ export class Snapshots {
       this.#movingSince.delete(path)
       return false
     }
-    const since = this.#movingSince.get(path) ?? performance.now()
-    this.#movingSince.set(path, since)
+    const since = this.#movingSince.getOrInsert(path, performance.now())
     return performance.now() - since < maxMovePauseMs
   }
 

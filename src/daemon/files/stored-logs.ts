@@ -51,8 +51,7 @@ export class StoredLogs {
       const names = (await this.#machinesIn(violin)).filter((name) => name === (machine ?? name))
       const parts: MachineLine[][] = []
       for (const name of names) {
-        const reader = readers.get(name) ?? new LogReader(folder, name)
-        readers.set(name, reader)
+        const reader = readers.getOrInsertComputed(name, () => new LogReader(folder, name))
         parts.push(((await read(reader, names.length)) ?? []).map((line) => ({ ...line, machine: name })))
       }
       return parts.flat().sort((a, b) => a.timeUs - b.timeUs)

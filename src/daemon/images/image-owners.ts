@@ -165,8 +165,6 @@ export class ImageOwners {
   }
 
   #ownersOf(image: ImageHash): Set<PublicKey> {
-    const owners = this.#owners.get(image) ?? new Set()
-    this.#owners.set(image, owners)
-    return owners
+    return this.#owners.getOrInsert(image, new Set())
   }
 }

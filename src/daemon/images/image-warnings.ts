@@ -37,7 +37,7 @@ export async function imageWarnings(store: ImageStore, entities: readonly SpecEn
     }
     for (const problem of problems) {
       const text = `the image ${image.name}: ${problem}`
-      namesByProblem.set(text, [...(namesByProblem.get(text) ?? []), name])
+      namesByProblem.getOrInsert(text, []).push(name)
     }
   }
   return Array.from(namesByProblem, ([text, names]) => `${names.join(', ')}: ${text}`)

@@ -198,11 +198,8 @@ export class TopologyFiles {
 
   #read(sets: readonly ImageHash[]): Map<string, EntityFiles> {
     const contents = new Map<string, Uint8Array>()
-    const read = (content: StoredContent): Uint8Array => {
-      const data = contents.get(content.hash) ?? this.#sets.read(sets, content)
-      contents.set(content.hash, data)
-      return data
-    }
+    const read = (content: StoredContent): Uint8Array =>
+      contents.getOrInsertComputed(content.hash, () => this.#sets.read(sets, content))
     const entries = Array.from(this.#sets.index(sets), ([name, { files, run, shared }]) => {
       const loaded = new Set(loadedFiles(files))
       const own: EntityFiles = {

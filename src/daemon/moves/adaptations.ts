@@ -71,8 +71,7 @@ export class Adaptations {
     const needs = await this.#parts.images.needsOf(spec.entities.map(({ name, image }) => [name, image.hash]))
     const roundTrip = roundTripsBetween(members, measuredRoundTrips(trunks)) ?? (() => 0)
     const runs = records.view.runs.get(violin.id) ?? new Map()
-    const adaptation = this.#byViolin.get(violin.id) ?? new Adaptation()
-    this.#byViolin.set(violin.id, adaptation)
+    const adaptation = this.#byViolin.getOrInsertComputed(violin.id, () => new Adaptation())
     const move = adaptation.check(
       {
         spec,

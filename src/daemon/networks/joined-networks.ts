@@ -317,8 +317,7 @@ export class JoinedNetworks {
   async #forgetNeighbours(): Promise<void> {
     for (const { violin, entity } of this.#joined()) {
       const device = this.#parts.doors.deviceOf(violin.id, entity)
-      const known = this.#namesByAddress.get(violin.id) ?? new Map<string, string>()
-      this.#namesByAddress.set(violin.id, known)
+      const known = this.#namesByAddress.getOrInsert(violin.id, new Map())
       for (const { name, ip: address } of namesOf(violin.spec as Spec)) {
         if (device !== null && (known.get(address) ?? name) !== name)
           await ip([`neighbour flush to ${address} dev ${device}`])

@@ -139,8 +139,10 @@ export class MemberForwarding {
 
   async #setRoutes(plan: ForwardPlan): Promise<Routed> {
     const { device, address, addresses, site, acceptable, portal } = plan
-    const probes = this.#probes.get(device) ?? new RouterProbes(() => this.#bytes(device), this.#onChange)
-    this.#probes.set(device, probes)
+    const probes = this.#probes.getOrInsertComputed(
+      device,
+      () => new RouterProbes(() => this.#bytes(device), this.#onChange)
+    )
     const containers = acceptable.length === 0 ? [] : await subnetsOn(this.#bridges)
     const sources = [...new Set([...addresses, ...site, ...containers])].filter((one) => !isIpv6(one))
     const { present, local, elsewhere } = await readRoutes(device)
@@ -184,8 +186,10 @@ export class MemberForwarding {
   }
 
   #load(device: string, rules: readonly string[]): Promise<void> {
-    const table = this.#tables.get(device) ?? new MarkingTable(forwardTableOf(device), device)
-    this.#tables.set(device, table)
+    const table = this.#tables.getOrInsertComputed(
+      device,
+      () => new MarkingTable(forwardTableOf(device), device)
+    )
     return table.load(rules)
   }
 

@@ -39,9 +39,8 @@ export function knownPeers(
   const { members } = records.view
   const add = (id: HostId, addresses: readonly string[]): void => {
     if (records.membership.hasLeft(id)) return
-    const all = addressesByPeer.get(id) ?? new Set<string>()
+    const all = addressesByPeer.getOrInsert(id, new Set())
     for (const address of addresses) all.add(address.includes('/p2p/') ? address : `${address}/p2p/${id}`)
-    addressesByPeer.set(id, all)
   }
   const stored = peersIn(store).all()
   for (const [id, addresses] of stored) add(id, addresses.slice(0, 1))
@@ -124,7 +123,7 @@ function groupByPeer(addresses: readonly string[]): readonly KnownPeer[] {
   const addressesByPeer = new Map<HostId, string[]>()
   for (const address of addresses) {
     const id = peerOfAddress(address) ?? ''
-    if (isHostId(id)) addressesByPeer.set(id, [...(addressesByPeer.get(id) ?? []), address])
+    if (isHostId(id)) addressesByPeer.getOrInsert(id, []).push(address)
   }
   return Array.from(addressesByPeer, ([id, peerAddresses]) => ({ id, addresses: peerAddresses }))
 }

@@ -129,8 +129,7 @@ export class RequestVerifier {
         'set the clock: timedatectl set-ntp true'
       )
     }
-    const usedNonces = this.#nonces.get(owner) ?? new Map<string, number>()
-    this.#nonces.set(owner, usedNonces)
+    const usedNonces = this.#nonces.getOrInsert(owner, new Map())
     for (const [old, until] of usedNonces) {
       if (until > now) break
       usedNonces.delete(old)

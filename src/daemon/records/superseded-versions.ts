@@ -120,9 +120,7 @@ function parseVersion(value: Uint8Array): StoredVersion | null {
 export const contentHashes: WeakMap<SignedRecord, string> = new WeakMap()
 
 function contentOf(record: ViolinRecord): string {
-  const content = contentHashes.get(record) ?? contentHash(record.body, crypto)
-  contentHashes.set(record, content)
-  return content
+  return contentHashes.getOrInsertComputed(record, () => contentHash(record.body, crypto))
 }
 
 /** Returns the data to store for a version; null for a deletion, which no other version outranks. */

@@ -181,8 +181,7 @@ export class Claims {
   }
 
   trunkChanged(violin: ViolinId, peer: HostId, isUp: boolean): void {
-    const trunks = this.#trunks.get(peer) ?? { up: new Set(), lostAt: -Infinity }
-    this.#trunks.set(peer, trunks)
+    const trunks = this.#trunks.getOrInsertComputed(peer, () => ({ up: new Set(), lostAt: -Infinity }))
     if (isUp) trunks.up.add(violin)
     else if (trunks.up.delete(violin) && trunks.up.size === 0) trunks.lostAt = performance.now()
   }

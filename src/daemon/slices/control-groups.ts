@@ -135,8 +135,7 @@ export class ControlGroups {
    * shows `name` for a slice that starts.
    */
   open(violin: ViolinId, user: number | null, name: string = groupName(violin)): SliceGroup {
-    const owner = this.#owners.get(violin) ?? ownerPath(this.#host, this.#ownerOf(violin))
-    this.#owners.set(violin, owner)
+    const owner = this.#owners.getOrInsertComputed(violin, () => ownerPath(this.#host, this.#ownerOf(violin)))
     const group = this.#create(violin, owner, user, name)
     const [memory, machines] = ['memory', 'cpu'].map(
       (kind) => group.machines.get('unified') ?? group.machines.get(kind)

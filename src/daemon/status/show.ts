@@ -381,8 +381,10 @@ const switchReports = new WeakMap<HostStatus, ReadonlyMap<string, SwitchStatus>>
 
 function switchReport(status: HostStatus | null | undefined, lan: string): SwitchStatus | undefined {
   if (status == null) return undefined
-  const byLan = switchReports.get(status) ?? new Map(status.switches.map((report) => [report.lan, report]))
-  switchReports.set(status, byLan)
+  const byLan = switchReports.getOrInsertComputed(
+    status,
+    () => new Map(status.switches.map((report) => [report.lan, report]))
+  )
   return byLan.get(lan)
 }
 

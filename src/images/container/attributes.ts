@@ -73,13 +73,12 @@ function collect(folder: FolderNode, all: Map<string | FolderNode, Named>): void
     if (node.kind === 'link') continue
     if (node.attributes !== null) {
       const key = node.kind === 'file' ? node.source : node
-      const named = all.get(key) ?? {
+      const named = all.getOrInsert(key, {
         paths: [],
         attributes: node.attributes,
         isFolder: node.kind === 'folder'
-      }
+      })
       named.paths.push(`${folder.path === '' ? '.' : `./${folder.path}`}/${name}`)
-      all.set(key, named)
     }
     if (node.kind === 'folder') collect(node, all)
   }
@@ -101,8 +100,7 @@ class Commands {
   readonly #lines = new Map<string, string[]>()
 
   add(command: string, paths: readonly string[]): void {
-    const lines = this.#lines.get(command) ?? []
-    this.#lines.set(command, lines)
+    const lines = this.#lines.getOrInsert(command, [])
     for (const path of paths) {
       const word = ` ${quote(path)}`
       const last = lines.at(-1)

@@ -116,8 +116,7 @@ function connectEdge(
   const link = linkOf(edge, source, target, notes)
   for (const [index, { id }] of [source, target].entries()) {
     if (id === medium?.id) continue
-    const nodeNics = nics.get(id) ?? []
-    nics.set(id, nodeNics)
+    const nodeNics = nics.getOrInsert(id, [])
     // Impairments apply in both directions, so one end of a point-to-point vLAN is enough.
     const hasLink = index === 0 || medium !== undefined
     nodeNics.push({

@@ -367,8 +367,7 @@ function filesOf(
     const place = at(path, 0)
     if (rest.length > 0 && top === 'shared') continue
     if (rest.length > 0 && devices.has(top as string)) {
-      const deviceFiles = files.get(top as string) ?? []
-      files.set(top as string, deviceFiles)
+      const deviceFiles = files.getOrInsert(top as string, [])
       deviceFiles.push({ path: `/${rest.join('/')}`, place, ...readFile(folder, path) })
     }
   }

@@ -43,8 +43,7 @@ export function nicsOfLinks(links: readonly DrawnLink[], notes: Notes): Map<stri
       networks.set(group ?? link, network)
     }
     for (const [index, { node, label, nic, mac }] of ends.filter((end) => 'node' in end).entries()) {
-      const own = nics.get(node) ?? []
-      nics.set(node, own)
+      const own = nics.getOrInsert(node, [])
       if (own.some(({ name }) => name === nic))
         notes.add(place, 'links', `the link is not imported: ${nic} of ${label} has another one`)
       else

@@ -33,8 +33,7 @@ export function readTopotest(
     )
   const nics = new Map<string, ForeignNic[]>()
   for (const { network, router, nic, line } of links) {
-    const own = nics.get(router) ?? []
-    nics.set(router, own)
+    const own = nics.getOrInsert(router, [])
     own.push({ name: nic ?? `${router}-eth${own.length}`, network, place: { file, line } })
   }
   const name = file.replace(/^.*\/(?:test_)?|\.py$/g, '')

@@ -57,11 +57,14 @@ function subnetsOf(nodes: readonly Node[], prefixes: ReadonlyMap<string, Subnet6
   for (const { nics, addresses } of nodes) {
     for (const { foreign, network } of nics) {
       // The jetway that publishes ports needs an address, too.
-      const entry = requests.get(network) ?? { network, addresses: [], nics: network === portNetwork ? 1 : 0 }
+      const entry = requests.getOrInsert(network, {
+        network,
+        addresses: [],
+        nics: network === portNetwork ? 1 : 0
+      })
       const address = addresses.get(foreign)
       if (address !== undefined) entry.addresses.push(address)
       entry.nics++
-      requests.set(network, entry)
     }
   }
   const all = [...requests.values()]

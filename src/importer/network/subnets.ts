@@ -134,9 +134,7 @@ function mostCommon(addresses: readonly Address[]): Subnet | null {
   for (const address of addresses) {
     const subnet = subnetOf(address)
     if (subnet === null) continue
-    const entry = counts.get(formatSubnet(subnet)) ?? { subnet, count: 0 }
-    entry.count++
-    counts.set(formatSubnet(subnet), entry)
+    counts.getOrInsert(formatSubnet(subnet), { subnet, count: 0 }).count++
   }
   const [best] = [...counts.values()].toSorted((a, b) => b.count - a.count || b.subnet.size - a.subnet.size)
   return best?.subnet ?? null

@@ -183,8 +183,7 @@ export class Calls {
   ): Promise<unknown> {
     if (typeof args.violin !== 'string') throw unknownCall(name)
     const resolved = await resolveViolin(this.#client.api, args.violin)
-    const violin = this.#violins.get(resolved) ?? this.#client.violin(resolved)
-    this.#violins.set(resolved, violin)
+    const violin = this.#violins.getOrInsertComputed(resolved, () => this.#client.violin(resolved))
     switch (name) {
       case 'exec':
         return keep(startExec(violin, args))

@@ -22,8 +22,7 @@ export class ConcurrencyLimit<Key extends string> {
   /** Resolves with the function that releases the slot. Throws ViolinError `refused` if the queue is full. */
   async acquire(key: Key, signal: AbortSignal): Promise<() => void> {
     signal.throwIfAborted()
-    const queue = this.#queues.get(key) ?? { active: 0, waiting: [] }
-    this.#queues.set(key, queue)
+    const queue = this.#queues.getOrInsert(key, { active: 0, waiting: [] })
     if (queue.active >= this.#maxActive) await this.#wait(key, queue, signal)
     else queue.active += 1
     return () => this.#release(key, queue)

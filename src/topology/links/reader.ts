@@ -43,9 +43,7 @@ export class LinkReader {
   }
 
   #trace(local: string, at: Path): LinkTrace {
-    const trace = this.#traces.get(local) ?? this.#parse(this.#content(local, at), local, at)
-    this.#traces.set(local, trace)
-    return trace
+    return this.#traces.getOrInsertComputed(local, () => this.#parse(this.#content(local, at), local, at))
   }
 
   #content(local: string, at: Path): Uint8Array {

@@ -68,8 +68,7 @@ export async function startBroker(
   const isServed = async (name: string): Promise<boolean> => (await names()).includes(name)
   const classOf = async (token: string): Promise<RouteParts | null> => {
     for (const name of await names()) {
-      const parts = classes.get(name) ?? partsOf(optionsOf(name), () => isServed(name))
-      classes.set(name, parts)
+      const parts = classes.getOrInsertComputed(name, () => partsOf(optionsOf(name), () => isServed(name)))
       // Unreadable links of one class must not close the others.
       if ((await parts.guard.links.find(token).catch(() => null)) !== null) return parts
     }

@@ -138,9 +138,11 @@ export class CheckRuns implements AsyncDisposable {
   }
 
   #pastOf({ key }: Student): Past {
-    const past = this.#pasts.get(key) ?? { endedMs: -Infinity, isPausing: false, failures: new Map() }
-    this.#pasts.set(key, past)
-    return past
+    return this.#pasts.getOrInsertComputed(key, () => ({
+      endedMs: -Infinity,
+      isPausing: false,
+      failures: new Map()
+    }))
   }
 }
 

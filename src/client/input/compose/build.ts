@@ -160,7 +160,7 @@ function redactorOf(args: ImageBuild['args']): (line: string) => string {
   if (names.size === 0) return (line) => line
   const longestFirst = [...names.keys()].toSorted((a, b) => b.length - a.length)
   const patterns = longestFirst.map((value) => {
-    const literal = value.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')
+    const literal = RegExp.escape(value)
     // A short value such as `1` is also a part of unrelated words.
     return value.length < 4 ? `(?<!\\w)${literal}(?!\\w)` : literal
   })

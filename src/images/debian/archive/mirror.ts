@@ -156,9 +156,7 @@ export class Mirror {
 
   /** The target of a redirect can have another proxy and CA than the mirror. */
   #accessTo({ origin }: URL): MirrorAccess {
-    const access = this.#accessByOrigin.get(origin) ?? aptAccess(origin)
-    this.#accessByOrigin.set(origin, access)
-    return access
+    return this.#accessByOrigin.getOrInsertComputed(origin, () => aptAccess(origin))
   }
 
   #refuse(path: string): (error: unknown) => never {

@@ -66,7 +66,5 @@ function mentionsIn(text: string): string[] {
 
 function mentionsInFile(data: Uint8Array): readonly string[] {
   if (data.length > maxScriptBytes) return []
-  const mentions = mentionsOfFiles.get(data) ?? mentionsIn(Buffer.from(data).toString('latin1'))
-  mentionsOfFiles.set(data, mentions)
-  return mentions
+  return mentionsOfFiles.getOrInsertComputed(data, () => mentionsIn(Buffer.from(data).toString('latin1')))
 }

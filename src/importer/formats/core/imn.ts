@@ -65,8 +65,7 @@ function readNode(id: string, block: Word, free: Map<string, CoreEnd[]>, notes: 
   )
   for (const { text } of fields.get('interface-peer') ?? []) {
     const [nic = '', peer] = text.trim().split(/\s+/)
-    const ends = free.get(`${id} ${peer}`) ?? []
-    free.set(`${id} ${peer}`, ends)
+    const ends = free.getOrInsert(`${id} ${peer}`, [])
     ends.push({ node: id, nic, mac: '', addresses: [], ...nics.get(nic) })
     nics.delete(nic)
   }
@@ -110,8 +109,7 @@ function customServices(fields: Fields, node: string, notes: Notes): Map<string,
       notes.add(block.place, 'settings', `the configuration ${id} of ${node} is not imported`)
       continue
     }
-    const service: CustomService = all.get(name) ?? { files: new Map(), startups: [] }
-    all.set(name, service)
+    const service = all.getOrInsertComputed(name, () => ({ files: new Map(), startups: [] }))
     const text = `${(own.get('config')?.[0]?.text ?? '')
       .replace(/^[ \t]*\n/, '')
       .replaceAll(/^\t/gm, '')

@@ -22,8 +22,7 @@ const latestLinks = new WeakMap<Names, string>()
 
 /** Returns whether a machine uses the shared file. It does not if its name is missing there, or if it may change the file. */
 export function usesSharedHosts(entity: Pick<SpecEntity, 'name' | 'run' | 'files'>, names: Names): boolean {
-  const count = nameCounts.get(names) ?? new Set(names.map(({ name }) => name)).size
-  nameCounts.set(names, count)
+  const count = nameCounts.getOrInsertComputed(names, () => new Set(names.map(({ name }) => name)).size)
   const mayChange = entity.run.includes(hostsPath) || hasOwnHostsFile(entity)
   return count > maxCopiedNames && names.some(({ name }) => name === entity.name) && !mayChange
 }
