@@ -8,7 +8,7 @@ import { helpText } from './base/help.ts'
 import { standardArguments } from './habits/accepted.ts'
 import { overview } from './overview.ts'
 import { helpCommandFor } from './base/usage-errors.ts'
-import { paragraph, print, report } from '#terminal/print.ts'
+import { print, reportParagraph } from '#terminal/print.ts'
 
 /** Exits without an error when the reader of a pipe has closed it (`violin list | head -1`). */
 function exitOnClosedPipe(error: NodeJS.ErrnoException): void {
@@ -71,7 +71,7 @@ async function reportUsage(
   const meant = suggestLine(app, standardArguments(args))
   const remedy =
     meant === null ? `see ${helpCommandFor(app, args)}` : `did you mean \`violin ${host}${meant}\`?`
-  report(paragraph(`violin: ${text.trim().replaceAll(/\s*\n\s*/g, '; ')}; ${remedy}`, process.stderr))
+  reportParagraph(`violin: ${text.trim().replaceAll(/\s*\n\s*/g, '; ')}; ${remedy}`)
 }
 
 process.stdout.on('error', exitOnClosedPipe)

@@ -1,5 +1,6 @@
 /** Reads the rates in the output of iperf3: as text, as `--json` and as `--json-stream`. */
 import * as z from 'zod'
+import { parseJson } from '#core/base/json.ts'
 
 /** The rate of all streams of one direction. */
 export interface IperfRate {
@@ -104,15 +105,7 @@ function documentsOf(lines: readonly string[]): z.infer<typeof document>[] {
       start = -1
     }
   }
-  return texts.flatMap((text) => document.safeParse(parsed(text)).data ?? [])
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return null
-  }
+  return texts.flatMap((text) => document.safeParse(parseJson(text)).data ?? [])
 }
 
 function documentRates(documents: readonly z.infer<typeof document>[]): IperfRate[] {

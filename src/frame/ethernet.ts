@@ -46,6 +46,11 @@ export function parseMac(text: string): { readonly high: number; readonly low: n
   return { high: Number.parseInt(digits.slice(0, 4), 16), low: Number.parseInt(digits.slice(4), 16) }
 }
 
+/** Returns the 48 bits of a valid MAC as one number. */
+export function macNumber(mac: string): number {
+  return Number.parseInt(mac.replaceAll(':', ''), 16)
+}
+
 /** Formats a MAC in lower case. */
 export function formatMac(high: number, low: number): string {
   const digits = high.toString(16).padStart(4, '0') + low.toString(16).padStart(8, '0')

@@ -14,7 +14,7 @@ import type { ImageHash } from '#core/spec/image.ts'
 import type { StoredContent } from '#core/spec/spec.ts'
 import { contentsOf, decodeFileIndex, type FileIndex, maxIndexBytes } from '#core/files/file-index.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
-import { hashOfFile } from '#process/files/read.ts'
+import { hashOfFile, namesIn } from '#process/files/read.ts'
 import { fileSetFolder, type ImageStore } from './store.ts'
 
 const indexName = 'index'
@@ -79,7 +79,7 @@ export class FileSets {
   /** Returns the size of the uploads that are in no file set, bytes. */
   async uploadedBytes(): Promise<number> {
     let bytes = 0
-    for (const name of (await readdir(this.#uploads).catch(nullOn('ENOENT'))) ?? []) {
+    for (const name of await namesIn(this.#uploads)) {
       const stats = await stat(join(this.#uploads, name)).catch(nullOn('ENOENT'))
       if (stats?.nlink === 1) bytes += stats.size
     }

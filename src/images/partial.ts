@@ -3,9 +3,8 @@
  *
  *     FOLDER/.pull-HASH/manifest, content
  */
-import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
+import { mkdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { nullOn } from '#core/base/errors.ts'
 import {
   contentBytesOf,
   decodeManifest,
@@ -13,6 +12,7 @@ import {
   type ImageManifest,
   isImageHash
 } from '#core/spec/image.ts'
+import { namesIn } from '#process/files/read.ts'
 import { storedBytesOf } from './disk/holes.ts'
 import type { ImageStore } from './store.ts'
 
@@ -79,7 +79,7 @@ export async function sweepPartials(
     )
     return nowMs - Math.max(...times) > keptMs
   }
-  for (const name of await entriesOf(store)) {
+  for (const name of await namesIn(store.folder)) {
     const path = join(store.folder, name)
     if (name.startsWith(stagingPrefix) && (await isOld(path)))
       await rm(path, { recursive: true, force: true })
@@ -94,7 +94,7 @@ export async function sweepPartials(
 }
 
 async function partialHashes(store: ImageStore): Promise<ImageHash[]> {
-  const names = await entriesOf(store)
+  const names = await namesIn(store.folder)
   return names.flatMap((name) => {
     const hash = name.slice(partialPrefix.length)
     return name.startsWith(partialPrefix) && isImageHash(hash) ? [hash] : []
@@ -112,8 +112,4 @@ async function readManifest(path: string): Promise<ImageManifest | null> {
   } catch {
     return null
   }
-}
-
-async function entriesOf({ folder }: ImageStore): Promise<string[]> {
-  return (await readdir(folder).catch(nullOn('ENOENT'))) ?? []
 }

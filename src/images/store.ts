@@ -10,7 +10,7 @@
  */
 import { createHash } from 'node:crypto'
 import { existsSync, lstatSync } from 'node:fs'
-import { chmod, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nullOn, ViolinError } from '#core/base/errors.ts'
 import {
@@ -28,6 +28,7 @@ import { isName } from '#core/base/name.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { removeDefaultAcl } from '#process/files/default-acl.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
+import { namesIn } from '#process/files/read.ts'
 import { imageArchitecture } from './architecture.ts'
 import { storedBytesOf } from './disk/holes.ts'
 import { shareFiles } from './share.ts'
@@ -241,11 +242,11 @@ export class ImageStore {
 
   /** Returns the hashes of all images. */
   async hashes(): Promise<ImageHash[]> {
-    return ((await readdir(this.folder).catch(nullOn('ENOENT'))) ?? []).filter(isImageHash)
+    return (await namesIn(this.folder)).filter(isImageHash)
   }
 
   async #names(): Promise<[string, string][]> {
-    const names = (await readdir(join(this.folder, 'names')).catch(nullOn('ENOENT'))) ?? []
+    const names = await namesIn(join(this.folder, 'names'))
     return Promise.all(
       names
         .filter((name) => isName(name))

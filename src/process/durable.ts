@@ -20,7 +20,7 @@ import {
 } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { nullOn } from '#core/base/errors.ts'
+import { codeOf, nullOn } from '#core/base/errors.ts'
 import { loadLibc } from './libc.ts'
 
 /** The bytes of a file, or a function that writes them and leaves the file open. */
@@ -53,7 +53,8 @@ export async function replaceEntry(target: string, content: Content, mode: numbe
   const temporary = join(dirname(target), `.violin-${randomBytes(6).toString('hex')}`)
   const file = await open(temporary, 'wx', former === null ? mode : 0o600).catch((error: unknown) => {
     // A writable file may be in a folder that is not.
-    if (former !== null && typeof content !== 'function' && hasCode(error, 'EACCES', 'EROFS')) return null
+    if (former !== null && typeof content !== 'function' && ['EACCES', 'EROFS'].includes(codeOf(error)))
+      return null
     throw error
   })
   if (file === null) return overwrite(target, Buffer.from(content as string | Uint8Array))
@@ -98,7 +99,7 @@ export async function makeFolder(path: string, mode: number = 0o777): Promise<vo
   if ((await stat(path).catch(nullOn('ENOENT')))?.isDirectory() === true) return
   if (dirname(path) !== path) await makeFolder(dirname(path), mode)
   await mkdir(path, { mode }).catch(async (error: unknown) => {
-    if (!hasCode(error, 'EEXIST') || !(await stat(path)).isDirectory()) throw error
+    if (codeOf(error) !== 'EEXIST' || !(await stat(path)).isDirectory()) throw error
   })
   await syncPath(dirname(path))
 }
@@ -167,8 +168,4 @@ export async function syncFileSystem(path: string): Promise<void> {
   await using folder = await open(path, 'r')
   const syncfs = promisify<number, number>(loadLibc().func('int syncfs(int fd)').async)
   if ((await syncfs(folder.fd)) !== 0) throw new Error(`the disk of ${path} failed to store its data`)
-}
-
-function hasCode(error: unknown, ...codes: readonly string[]): boolean {
-  return codes.includes((error as NodeJS.ErrnoException).code ?? '')
 }

@@ -81,6 +81,11 @@ export function paragraph(text: string, stream: NodeJS.WriteStream, used: number
   return new Styled(`${parts.join(`\n${' '.repeat(indent)}`)}\n`)
 }
 
+/** Prints a text as a paragraph on standard error. */
+export function reportParagraph(text: string): void {
+  report(paragraph(text, process.stderr))
+}
+
 /** Escapes a text with several lines, except for line ends and tabs. */
 export function lines(text: string): Styled {
   return new Styled(printableLines(text))

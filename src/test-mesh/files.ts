@@ -1,6 +1,7 @@
 /** Reads the files of a lab, which another process can create or remove at the same time. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { ignoring } from '#core/base/errors.ts'
+import { parseJson } from '#core/base/json.ts'
 
 /** Returns the names in a folder; none if it is missing. */
 export function entries(folder: string): string[] {
@@ -10,9 +11,5 @@ export function entries(folder: string): string[] {
 /** Returns the value in a file; null: it is missing or incomplete. */
 export function readJson(path: string): unknown {
   const text = ignoring(['ENOENT', 'ENOTDIR'], () => readFileSync(path, 'utf8'))
-  try {
-    return text === null ? null : JSON.parse(text)
-  } catch {
-    return null
-  }
+  return text === null ? null : parseJson(text)
 }

@@ -8,7 +8,7 @@ import { errorCodes, errorData, ignoring, ViolinError } from '#core/base/errors.
 import { formatLinkSettings, joinLinkSettings } from '#core/spec/link.ts'
 import { runProgram } from '#process/program.ts'
 import { listeningProcess } from '#process/socket-owner.ts'
-import { lines, paragraph, print, printJson, printLine, report, reportLine } from '#terminal/print.ts'
+import { lines, print, printJson, printLine, reportLine, reportParagraph } from '#terminal/print.ts'
 import { withProgressLine, ProgressLine } from '#terminal/progress-line.ts'
 import { table } from '#terminal/table.ts'
 import { demo } from './demo.ts'
@@ -71,7 +71,7 @@ async function up(count: number, json: boolean): Promise<number> {
   lab.keepAfterExit()
   progress?.show('')
   if (created.whyLoopback !== null)
-    report(paragraph(`the hosts use loopback ports, without delays (${created.whyLoopback})`, process.stderr))
+    reportParagraph(`the hosts use loopback ports, without delays (${created.whyLoopback})`)
   const hosts = lab.plan.hosts.map(({ name, namespace, folder, address, port }) => ({
     name,
     namespace,

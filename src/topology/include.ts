@@ -1,5 +1,6 @@
 /** Reads a topology file together with the files of its `include:`. */
 import { reasonOf } from '#core/base/errors.ts'
+import { isObject } from '#core/base/json.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import * as z from 'zod'
 import { decodeText } from '#core/base/text-file.ts'
@@ -66,9 +67,9 @@ function includedBy(source: Source): { readonly local: string; readonly path: Pa
 
 /** Makes the paths of an included file relative to the file that includes it. `readFile` reads its own files. */
 function rebase(file: unknown, folder: string, readFile: ReadFile): unknown {
-  if (folder === '' || !isMap(file)) return file
+  if (folder === '' || !isObject(file)) return file
   const rebaseEntity = (written: unknown): unknown => {
-    if (!isMap(written)) return written
+    if (!isObject(written)) return written
     const { run } = written
     const entity: typeof written =
       typeof run === 'string' ? { ...written, run: commandAsScript(run, readFile) ?? run } : written
@@ -79,21 +80,21 @@ function rebase(file: unknown, folder: string, readFile: ReadFile): unknown {
     return {
       ...entity,
       ...Object.fromEntries(paths),
-      ...(isMap(files) ? { files: mapValues(files, (local) => rebasePath(local, folder)) } : {}),
-      ...(isMap(shared) ? { shared: mapValues(shared, (local) => rebaseShared(local, folder)) } : {}),
-      ...(isMap(click) ? { click: { ...click, config: rebasePath(click['config'], folder) } } : {})
+      ...(isObject(files) ? { files: mapValues(files, (local) => rebasePath(local, folder)) } : {}),
+      ...(isObject(shared) ? { shared: mapValues(shared, (local) => rebaseShared(local, folder)) } : {}),
+      ...(isObject(click) ? { click: { ...click, config: rebasePath(click['config'], folder) } } : {})
     }
   }
   const sections = (['hosts', 'routers'] as const).flatMap((section) => {
     const entities = file[section]
-    return isMap(entities) ? [[section, mapValues(entities, rebaseEntity)] as const] : []
+    return isObject(entities) ? [[section, mapValues(entities, rebaseEntity)] as const] : []
   })
   const defaults = 'defaults' in file ? { defaults: rebaseEntity(file['defaults']) } : {}
   return { ...file, ...defaults, ...Object.fromEntries(sections) }
 }
 
 function rebaseShared(local: unknown, folder: string): unknown {
-  if (isMap(local)) return { ...local, from: rebaseShared(local['from'], folder) }
+  if (isObject(local)) return { ...local, from: rebaseShared(local['from'], folder) }
   return local && rebasePath(local, folder)
 }
 
@@ -106,10 +107,6 @@ function mapValues(
   change: (value: unknown) => unknown
 ): Record<string, unknown> {
   return Object.fromEntries(Object.entries(map).map(([key, value]) => [key, change(value)]))
-}
-
-function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function folderOf(path: string): string {

@@ -1,5 +1,6 @@
 /** Checks a topology file against its schema, and finds the right place or name for a wrong key. */
 import type { ViolinError } from '#core/base/errors.ts'
+import { isObject } from '#core/base/json.ts'
 import { closestKeyword } from '#core/base/suggest.ts'
 import { issueError, mainIssue, unknownKeyError, valueAt } from './yaml/issues.ts'
 import { keysBySection, plannedKeys, schema, type TopologyFile } from './schema.ts'
@@ -56,7 +57,7 @@ type Message = readonly [problem: string, remedy: string]
 /** Returns the content of a topology file. Throws ViolinError `topology-invalid`. */
 export function checkShape(source: Source): TopologyFile {
   const value = source.value()
-  if (!isMap(value)) throw source.errorAt([], 'is not a topology', 'start with `name:` and `lans:`')
+  if (!isObject(value)) throw source.errorAt([], 'is not a topology', 'start with `name:` and `lans:`')
   const parsed = schema.safeParse('links' in value ? { lans: {}, ...value } : value)
   if (parsed.success) return parsed.data
   const issue = mainIssue(parsed.error.issues)
@@ -107,7 +108,7 @@ function misplaced(path: Path, key: string, value: unknown): Message | null {
   const place = places.find(([section]) => keysBySection.get(section)?.includes(key))
   if (place !== undefined) return [`\`${key}:\` belongs ${place[1]}`, 'move it there, or remove it']
   const isEntryOf = (section: string | number): boolean =>
-    isMap(value) &&
+    isObject(value) &&
     Object.keys(value).length > 0 &&
     Object.keys(value).every((one) => keysAt([section, key]).includes(one))
   if (path.length === 2 && isEntryOf(path[0] as string)) return [`\`${key}:\` is indented too far`, outdent]
@@ -150,8 +151,4 @@ function keysAt(path: Path): readonly string[] {
   const isNamed = path[0] !== 'defaults'
   const steps = path.map((step, depth) => (typeof step === 'number' || (depth === 1 && isNamed) ? '*' : step))
   return keysBySection.get(steps.join('.')) ?? []
-}
-
-function isMap(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -1,7 +1,7 @@
 /** The context of all commands: the host's folder, its daemon, and the report of errors. */
 import type { CommandContext } from '@stricli/core'
 import { errorCodes, errorData, SeveralErrors, ViolinError } from '#core/base/errors.ts'
-import { lines, paragraph, report, reportLine } from '#terminal/print.ts'
+import { lines, report, reportLine, reportParagraph } from '#terminal/print.ts'
 import { type Host, hostDir, serviceOf } from '#client/base/host.ts'
 import { ask } from './questions.ts'
 
@@ -60,7 +60,7 @@ export function createContext(options: GlobalOptions, stdio: CommandContext['pro
 export function reportError(error: unknown, debug: boolean): number {
   const data = errorData(error)
   for (const { message, remedy } of error instanceof SeveralErrors ? error.errors : [data])
-    report(paragraph(`violin: ${`${message}; ${remedy}`.replaceAll(/\s*\n\s*/g, ' ')}`, process.stderr))
+    reportParagraph(`violin: ${`${message}; ${remedy}`.replaceAll(/\s*\n\s*/g, ' ')}`)
   if (debug && error instanceof Error) report(lines(`${error.stack ?? ''}\n`))
   return errorCodes[data.code]
 }

@@ -6,7 +6,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { isMember } from '#client/base/systemd.ts'
-import { paragraph, report } from '#terminal/print.ts'
+import { reportParagraph } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import type { JsonFlag } from '../base/flags.ts'
 import { ask, canAsk } from '../base/questions.ts'
@@ -39,8 +39,9 @@ export async function chooseLending(
   const { lend } = flags
   if (lend !== undefined) return () => storeChoice(context, lend, flags)
   if (isMember(context.dir) || !(await lendsByDefault(context))) return () => Promise.resolve()
-  if (!canAsk(flags)) return async () => say(`warning: ${lendingNotice}; choose with --lend or --no-lend`)
-  say(`If you lend this computer, ${lendingNotice}. The private network does not need that.`)
+  if (!canAsk(flags))
+    return async () => reportParagraph(`warning: ${lendingNotice}; choose with --lend or --no-lend`)
+  reportParagraph(`If you lend this computer, ${lendingNotice}. The private network does not need that.`)
   const answer = await ask('Lend this computer?')
   if (answer === null) throw new ViolinError('refused', 'not answered', 'use --lend or --no-lend')
   return () => storeChoice(context, answer, flags)
@@ -53,24 +54,27 @@ export async function changeLending(context: Context, flags: LendFlag & JsonFlag
 
 /** Tells the operator of a host that has joined a mesh that it lends, unless its settings have a choice. */
 export async function reportLending(context: Context): Promise<void> {
-  if (await lendsByDefault(context)) say(`${lendingNotice}; to end that: violin settings set allow '[]'`)
+  if (await lendsByDefault(context))
+    reportParagraph(`${lendingNotice}; to end that: violin settings set allow '[]'`)
 }
 
 async function storeChoice(context: Context, lends: boolean, flags: JsonFlag): Promise<void> {
   const { allow } = (await runDaemonTask('settings', context.dir, {})).values
   const listed = Array.isArray(allow) ? allow.join() : ''
-  if (lends && listed !== '') return say('this host still lends only to the owners in its setting `allow`')
+  if (lends && listed !== '')
+    return reportParagraph('this host still lends only to the owners in its setting `allow`')
   const change = { name: 'allow', value: lends ? 'null' : '[]' }
   const hasDaemon = (await findDaemon(context)) !== null
   if (hasDaemon) await confirmStops((await context.service.previewSetting(change)).stops, flags)
   await runDaemonTask('settings', context.dir, { change })
   if (hasDaemon) await context.service.reloadSettings({})
-  if (listed !== '') say(`to lend to the former owners again: violin settings set allow ${listed}`)
+  if (listed !== '')
+    reportParagraph(`to lend to the former owners again: violin settings set allow ${listed}`)
 }
 
 async function confirmStops(stops: readonly string[], flags: JsonFlag): Promise<void> {
   if (stops.length === 0) return
-  say(
+  reportParagraph(
     `warning: --no-lend stops ${listFirst(stops, maxNamed)} on this host; without \`keep:\` they lose their files`
   )
   if (canAsk(flags) && (await ask('Continue?')) !== true)
@@ -83,8 +87,4 @@ async function lendsByDefault({ dir }: Context): Promise<boolean> {
   // The start of the daemon reports invalid settings.
   const settings = await runDaemonTask('settings', dir, {}).catch(() => null)
   return settings?.lendsByDefault ?? true
-}
-
-function say(text: string): void {
-  report(paragraph(text, process.stderr))
 }

@@ -12,7 +12,7 @@ import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
 import { isMachine, isNamespace } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import { paragraph, report, reportLine } from '#terminal/print.ts'
+import { report, reportLine, reportParagraph } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
@@ -186,7 +186,7 @@ async function confirmOtherLab({ service }: Context, request: PlanRequest): Prom
 async function confirmEffectsOnOthers({ unchosen = [], displaced = [] }: Plan): Promise<void> {
   const warnings = [...displaced, ...unchosen]
   if (warnings.length === 0) return
-  for (const text of warnings) report(paragraph(text, process.stderr))
+  for (const text of warnings) reportParagraph(text)
   await confirm('Continue?', false)
 }
 

@@ -3,7 +3,7 @@ import { isServing } from '#api/client.ts'
 import type { Joined, JoinOptions } from '#api/tasks.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
-import { paragraph, printJson, printLine, report } from '#terminal/print.ts'
+import { printJson, printLine, reportParagraph } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { isStoreLocked } from '#client/base/background.ts'
 import { runDaemonTask } from '#client/base/program.ts'
@@ -105,11 +105,10 @@ async function replaceMesh(
       `${dir} already contains a host`,
       `use another folder (--dir), or give up its mesh with --yes, which ${effect}`
     )
-  const notify = (text: string): void => report(paragraph(text, process.stderr))
-  notify(`This host has a mesh of its own, with no other host. Giving it up ${effect}.`)
+  reportParagraph(`This host has a mesh of its own, with no other host. Giving it up ${effect}.`)
   await confirm('Give it up, and join?', yes)
   const { trashed, formerKeys, ...joined } = await replaceHost(context, 'replace-mesh', options)
-  for (const text of [...trashed, `the keys of the former mesh are in ${formerKeys}`]) notify(text)
+  for (const text of [...trashed, `the keys of the former mesh are in ${formerKeys}`]) reportParagraph(text)
   if (state !== null) await ensureDaemon(context)
   return joined
 }

@@ -1,8 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { printJson, printLine } from '#terminal/print.ts'
+import { printJson, printLine, reportParagraph } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
-import { reportLeftBehind, reportParagraph } from './revoke.ts'
+import { reportLeftBehind } from './revoke.ts'
 
 interface Flags extends JsonFlag {
   readonly undo?: boolean

@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { LeftBehind } from '#api/results.ts'
-import { paragraph, printJson, printLine, report, reportLine } from '#terminal/print.ts'
+import { printJson, printLine, reportLine, reportParagraph } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, yesFlag, switchFlag, memberArgument } from '../base/flags.ts'
 
@@ -52,10 +52,6 @@ export function reportLeftBehind(rows: readonly LeftBehind[], start: string): vo
     reportParagraph(`${start} ${own[0]?.violin}: ${own.map(({ text }) => text).join('; ')}`)
     for (const text of new Set(own.flatMap(({ remedy }) => remedy ?? []))) reportParagraph(text)
   }
-}
-
-export function reportParagraph(text: string): void {
-  report(paragraph(text, process.stderr))
 }
 
 function nameAndId({ id, name }: { readonly id: string; readonly name: string }): string {

@@ -18,8 +18,8 @@ import {
   paragraph,
   print,
   printJson,
-  report,
   printLine,
+  reportParagraph,
   styled,
   type Styled
 } from '#terminal/print.ts'
@@ -91,7 +91,7 @@ function timingWarnings(result: Show | Stats): Diagnosis[] {
 }
 
 function reportWarnings(warnings: readonly Diagnosis[]): void {
-  for (const text of warnings.flatMap(warningLines)) report(paragraph(text, process.stderr))
+  for (const text of warnings.flatMap(warningLines)) reportParagraph(text)
 }
 
 /** Returns a VIOLIN, or else the one that has an entity or a vLAN of this name. */

@@ -2,6 +2,7 @@
 import { readdirSync, rmSync } from 'node:fs'
 import * as z from 'zod'
 import { ignoring } from '#core/base/errors.ts'
+import { parseJson } from '#core/base/json.ts'
 import { stateFolder } from '#core/files/lab-paths.ts'
 import { TreeFolder } from '#process/trees/tree.ts'
 import type { Base, Entries } from './entries.ts'
@@ -98,12 +99,4 @@ export function baseAfterInterruption({ base, incoming }: CopyState, mirror: Ent
     else if (version !== null && entry.version === version) current.set(path, version)
   }
   return current
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return null
-  }
 }

@@ -13,6 +13,7 @@ import { labNotePath, unfilledWord } from '#core/files/mirrored-folders.ts'
 import { busyboxFirst, maxLabEntries, ownPrefix } from '#core/files/lab-paths.ts'
 import { firstVersionsPath } from '#core/files/kept-binds.ts'
 import { withVariables } from '#core/base/shell.ts'
+import { readStream } from '#process/read-stream.ts'
 import { readShellFile } from '#process/shell-file.ts'
 import { runSession } from '../streams/session.ts'
 import {
@@ -386,11 +387,6 @@ function isFolder(path: string, mode: number): boolean {
 }
 
 async function readText(output: AsyncIterable<Uint8Array>): Promise<string> {
-  const chunks: Uint8Array[] = []
-  let bytes = 0
-  for await (const chunk of output) {
-    if ((bytes += chunk.length) > maxListBytes) throw new Error('its list of files is too long')
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString()
+  const bytes = await readStream(output, maxListBytes, () => new Error('its list of files is too long'))
+  return bytes.toString()
 }

@@ -9,6 +9,11 @@ export function parseJson(text: string): unknown {
   }
 }
 
+/** Returns whether a parsed value is an object with keys, and neither null nor a list. */
+export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
 /** Describes the first mistake in JSON that a person wrote, with its line and column; null: it is valid. */
 export function describeJsonMistake(text: string): string | null {
   if (syntaxError(text) === null) return null

@@ -1,7 +1,7 @@
 /** Judges the neighbours that FRR reports as JSON. */
-import { parseJson } from '../base/json.ts'
+import { isObject, parseJson } from '../base/json.ts'
 import type { HasNeighbour } from '../spec/check.ts'
-import { excerpt, isObject } from './output.ts'
+import { excerpt } from './output.ts'
 import { belongsTo, type Ports } from './places.ts'
 import { fail, pass, type Verdict } from './report.ts'
 

@@ -1,5 +1,5 @@
 /** Judges the exit status and the output of a command. */
-import { parseJson } from '../base/json.ts'
+import { isObject, parseJson } from '../base/json.ts'
 import type { Runs } from '../spec/check.ts'
 import { hasMatch } from './pattern.ts'
 import { fail, pass, type Verdict } from './report.ts'
@@ -71,8 +71,4 @@ function findDifference(expected: unknown, actual: unknown, path: string): strin
     String(expected) === String(actual) ||
     (typeof actual === 'number' && parseJson(String(expected)) === actual)
   return isEqual ? null : `${place} is ${excerpt(String(actual))}`
-}
-
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -1,11 +1,12 @@
 /** Serves and removes the logs of machines that this host stores, in a folder for each VIOLIN (slices/log-folder.ts). */
-import { readdir, unlink } from 'node:fs/promises'
+import { unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { nullOn } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { LogsRequest } from '#core/base/session.ts'
 import { isMachine } from '#core/spec/drivers.ts'
+import { namesIn } from '#process/files/read.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { logFilesOf } from '#slice/logs/log-format.ts'
 import { assertRenewed } from '../peers/older-host.ts'
@@ -101,10 +102,6 @@ export class StoredLogs {
       Object.values(logFilesOf(name)).some((one) => files.has(one))
     )
   }
-}
-
-async function namesIn(folder: string): Promise<string[]> {
-  return (await readdir(folder).catch(nullOn('ENOENT'))) ?? []
 }
 
 async function unlinkIfFile(path: string): Promise<void> {

@@ -11,12 +11,12 @@
  *       daemon/{qemu,usr}/    mounts of the host; beside daemon/ while the slice needs none (views.ts)
  *       run/                  for the slice: control.sock, fd.sock, entities/
  */
-import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { SerialQueue } from '#core/async/serial-queue.ts'
-import { nullOn, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
+import { namesIn } from '#process/files/read.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import type { SliceStatus } from '#slice/status.ts'
 import type { SliceMessage } from './connection.ts'
@@ -81,7 +81,7 @@ export class Slices {
    * run, including awaited ones.
    */
   async adopt(): Promise<readonly Slice[]> {
-    const names = (await readdir(this.#options.folder).catch(nullOn('ENOENT'))) ?? []
+    const names = await namesIn(this.#options.folder)
     const adopted = await Promise.all(names.map((name) => this.#adopt(name)))
     const slices = adopted.filter((slice) => slice !== null)
     await this.#options.groups?.removeOthers(new Set(slices.map(({ violin }) => violin)))

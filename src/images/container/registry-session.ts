@@ -1,6 +1,7 @@
 /** Requests to one repository of a registry, with its token authentication (distribution.github.io/distribution). */
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { ImageReference } from '#core/spec/image-reference.ts'
+import { readStream } from '#process/read-stream.ts'
 import type { ServerTls } from '../download/connect.ts'
 import { type Download, download, type DownloadOptions, isCertificateError } from '../download/download.ts'
 import { hostOf, isLoopback, proxyFor } from '../download/proxy.ts'
@@ -208,16 +209,10 @@ export class RegistrySession {
 }
 
 /** Reads a whole JSON file. Throws ViolinError `refused` if it is too large. */
-export async function readMetadata({ body }: Pick<Download, 'body'>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of body) {
-    length += chunk.length
-    if (length > maxMetadataBytes)
-      throw imageError(`the registry sends a JSON file of over ${maxMetadataBytes / 2 ** 20} MiB`)
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks)
+export function readMetadata({ body }: Pick<Download, 'body'>): Promise<Uint8Array> {
+  return readStream(body, maxMetadataBytes, () =>
+    imageError(`the registry sends a JSON file of over ${maxMetadataBytes / 2 ** 20} MiB`)
+  )
 }
 
 function basic({ user, password }: Extract<Login, { kind: 'password' }>): string {

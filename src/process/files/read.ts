@@ -1,6 +1,8 @@
-/** Reads whole files of the host. */
+/** Reads whole files and folders of the host. */
 import { createHash } from 'node:crypto'
 import { createReadStream, readFileSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
+import { nullOn } from '#core/base/errors.ts'
 
 /** Returns the text of a file; empty: it cannot be read, as when the kernel lacks it or its process has ended. */
 export function readOrEmpty(path: string): string {
@@ -9,6 +11,11 @@ export function readOrEmpty(path: string): string {
   } catch {
     return ''
   }
+}
+
+/** Returns the names in a folder; none if it is missing. */
+export async function namesIn(folder: string): Promise<string[]> {
+  return (await readdir(folder).catch(nullOn('ENOENT'))) ?? []
 }
 
 /** Returns the SHA-256 of a file in hex. */

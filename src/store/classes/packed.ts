@@ -1,8 +1,9 @@
 /** The format of versions and results: JSON, compressed with gzip, whose checksum reveals damage. */
-import { readdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
-import { nullOn, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { namesIn } from '#process/files/read.ts'
 
 export function pack(value: unknown): Promise<Buffer> {
   return promisify(gzip)(JSON.stringify(value))
@@ -20,7 +21,7 @@ export async function readPacked(path: string): Promise<unknown> {
 
 /** Returns the names in a folder that begin with a number, in the order of these numbers. */
 export async function numberedFiles(folder: string): Promise<string[]> {
-  const names = (await readdir(folder).catch(nullOn('ENOENT'))) ?? []
+  const names = await namesIn(folder)
   return names.filter((name) => /^\d.*\.gz$/.test(name)).toSorted((a, b) => numberOf(a) - numberOf(b))
 }
 

@@ -19,6 +19,7 @@ import {
   type YAMLMap
 } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
+import { isObject } from '#core/base/json.ts'
 import { type EntryLimit, parseBounded } from './bounded-yaml.ts'
 import { describeYamlError } from './yaml-errors.ts'
 
@@ -48,8 +49,6 @@ export type Path = readonly (string | number)[]
 
 /** Top-level keys whose entries are merged with those of included files. */
 const mergedKeys = ['vars', 'defaults', 'lans', 'hosts', 'routers', 'jetways', 'checks'] as const
-
-type Content = Readonly<Record<string, unknown>>
 
 export type ErrorAt = (path: Path, problem: string, remedy: string) => ViolinError
 
@@ -350,17 +349,13 @@ function hasTooManyScalars(text: string): boolean {
 
 /** Merges two files; the second has priority. */
 function mergeContents(base: unknown, content: unknown): unknown {
-  if (!isContent(base) || !isContent(content)) return content
+  if (!isObject(base) || !isObject(content)) return content
   const merged = mergedKeys.flatMap((key) => {
     const first = base[key]
     const second = content[key]
-    return isContent(first) && isContent(second) ? [[key, { ...first, ...second }] as const] : []
+    return isObject(first) && isObject(second) ? [[key, { ...first, ...second }] as const] : []
   })
   return { ...base, ...content, ...Object.fromEntries(merged) }
-}
-
-function isContent(value: unknown): value is Content {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** Returns whether a key is an unquoted `<<`. */

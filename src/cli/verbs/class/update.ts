@@ -15,7 +15,7 @@ import type { Class, Student } from '#core/class/class.ts'
 import { evictionNotice } from '#core/files/trash.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { paragraph, report, reportLine } from '#terminal/print.ts'
+import { report, reportLine, reportParagraph } from '#terminal/print.ts'
 import { confirm, type Context } from '../../base/context.ts'
 import { durationFlag, type JsonFlag, jsonFlag, pullFlag, yesFlag } from '../../base/flags.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
@@ -125,7 +125,6 @@ function reportPlans(
   updates: ReadonlyMap<Student, CopyPlan>,
   number: number
 ): void {
-  const say = (text: string): void => report(paragraph(text, process.stderr))
   const groups = Map.groupBy(students, (student) => {
     const { plan: one, notes } = updates.get(student) as CopyPlan
     const steps = one.steps.map(({ kind, name }) => [kind, name])
@@ -135,24 +134,24 @@ function reportPlans(
   for (const group of groups.values()) {
     const [first] = group as [Student]
     const { plan: one, notes, versions } = updates.get(first) as CopyPlan
-    say(
+    reportParagraph(
       `version ${first.version ?? 0} → ${number} for ${listFirst(
         group.map(({ id }) => id),
         maxNamed
       )}:`
     )
     if (changesNetwork(one)) report(formatPlan(one, process.stderr))
-    else if (first.unfinished === undefined) say('no machine changes')
+    else if (first.unfinished === undefined) reportParagraph('no machine changes')
     const [former = [], next = []] = versions.map(({ checks }) => checks)
     const changed = [...new Set([...former, ...next].map(({ name }) => name))].filter(
       (name) => !isDeepEqual(findByName(former, name), findByName(next, name))
     )
-    if (changed.length > 0) say(`changed checks: ${listFirst(changed, maxNamed)}`)
-    for (const note of notes) say(note)
+    if (changed.length > 0) reportParagraph(`changed checks: ${listFirst(changed, maxNamed)}`)
+    for (const note of notes) reportParagraph(note)
     reportLine('')
   }
   if ([...updates.values()].some(({ plan: one }) => one.steps.some(({ kind }) => kind === 'restart')))
-    say(
+    reportParagraph(
       'A restart keeps typed interfaces, addresses, routes, queues, forwarding and rules of FRR and firewalls. Programs and other typed settings end.'
     )
 }

@@ -1,8 +1,9 @@
 /** Finds the login for a mirror: in its address, or in apt's files (apt_auth.conf(5)). */
 import { globSync } from 'node:fs'
 import { unescape } from 'node:querystring'
+import { readOrEmpty } from '#process/files/read.ts'
 import { portOf } from '../../download/proxy.ts'
-import { aptPath, readIfPermitted } from './apt-settings.ts'
+import { aptPath } from './apt-settings.ts'
 
 /** Scheme, login and rest of an address. Users do not always escape a `/` or `@` in their password. */
 const addressWithLogin = /^(\w+:\/\/)([^/:]*(?::.*)?)@(.*)$/s
@@ -19,7 +20,7 @@ export function aptLogin(mirror: URL): string | null {
   const folder = aptPath('Dir::Etc::netrcparts/d')
   const parts = folder === '' ? [] : globSync('*.conf', { cwd: folder }).map((name) => folder + name)
   for (const path of [aptPath('Dir::Etc::netrc/f'), ...parts.toSorted()]) {
-    const entries = readIfPermitted(path)
+    const entries = readOrEmpty(path)
       .replaceAll(/^\s*#.*/gm, '')
       .split(/(?:^|\s)machine\s+/)
     const entry = entries.slice(1).find((one) => matches(one.split(/\s/)[0] ?? '', mirror))

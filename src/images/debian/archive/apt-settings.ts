@@ -1,5 +1,5 @@
 /** Reads how this machine's apt reaches Debian (apt-transport-http(1), sources.list(5)). Without apt, the defaults apply. */
-import { readFileSync } from 'node:fs'
+import { readOrEmpty } from '#process/files/read.ts'
 import { runSync } from '#process/spawn.ts'
 import type { ServerTls } from '../../download/connect.ts'
 import { defaultSilenceMs } from '../../download/download.ts'
@@ -72,7 +72,7 @@ export function aptAccess(mirror: string): MirrorAccess {
   const hostOption = (name: string): string =>
     option(`${hostname}::${name}`) || option(`${name}::${hostname}`) || option(name)
   const isOff = (value: string): boolean => /^(false|no|off|0)$/i.test(value)
-  const [ca, cert, key] = ['CaInfo', 'SslCert', 'SslKey'].map((name) => readIfPermitted(hostOption(name)))
+  const [ca, cert, key] = ['CaInfo', 'SslCert', 'SslKey'].map((name) => readOrEmpty(hostOption(name)))
   const retries = setting('Retries')
   return {
     proxy: () => aptProxy(new URL(mirror), proxy),
@@ -101,20 +101,11 @@ export function aptPath(option: string): string {
   return /^VALUE='(.*)'$/.exec(query('/usr/bin/apt-config', 'shell', 'VALUE', option))?.[1] ?? ''
 }
 
-/** Returns the text of a file of apt; empty: it is missing, or only root can read it. */
-export function readIfPermitted(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return ''
-  }
-}
-
 /** Returns the addresses in a local list of mirrors (apt-transport-mirror(1)), as Debian's cloud images have it. */
 function listedMirrors(address: string): string[] {
   const path = /^mirror\+file:\/*(\/.*?)\/?$/.exec(address)?.[1]
   if (path === undefined) return [address]
-  return readIfPermitted(path).match(/^(http|file:)\S+/gm) ?? []
+  return readOrEmpty(path).match(/^(http|file:)\S+/gm) ?? []
 }
 
 /** Returns the output of a program; empty: it is missing or failed. */

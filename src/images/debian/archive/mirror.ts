@@ -2,6 +2,7 @@
 import { createReadStream, existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { readStream } from '#process/read-stream.ts'
 import { type Download, download, isSilence } from '../../download/download.ts'
 import { contentInMemory } from '../../download/partial-content.ts'
 import { downloadFile, isFileAnswer, type RemoteFile } from '../../download/resume.ts'
@@ -90,14 +91,12 @@ export class Mirror {
   ): Promise<Buffer | null> {
     try {
       return await retry({ ...this.#retryOptions(signal), firstPauseMs }, async () => {
-        const chunks: Uint8Array[] = []
-        let bytes = 0
-        for await (const chunk of (await this.#request(path, {}, signal)).body) {
-          bytes += chunk.length
-          if (bytes > maxReleaseBytes) throw new ViolinError('refused', 'it is too large', retryRemedy)
-          chunks.push(chunk)
-        }
-        return Buffer.concat(chunks)
+        const { body } = await this.#request(path, {}, signal)
+        return readStream(
+          body,
+          maxReleaseBytes,
+          () => new ViolinError('refused', 'it is too large', retryRemedy)
+        )
       })
     } catch (error: unknown) {
       return error instanceof MissingError ? null : this.#refuse(path)(error)

@@ -1,6 +1,6 @@
 /** Sends and answers the frames of `violin ping` (frame/ping.ts) for the ports of a worker. */
-import type { HostKey, Mac } from '#core/base/ids.ts'
-import { isGroup, macHigh } from '#frame/ethernet.ts'
+import type { HostKey } from '#core/base/ids.ts'
+import { isGroup, macHigh, macNumber } from '#frame/ethernet.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
 import { type Ping, pingFrameBytes, readPing, writePing } from '#frame/ping.ts'
 import type { Buffers } from '../base/buffers.ts'
@@ -49,7 +49,7 @@ export class WorkerPings {
     const [oldest] = this.#sent.keys()
     if (oldest !== undefined && this.#sent.size === maxPendingPings) this.#sent.delete(oldest)
     this.#sent.set(id, { atMs: this.#env.now(), isSourceDown: isDown(entry) })
-    this.#send(entry, { id, source: valueOf(source), destination: valueOf(destination), verdict: null })
+    this.#send(entry, { id, source: macNumber(source), destination: macNumber(destination), verdict: null })
   }
 
   /** Handles a frame that the fabric delivers to a port. Ignores flooded copies for other ports. */
@@ -57,7 +57,7 @@ export class WorkerPings {
     const entry = this.#ports.atIndex(portIndex)
     const { bytes, view } = this.#buffers.memory
     const { id, source, destination, verdict } = readPing(view, at)
-    if (entry === null || destination !== valueOf(entry.mac) || isGroup(macHigh(bytes, at + 6))) return
+    if (entry === null || destination !== macNumber(entry.mac) || isGroup(macHigh(bytes, at + 6))) return
     if (verdict === null) {
       const own = { isDown: isDown(entry), deniedBy: filter?.ruleAgainstPing(source, destination) ?? null }
       if (this.#replies.length < maxPendingPings)
@@ -85,8 +85,4 @@ export class WorkerPings {
     writePing(memory.view, at, ping)
     this.#fromPort(entry, at, pingFrameBytes)
   }
-}
-
-function valueOf(mac: Mac): number {
-  return Number.parseInt(mac.replaceAll(':', ''), 16)
 }

@@ -2,7 +2,7 @@
 import type { PortPaths, Senders } from '#core/faults/tables.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { parseIpv6 } from '#core/ip/ipv6.ts'
-import { etherType, ipHeaderAt, macAt } from '#frame/ethernet.ts'
+import { etherType, ipHeaderAt, macAt, macNumber } from '#frame/ethernet.ts'
 import type { LinkDirection } from '#frame/links/direction.ts'
 import { noImpairment } from '#frame/links/settings.ts'
 
@@ -35,8 +35,8 @@ export class PathTable {
     this.#own = own === undefined ? null : new Set(own.map(addressOf))
     for (const group of senders) {
       const path = group.isCut ? 'cut' : this.#linkOf(group, former, newLink, nowMs)
-      for (const mac of group.macs) this.#byMac.set(numberOf(mac), path)
-      for (const mac of group.routerMacs) this.#byRouterMac.set(numberOf(mac), path)
+      for (const mac of group.macs) this.#byMac.set(macNumber(mac), path)
+      for (const mac of group.routerMacs) this.#byRouterMac.set(macNumber(mac), path)
       for (const address of group.addresses) this.#byAddress.set(addressOf(address), path)
     }
   }
@@ -109,8 +109,4 @@ function ipv6At(view: DataView, at: number): bigint {
 
 function addressOf(text: string): Address {
   return parseIpv4(text) ?? parseIpv6(text) ?? -1
-}
-
-function numberOf(mac: string): number {
-  return Number.parseInt(mac.replaceAll(':', ''), 16)
 }
