@@ -8,9 +8,6 @@
  * ids. The other side sends the records that are not listed, and requests those that it lacks. Handovers come first, then
  * revocations, hosts and VIOLINs. If a message reaches its maximum size, the next round continues. Fingerprints omit
  * records that expire within ten minutes, so that clocks may differ.
- *
- * Format 3 adds large records and deltas. A first request has format 2, and offers format 3 in an optional field. A host
- * that ignores the offer gets no large record.
  */
 import { deltaToWire, expandedBytes, readDelta, rebuildRecord } from './delta.ts'
 import { hex, unhex } from '../base/derive.ts'
@@ -28,14 +25,7 @@ import {
   readText
 } from '../base/cbor.ts'
 import { type Delta, mayHaveDelta, minDeltaBytes, type RecordHistory } from './history.ts'
-import {
-  type Scope,
-  type SignedRecord,
-  maxLargeRecordBytes,
-  maxTime,
-  isLargeRecord,
-  maxRecordBytes
-} from './record.ts'
+import { type Scope, type SignedRecord, maxLargeRecordBytes, maxTime, maxRecordBytes } from './record.ts'
 import {
   type Domain,
   type RecordSet,
@@ -69,22 +59,19 @@ export const maxSyncRounds = 256
 type IdBytes = typeof shortBytes | typeof longBytes
 
 /** A statement about the records whose key begins with `prefix`. */
-type Item = { readonly domain: Domain; readonly prefix: string } &
-  /** `offers`: the highest format of the sender. */
-  (
-    | { readonly kind: 'range'; readonly fingerprint: string; readonly offers?: number }
-    /** Fingerprints of the 16 parts, by the next digit. */
-    | { readonly kind: 'parts'; readonly fingerprints: readonly string[] }
-    /** All records of the range: beginnings of their hashes, hex. `have` answers a `list`, and asks for deltas. */
-    | { readonly kind: 'list' | 'have'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
-    /** Records that the other side should send. */
-    | { readonly kind: 'want'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
-  )
+type Item = { readonly domain: Domain; readonly prefix: string } & (
+  | { readonly kind: 'range'; readonly fingerprint: string }
+  /** Fingerprints of the 16 parts, by the next digit. */
+  | { readonly kind: 'parts'; readonly fingerprints: readonly string[] }
+  /** All records of the range: beginnings of their hashes, hex. `have` answers a `list`, and asks for deltas. */
+  | { readonly kind: 'list' | 'have'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
+  /** Records that the other side should send. */
+  | { readonly kind: 'want'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
+)
 
 type Listing = Extract<Item, { kind: 'list' | 'have' }>
 
 interface Message {
-  readonly format: number
   /** The sender's time, for the comparison of clocks. */
   readonly now: WallTime
   readonly items: readonly Item[]
@@ -120,11 +107,8 @@ export function syncRequest(set: RecordSet, scopes: readonly Scope[], now: WallT
   const digest = new Digest(set, now)
   const ofMesh: readonly Domain[] = ['handovers', 'revocations', 'hosts']
   const domains = scopes.flatMap((scope) => (scope === 'mesh' ? ofMesh : [scope]))
-  const items = domains.slice(0, maxItems).map((domain, index) => ({
-    ...digest.range(domain, '', set.tree(domain)),
-    ...(index === 0 ? { offers: syncFormat } : {})
-  }))
-  return encodeMessage({ format: formerFormat, now, items, records: [], deltas: [] })
+  const items = domains.slice(0, maxItems).map((domain) => digest.range(domain, '', set.tree(domain)))
+  return encodeMessage({ now, items, records: [], deltas: [] })
 }
 
 /**
@@ -187,8 +171,7 @@ function handleMessage(
     (allowed(domainOf(record)) || access.provesHolder(record)) && access.wants(record)
   const { records, withoutBase } = unpack(set, message, access)
   const { outdated, beaten, ...taken } = mergeRecords(set, records, now, isAcceptable)
-  const isOffered = message.items.some((item) => item.kind === 'range' && (item.offers ?? 0) >= syncFormat)
-  const reply = new Reply(set, now, isOffered ? syncFormat : message.format)
+  const reply = new Reply(set, now)
   for (const { violin } of withoutBase) reply.compareAgain(violin)
   for (const record of beaten) reply.beaten(record)
   for (const item of message.items) {
@@ -287,15 +270,13 @@ class Reply implements Message {
   readonly items: Item[] = []
   readonly records: Uint8Array[] = []
   readonly deltas: Delta[] = []
-  readonly format: number
   readonly now: WallTime
   readonly #digest: Digest
   readonly #history: RecordHistory
   readonly #sent = new Set<string>()
   readonly #room = { short: recordsPage, long: maxLargeRecordBytes }
 
-  constructor(set: RecordSet, now: WallTime, format: number) {
-    this.format = format
+  constructor(set: RecordSet, now: WallTime) {
     this.#history = set.history
     this.now = now
     this.#digest = new Digest(set, now)
@@ -385,7 +366,7 @@ class Reply implements Message {
     const ids = item.ids.filter((id) => !ownIds.has(id))
     // An unknown record may be a later version of a long one here. The other side then has a delta for this host's list.
     const mayBeOutdated = ids.length > 0 && lacking.some((one) => mayHaveDelta(one) && !deltas.has(one))
-    if (mayBeOutdated && item.kind === 'list' && this.format === syncFormat) {
+    if (mayBeOutdated && item.kind === 'list') {
       if ((tree?.count ?? 0) > maxListed) return this.#sendFingerprints(domain, prefix, tree)
       if (this.#sendRecords(domain, prefix, tree, (record) => deltas.has(record), deltas))
         this.#list(domain, prefix, tree, idBytes, 'have')
@@ -406,7 +387,7 @@ class Reply implements Message {
   /** Returns the deltas of those records of which the other side has listed a former version. */
   #deltasOf(records: readonly SignedRecord[], theirs: ReadonlySet<string>): Map<SignedRecord, Delta> {
     const deltas = new Map<SignedRecord, Delta>()
-    for (const record of this.format === syncFormat ? records : []) {
+    for (const record of records) {
       const delta = this.#history.deltaOf(record, (id) => theirs.has(id))
       if (delta !== null) deltas.set(record, delta)
     }
@@ -437,7 +418,6 @@ class Reply implements Message {
 
   #add(record: SignedRecord, delta?: Delta): boolean {
     if (this.#sent.has(record.hash)) return true
-    if (this.format === formerFormat && isLargeRecord(record)) return true
     // A delta takes as long to verify as its record.
     const bytes = delta === undefined ? record.bytes.length : expandedBytes(delta)
     const size = bytes > maxRecordBytes ? 'long' : 'short'
@@ -461,30 +441,24 @@ function countOf(records: Iterable<SignedRecord>): number {
 }
 
 export const syncFormat = 3
-const formerFormat = 2
+/** The first request of release 0.6.0 has this format, which lacks the deltas. That host reads {@link syncFormat}. */
+const openingFormat = 2
 /** In wire order: the index is the number. */
 const itemKinds = ['range', 'parts', 'list', 'want', 'have'] as const
 
-function encodeMessage({ format, now, items, records, deltas }: Message): Uint8Array {
-  const added = format === syncFormat ? [deltas.map(deltaToWire)] : []
-  return encodeCbor([format, Math.floor(now), items.map(itemToWire), records, ...added])
+function encodeMessage({ now, items, records, deltas }: Message): Uint8Array {
+  return encodeCbor([syncFormat, Math.floor(now), items.map(itemToWire), records, deltas.map(deltaToWire)])
 }
 
 function decodeMessage(bytes: Uint8Array): Message {
   return refusingMalformed(() => {
     const wire = readList(decodeCbor(bytes, maxSyncBytes), 'message', 4, 5)
-    const format = wire.length === 5 ? syncFormat : formerFormat
+    const format = wire.length === 5 ? syncFormat : openingFormat
     readInteger(wire[0], 'format', format, format)
-    const deltas = readList(
-      format === syncFormat ? wire[4] : [],
-      'deltas',
-      0,
-      maxExpandedBytes / minDeltaBytes
-    ).map(readDelta)
+    const deltas = readList(wire[4] ?? [], 'deltas', 0, maxExpandedBytes / minDeltaBytes).map(readDelta)
     if (deltas.reduce((sum, delta) => sum + expandedBytes(delta), 0) > maxExpandedBytes)
       throw new MalformedDataError(`the results of its deltas exceed ${maxExpandedBytes} bytes`)
     return {
-      format,
       now: readInteger(wire[1], 'now', 0, maxTime) as WallTime,
       items: readList(wire[2], 'items', 0, maxItems).map(itemFromWire),
       records: readList(wire[3], 'records', 0, recordsPage).map((item) =>
@@ -508,12 +482,12 @@ function refusingMalformed<T>(read: () => T): T {
   }
 }
 
-/** [kind, domain, prefix, bytes], and for ids the length of each, or for a range the offered format. */
+/** [kind, domain, prefix, bytes], and for ids the length of each. */
 function itemToWire(item: Item): unknown {
   const head = [itemKinds.indexOf(item.kind), domainToWire(item.domain), item.prefix]
   switch (item.kind) {
     case 'range':
-      return [...head, joined([item.fingerprint]), ...(item.offers === undefined ? [] : [item.offers])]
+      return [...head, joined([item.fingerprint])]
     case 'parts':
       return [...head, joined(item.fingerprints)]
     case 'list':
@@ -530,10 +504,8 @@ function itemFromWire(value: unknown): Item {
   const prefix = readText(wire[2], 'prefix', maxPrefix)
   if (!/^[0-9a-f]*$/.test(prefix)) throw new MalformedDataError('prefix is not hex')
   switch (kind) {
-    case 'range': {
-      const offers = typeof wire[4] === 'number' ? wire[4] : formerFormat
-      return { kind, domain, prefix, offers, fingerprint: readParts(wire[3], shortBytes, 1, 1)[0] as string }
-    }
+    case 'range':
+      return { kind, domain, prefix, fingerprint: readParts(wire[3], shortBytes, 1, 1)[0] as string }
     case 'parts':
       return { kind, domain, prefix, fingerprints: readParts(wire[3], shortBytes, 16, 16) }
     case 'list':

@@ -24,7 +24,7 @@ import { answerSync, applySync, maxSyncBytes, syncRequest } from '#core/records/
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto, founder, root, start } from '../admission/keys.ts'
 import { accessToScopes } from './access.ts'
-import { contents, emptySet, foundingOf, hostRecord, runsRecord, violinId, violinRecord } from './records.ts'
+import { contents, emptySet, foundingOf, runsRecord, violinId, violinRecord } from './records.ts'
 
 const owner = founder()
 const founding = foundingOf(owner.owner.publicKey)
@@ -174,16 +174,15 @@ test('a large record is never gossiped whole, and a later version is gossiped as
   assert.equal(gossipMessageOf(setWith(a, b), b)?.isDelta, true)
 })
 
-test('a host that does not offer the newer format gets small records only', () => {
-  const host = hostRecord(owner)
-  const [, now, items] = decodeCbor(syncRequest(emptySet(), ['mesh', id], start), maxSyncBytes) as [
-    2,
+test('the first request of release 0.6.0 is answered with large records, too', () => {
+  const [, now, items] = decodeCbor(syncRequest(emptySet(), [id], start), maxSyncBytes) as [
+    3,
     number,
     unknown[][]
   ]
-  const request = encodeCbor([2, now, items.map((item) => item.slice(0, 4)), []])
-  const { answer } = answerSync(setWith(host, first), request, start, access)
-  assert.deepEqual(decodeCbor(answer, maxSyncBytes), [2, now, [], [host.bytes]])
+  const request = encodeCbor([2, now, items.map((item) => [...item, 3]), []])
+  const { answer } = answerSync(setWith(first), request, start, access)
+  assert.deepEqual(decodeCbor(answer, maxSyncBytes), [3, now, [], [first.bytes], []])
 })
 
 test('a delta is ignored without its base, and rejected if it is forged or stands for too many bytes', () => {
