@@ -98,7 +98,7 @@ export class VirtualJoining implements Joining {
     )
     if (answer.kind === 'granted') {
       const granted = verifyChain(answer.chain, this.#world.root.publicKey, virtualCrypto)
-      if (!('reason' in granted)) this.#grants.add(granted, answer.name ?? null, wallNow)
+      if (!('reason' in granted) && answer.name !== undefined) this.#grants.add(granted, answer.name, wallNow)
       this.#world.admitted.add(from.signer.publicKey)
     }
     return encodeJoinAnswer(answer)

@@ -42,13 +42,12 @@ import type { Token } from './token.ts'
 
 /** Longest request or answer, bytes: the limit for non-members. */
 export const maxJoinBytes: number = maxChainBytes + 1024
-/** Format numbers in the join protocol. The answer to `plain` has no name. */
-const joinFormats = { plain: 1, named: 5 } as const
-type JoinFormat = keyof typeof joinFormats
+/** Format number in the join protocol. */
+const format = 5
 
 /** A member's answer to a request. */
 export type JoinAnswer =
-  /** `name`: the requested one, with a number if another host has it. */
+  /** `name`: the requested one, with a number if another host has it. Absent in the answer to a renewal. */
   | { readonly kind: 'granted'; readonly chain: Uint8Array; readonly name?: string }
   /** Ask again for the slot `free`. */
   | { readonly kind: 'slot-taken'; readonly free: number }
@@ -83,12 +82,11 @@ export function encodeJoinRequest(
   tokenSigner: Signer,
   host: PublicKey,
   slot: number,
-  name: string,
-  format: JoinFormat = 'named'
+  name: string
 ): Uint8Array {
   const proof = tokenSigner.sign(slotProofBytes(token.root, token.invite.subject, slot, host))
   const invite = tokenLinkToWire(token.invite)
-  return encodeCbor([joinFormats[format], keyBytes(token.root), invite, slot, keyBytes(host), proof, name])
+  return encodeCbor([format, keyBytes(token.root), invite, slot, keyBytes(host), proof, name])
 }
 
 /** A request whose bytes were checked. */
@@ -99,15 +97,13 @@ export interface JoinRequest {
   readonly host: PublicKey
   readonly proof: Uint8Array
   readonly name: string
-  readonly format: JoinFormat
 }
 
 /** Parses the request of a non-member and verifies the invite and the proof. */
 export function parseJoinRequest(bytes: Uint8Array, crypto: Crypto): JoinRequest | ViolinError {
   try {
     const wire = readList(decodeCbor(bytes, maxJoinBytes), 'request', 7, 7)
-    const format = wire[0] === joinFormats.named ? 'named' : 'plain'
-    readInteger(wire[0], 'format', joinFormats[format], joinFormats[format])
+    readInteger(wire[0], 'format', format, format)
     const root = readKey(wire[1], 'root')
     const invite = tokenLinkFromWire(wire[2])
     if (!isInviteSigned(root, invite, crypto))
@@ -120,7 +116,7 @@ export function parseJoinRequest(bytes: Uint8Array, crypto: Crypto): JoinRequest
     if (!crypto.verify(invite.subject, slotProofBytes(root, invite.subject, slot, host), proof)) {
       throw new MalformedDataError('the proof does not verify')
     }
-    return { root, invite, slot, host, proof, name, format }
+    return { root, invite, slot, host, proof, name }
   } catch (error: unknown) {
     if (error instanceof MalformedDataError) {
       return new ViolinError(
@@ -233,7 +229,6 @@ function grant(
   try {
     const chain = issueJoinedChain(token, witness.chain, witness.signer, link, crypto)
     if (witness.isRevoked(chain)) return refuse('revoked', 'this host was revoked', askAgain)
-    if (request.format === 'plain') return { kind: 'granted', chain: chain.bytes }
     const name = numberedName(request.name, witness.usedNames(request.host))
     return { kind: 'granted', chain: chain.bytes, name }
   } catch (error: unknown) {

@@ -75,11 +75,6 @@ export function failedPart(reason: string): 'script' | 'program' | null {
   return reason.startsWith('its init ended ') ? 'program' : null
 }
 
-/** Returns whether a member has refused a request to join because it does not know the format. */
-export function rejectsJoinFormat(message: string): boolean {
-  return /^the request to join .*: format\b/.test(message)
-}
-
 export function hasFailedChange(warnings: readonly string[], version: number): boolean {
   return warnings.some((text) => text.startsWith(failedChangeNotice(version)))
 }

@@ -13,8 +13,6 @@ import {
 } from '#core/admission/network-question.ts'
 import type { Token } from '#core/admission/token.ts'
 import { ViolinError, errorFrom, isTransient } from '#core/base/errors.ts'
-import { runsOlderRelease } from '#core/spec/releases.ts'
-import { rejectsJoinFormat } from '#core/status/reasons.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
@@ -139,22 +137,9 @@ function isAnswer(error: ViolinError): boolean {
   return !isTransient(error)
 }
 
-class OlderMemberError extends ViolinError {
-  constructor() {
-    super(
-      'refused',
-      `the contacted member ${runsOlderRelease}`,
-      'upgrade it, or name another member with --via'
-    )
-  }
-}
-
-/**
- * Returns whether a refusal is final. Another member may answer differently only if this one does not know the inviter
- * yet, or is too old.
- */
+/** Returns whether a refusal is final. Another member may answer differently only if this one does not know the inviter yet. */
 function isFinalRefusal(error: ViolinError): boolean {
-  return isAnswer(error) && error.code !== 'unknown-host' && !(error instanceof OlderMemberError)
+  return isAnswer(error) && error.code !== 'unknown-host'
 }
 
 /** A new membership, and the name that the member found free. */
@@ -219,8 +204,7 @@ async function takeSlot(token: Token, host: JoiningHost, request: Request): Prom
     const answer = decodeJoinAnswer(
       await request(encodeJoinRequest(token, signer, publicKey, slot, host.name))
     )
-    if (answer.kind === 'refused')
-      throw rejectsJoinFormat(answer.error.message) ? new OlderMemberError() : errorFrom(answer.error)
+    if (answer.kind === 'refused') throw errorFrom(answer.error)
     if (answer.kind === 'granted') {
       const chain = verifyGrant(token, publicKey, answer.chain, crypto)
       if (chain instanceof ViolinError) throw chain

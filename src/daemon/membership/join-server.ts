@@ -138,7 +138,8 @@ export class JoinServer {
 
   #admit(body: Uint8Array, from: HostId): JoinAnswer {
     const answer = this.#decide(body, from)
-    if (answer.kind === 'granted') this.#rememberGrant(answer, from)
+    if (answer.kind === 'granted' && answer.name !== undefined)
+      this.#rememberGrant(answer.chain, answer.name, from)
     return answer
   }
 
@@ -205,12 +206,12 @@ export class JoinServer {
     return knownJoins.holderOf(slot) ?? records.set.slotClaims.holderOf(slot) ?? granted ?? null
   }
 
-  #rememberGrant({ chain: bytes, name }: Extract<JoinAnswer, { kind: 'granted' }>, from: HostId): void {
+  #rememberGrant(bytes: Uint8Array, name: string, from: HostId): void {
     const { host, records, eventLog } = this.#parts
     const chain = verifyChain(bytes, host.identity.mesh, crypto)
     if (isInvalidChain(chain)) return
-    this.#grants.add(chain, name ?? null, records.now)
-    this.#parts.admittedHosts.add(chain, name ?? null)
+    this.#grants.add(chain, name, records.now)
+    this.#parts.admittedHosts.add(chain, name)
     eventLog.add('admitted', null, `${from} joined with an invite`)
   }
 }

@@ -24,7 +24,7 @@ const answerTimeoutMs = 1_000
 
 type Admission = z.infer<typeof admission>
 const admission = z.object({
-  /** Null: its request to join had the format `plain`. */
+  /** Null: an earlier release has stored the admission without a name. */
   name: z.string().refine(isName).nullable(),
   chain: z.base64().max(2 * maxChainBytes),
   at: z.number()
@@ -53,7 +53,7 @@ export class AdmittedHosts {
     })
   }
 
-  add({ subject, bytes }: Chain, name: string | null): void {
+  add({ subject, bytes }: Chain, name: string): void {
     this.#store(subject, { name, chain: Buffer.from(bytes).toString('base64'), at: this.#parts.records.now })
   }
 

@@ -311,7 +311,6 @@ const invitation: Target = {
 
 const joiner = signerFor('joiner')
 const request = encodeJoinRequest(token, signerOf(token.seed), joiner.publicKey, 3, 'delta')
-const plainRequest = encodeJoinRequest(token, signerOf(token.seed), joiner.publicKey, 3, 'delta', 'plain')
 
 const joinRequests: Target = {
   name: 'join request',
@@ -321,7 +320,7 @@ const joinRequests: Target = {
     'core/admission/chain.ts verifyInviteChain'
   ],
   form: 'cbor',
-  samples: [plainRequest, evened(request)],
+  samples: [request, evened(request)],
   maxBytes: maxJoinBytes + 16,
   weight: 3,
   decode(bytes) {
@@ -348,9 +347,7 @@ const joinAnswers: Target = {
   form: 'cbor',
   samples: [
     encodeJoinAnswer(granted),
-    encodeJoinAnswer(
-      answerJoinRequest(plainRequest, hostIdOf(joiner.publicKey), witnessOf(second), start, crypto)
-    ),
+    encodeJoinAnswer({ kind: 'granted', chain: second.chain.bytes }),
     encodeJoinAnswer({ kind: 'slot-taken', free: 7 }),
     encodeJoinAnswer({
       kind: 'refused',

@@ -10,15 +10,14 @@ export const reservationMs: number = 10 * 60_000
 
 interface Grant {
   readonly chain: Chain
-  /** Null: the host has an older release, and keeps its own name. */
-  readonly name: string | null
+  readonly name: string
   readonly until: number
 }
 
 export class JoinGrants {
   readonly #grants = new Map<PublicKey, Grant>()
 
-  add(chain: Chain, name: string | null, now: WallTime): void {
+  add(chain: Chain, name: string, now: WallTime): void {
     this.#grants.set(chain.subject, { chain, name, until: now + reservationMs })
   }
 
@@ -53,13 +52,7 @@ export class JoinGrants {
     const names = new Set<string>()
     for (const { author, body } of members) if (author !== except && !body.left) names.add(body.name)
     for (const [host, { chain, name, until }] of this.#grants)
-      if (
-        name !== null &&
-        host !== except &&
-        now < until &&
-        set.chainOf(host) === null &&
-        !set.isRevoked(chain)
-      )
+      if (host !== except && now < until && set.chainOf(host) === null && !set.isRevoked(chain))
         names.add(name)
     return names
   }
