@@ -15,6 +15,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { holdTimeoutMs, type KeptState } from '#core/files/kept-files.ts'
+import { runsOlderRelease } from '#core/spec/releases.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
@@ -23,7 +24,7 @@ import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { keptKindOf, treeFormat } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
-import { olderFormatError, openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
+import { openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
 import type { SentFiles } from './sent-files.ts'
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
@@ -44,7 +45,7 @@ const filesRequest = z.object({
   ...idFields,
   transfer: transferId,
   claim: z.int().min(0),
-  isTree: z.boolean().default(false)
+  isTree: z.literal(true)
 })
 const keptState: z.ZodType<KeptState> = z.union([
   z.object({ kind: z.literal('none') }),
@@ -119,7 +120,8 @@ export class KeptHandover {
   async fetch(from: HostId, id: KeptId, entity: SpecEntity, maxBytes: number): Promise<void> {
     const { mesh, store, records, claimOf } = this.#parts
     // An older host would stop the machine, and then send another format.
-    if (records.isOlderHost(from)) throw olderFormatError('that host')
+    if (records.isOlderHost(from))
+      throw new ViolinError('refused', `that host ${runsOlderRelease}`, 'see `violin upgrade --check`')
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
     const transfer = randomBytes(8).toString('hex')
@@ -160,14 +162,10 @@ export class KeptHandover {
     })
   }
 
-  async #send(
-    { transfer, claim, isTree, ...id }: z.infer<typeof filesRequest>,
-    stream: Duplex,
-    to: HostId
-  ): Promise<void> {
+  async #send(request: z.infer<typeof filesRequest>, stream: Duplex, to: HostId): Promise<void> {
+    const { transfer, claim, isTree: _, ...id } = request
     const { store, claimOf, isUnused, onChange, sentFiles } = this.#parts
     const entity = this.#assertMayRun(id, to)
-    if (!isTree) throw olderFormatError('the receiver')
     const hold = { to, transfer }
     const assertMoves = (): void => {
       if (!store.has(id) || claim <= claimOf(id.violin, id.entity))

@@ -1,6 +1,7 @@
 /** Requests the copies of running machines without `keep:` from their hosts, and passes such requests to the slices here. */
 import { createReadStream } from 'node:fs'
 import type { Duplex } from 'node:stream'
+import * as z from 'zod'
 import { splice } from '#api/splice.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
@@ -19,7 +20,6 @@ import {
   type MachineRequest,
   machineRequest,
   minRoomBytes,
-  olderFormatError,
   openMachineStream,
   type Room,
   serveMachineStream
@@ -28,6 +28,8 @@ import type { SentFiles } from './sent-files.ts'
 import type { Trash } from './trash.ts'
 
 const protocol = 'moved-files'
+/** `tree` is the purpose of the copy. */
+const copyRequest = machineRequest.and(z.object({ tree: z.enum(['move', 'snapshot']) }))
 
 export interface MachineFilesParts {
   readonly self: HostId
@@ -52,7 +54,7 @@ export class MachineFiles {
 
   constructor(parts: MachineFilesParts) {
     this.#parts = parts
-    serveMachineStream(parts.mesh, protocol, machineRequest, async (request, stream, from) => {
+    serveMachineStream(parts.mesh, protocol, copyRequest, async (request, stream, from) => {
       const stored = request.tree === 'snapshot' ? await parts.takeCopyFor(request, from) : null
       if (stored !== null) return sendOutput(stream, createReadStream(stored))
       const session = await this.#copy(request, from)
@@ -146,7 +148,7 @@ export class MachineFiles {
   }
 
   /** Starts to copy a machine for a host that may run it. */
-  async #copy(request: MachineRequest, to: HostId): Promise<Duplex> {
+  async #copy(request: z.infer<typeof copyRequest>, to: HostId): Promise<Duplex> {
     const { records, slices, specOf } = this.#parts
     const { violin, entity: name, diskRoomMiB, hasBindStore, tree } = request
     const view = records.view.violins.get(violin as ViolinId)
@@ -154,7 +156,6 @@ export class MachineFiles {
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    if (tree === undefined) throw olderFormatError('the receiver')
     const room = diskRoomMiB === undefined ? {} : { diskRoomMiB }
     const move = { movesTo: to, ...room, ...(hasBindStore && { hasBindStore }) }
     return slice.session({ violin, copyOf: name, ...(tree === 'move' ? move : {}) })

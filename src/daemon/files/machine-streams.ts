@@ -7,7 +7,6 @@ import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { sessionFrames, sessionFrameType } from '#core/base/session.ts'
-import { runsOlderRelease } from '#core/spec/releases.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
 import { makeFolder, renameDurably, syncPath } from '#process/durable.ts'
@@ -32,22 +31,14 @@ export interface MachineRequest {
   readonly diskRoomMiB?: number
   /** As in a slice's `CopyRequest`. Only a host that sends the store gets it. */
   readonly hasBindStore?: true
-  /** The purpose of the copy; absent: the receiver asks for an archive of cpio, which this release does not write. */
-  readonly tree?: 'move' | 'snapshot'
 }
 
 export const machineRequest: z.ZodType<MachineRequest> = z.object({
   violin: z.string().regex(hex256),
   entity: z.string().max(128),
   diskRoomMiB: z.int().min(0).exactOptional(),
-  hasBindStore: z.literal(true).exactOptional(),
-  tree: z.enum(['move', 'snapshot']).exactOptional()
+  hasBindStore: z.literal(true).exactOptional()
 })
-
-/** Returns the error for a transfer in which one side has only the archives of an older release. */
-export function olderFormatError(side: 'that host' | 'the receiver'): ViolinError {
-  return new ViolinError('refused', `${side} ${runsOlderRelease}`, 'see `violin upgrade --check`')
-}
 
 /** Sends a request about a machine to a host. The stream returns session frames. Throws ViolinError. */
 export async function openMachineStream(

@@ -11,7 +11,7 @@ import { SentFiles } from '#daemon/files/sent-files.ts'
 
 const violin = 'a'.repeat(64)
 const spec = { entities: [{ name: 'm', hosts: ['peer'], keptSince: 1 }] }
-const refusal = { code: 'refused', message: /the receiver runs code of a release before/ }
+const refusal = { message: /tree/i }
 
 /** Sends a request of another host, and reads the answer. */
 async function ask(Server: new (parts: never) => object, request: object): Promise<void> {
