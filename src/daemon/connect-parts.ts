@@ -52,8 +52,7 @@ export function connectParts(
       trunks.streams.receive(event.violin, event.event.peer, event.event.datagram)
     else {
       const { violin, event: sliceEvent } = event
-      if (sliceEvent.kind === 'trunk')
-        trunks.pathChanged(violin, sliceEvent.peer, sliceEvent.direct ?? sliceEvent.up)
+      if (sliceEvent.kind === 'trunk') trunks.pathChanged(violin, sliceEvent.peer, sliceEvent.direct)
       if (sliceEvent.kind === 'trunk' && sliceEvent.up) pathRates.pathFound()
       reconciler.handleSliceEvent(violin, sliceEvent)
     }

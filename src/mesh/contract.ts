@@ -171,7 +171,7 @@ export interface Mesh {
   serveStream(protocol: Protocol, accept: (stream: Duplex, from: HostId) => void): void
   /**
    * Opens a TCP connection to a member that is neither encrypted nor authenticated after its start. Null: this host has
-   * not dialled the member directly. Throws if the member's release has none.
+   * not dialled the member directly. Throws if the member refuses it.
    */
   openPlainSocket(peer: HostId, signal: AbortSignal): Promise<Socket | null>
   /** Sets the function that takes over the plain connections of other members at once. */

@@ -135,7 +135,7 @@ export const keyShare = z.strictObject({
   kem: z.string().regex(kemText).exactOptional()
 })
 
-/** Other hosts send this, too, and an older host omits the optional measurements. */
+/** Other hosts send this, too. */
 export type TrunkStatus = Infer<typeof trunkStatus>
 const trunkStatus = z.object({
   peer: hostId,
@@ -144,9 +144,9 @@ const trunkStatus = z.object({
   /** The `PathRoundTrips` of core/wires. */
   delay: z.object({ baseMs: count, recentMs: count, formerBaseMs: count.exactOptional() }).exactOptional(),
   /** Smoothed deviation of the round trip; null without a path. */
-  jitterMs: count.nullable().exactOptional(),
+  jitterMs: count.nullable(),
   /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
-  loss: count.nullable().exactOptional(),
+  loss: count.nullable(),
   /** See core/status/unwell-hosts.ts. */
   probes: z
     .object({
@@ -159,7 +159,7 @@ const trunkStatus = z.object({
   /** Present while the frames leave this host through a further uplink. */
   isOnBackup: z.literal(true).exactOptional(),
   /** Rate of the path to the peer in bits per second; null: not measured. */
-  rate: count.nullable().exactOptional(),
+  rate: count.nullable(),
   /** The peer's current address, `ip:port`; null without a path. */
   address: word.nullable(),
   /** The host that relays datagrams to the peer; absent: no host relays them. */
@@ -249,8 +249,8 @@ export const sliceCounters = z.object({
     .array(z.object({ peer: hostId, received: count, lost: count }))
     .max(maxRows)
     .exactOptional(),
-  /** Processor time of each forwarding thread since its start; absent: the counters come from an older host. */
-  threadsCpuMs: z.array(count).max(maxThreads).exactOptional(),
+  /** Processor time of each forwarding thread since its start. */
+  threadsCpuMs: z.array(count).max(maxThreads),
   /** Absent: no thread has reported yet. */
   timing: z.object({ total: timing, recent: timing }).exactOptional()
 })
@@ -281,7 +281,7 @@ export const sliceEvent = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('entity'), entity: entityStatus }),
   z.object({ kind: z.literal('switch'), status: switchStatus }),
   // `direct`: no third host and no daemon forwards the datagrams.
-  z.object({ kind: z.literal('trunk'), peer: hostId, up: z.boolean(), direct: z.boolean().exactOptional() }),
+  z.object({ kind: z.literal('trunk'), peer: hostId, up: z.boolean(), direct: z.boolean() }),
   // The slice needs a new session with a peer.
   z.object({ kind: z.literal('trunk-wanted'), peer: hostId }),
   // A datagram from the daemon of a peer.

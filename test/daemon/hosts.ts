@@ -165,7 +165,8 @@ function countersOf(spec: SliceSpec): SliceCounters {
       }))
     ),
     lans: spec.lans.map(({ name: lan }) => ({ lan, drops })),
-    trunks: []
+    trunks: [],
+    threadsCpuMs: []
   }
 }
 

@@ -55,7 +55,19 @@ const host: HostMetrics = {
       counters: {
         nics: [{ entity: 'v1', nic: 'eth0', lan: 'lan1', ...traffic, drops }],
         lans: [{ lan: 'lan1', drops }],
-        trunks: [{ peer, up: true, rttMs: 20, address: null, rejected: 5, ...traffic }],
+        trunks: [
+          {
+            peer,
+            up: true,
+            rttMs: 20,
+            jitterMs: null,
+            loss: null,
+            rate: null,
+            address: null,
+            rejected: 5,
+            ...traffic
+          }
+        ],
         threadsCpuMs: [1_500],
         timing: { total: { ...noTiming, lateMs: 250 }, recent: noTiming }
       }

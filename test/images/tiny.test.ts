@@ -66,15 +66,13 @@ function fakeSystem(folder: string): GuestSystem & { readonly kernel: KernelFile
   return { busybox: busyboxPath, kernel }
 }
 
-test('follows an upgrade, while slices keep their files and those of release 0.2.0 their initrd', async (t) => {
+test('follows an upgrade, while slices keep their files', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
   const tiny = join(folder, 'tiny')
   const slice = join(folder, 'slice')
   const system = fakeSystem(join(folder, 'system'))
   assert.equal(linkTiny(tiny, slice), null)
-  mkdirSync(tiny)
-  writeFileSync(join(tiny, 'initrd.img'), 'of 0.2.0')
   utimesSync(system.kernel.kernel, 1, 1)
   await buildTiny(tiny, system)
   linkTiny(tiny, slice)
@@ -83,10 +81,10 @@ test('follows an upgrade, while slices keep their files and those of release 0.2
   utimesSync(join(folder, 'new'), 1, 1)
   renameSync(join(folder, 'new'), system.kernel.kernel)
   await buildTiny(tiny, system)
-  const texts = ['tiny/current/linux.uml', 'slice/current/linux.uml', 'tiny/initrd.img'].map((path) =>
+  const texts = ['tiny/current/linux.uml', 'slice/current/linux.uml'].map((path) =>
     readFileSync(join(folder, path), 'utf8')
   )
-  assert.deepEqual(texts, ['new', 'old', 'of 0.2.0'])
+  assert.deepEqual(texts, ['new', 'old'])
   assert.equal(statSync(join(slice, 'current/linux.uml')).mode & 0o777, 0o755)
 })
 

@@ -90,7 +90,7 @@ describe('a Kathará lab', () => {
     assert.deepEqual(lans, { wire: { switching: 'hub' }, pair: { switching: 'hub' } })
   })
 
-  it('keeps the entry point and the arguments of a device, which release 0.2.0 did not', () => {
+  it('keeps the entry point and the arguments of a device', () => {
     const lab = folderOf({ 'lab.conf': 'a[entrypoint]=/sbin/init\na[args]="--unit x.target"\na[image]=os\n' })
     const startOf = (read: (notes: Notes) => ForeignLab) =>
       imported(read, () => []).topology.entities[0]?.container
@@ -363,7 +363,7 @@ iface eth1 inet static
     )
   })
 
-  it('translates the debug topics of Quagga, but not for machines of release 0.2.0', () => {
+  it('translates the debug topics of Quagga', () => {
     const lab = { 'lab.conf': 'r[0]=A\n', 'r/etc/quagga/bgpd.conf': 'debug bgp fsm\ndebug bgp keepalives\n' }
     const read = (all: Notes): ForeignLab => readKathara(folderOf(lab), 'lab', all)
     assert.equal(
@@ -383,7 +383,7 @@ iface eth1 inet static
     noted(imported((all) => readKathara(lab, 'lab', all)).notes, [/"pc_1" is renamed to pc-1-2/])
   })
 
-  it('has less than 64 MiB for its programs only without FRR, and not in release 0.2.0', () => {
+  it('has less than 64 MiB for its programs only without FRR', () => {
     const lab = folderOf({
       'lab.conf': 'a[mem]=24\na[0]=A\nr[mem]=24\nr[0]=A\n',
       'r.startup': 'service frr start\n'
@@ -457,7 +457,7 @@ iface eth1 inet static
     noted(notes, [])
   })
 
-  it('keeps large files, many files and long scripts, which release 0.2.0 left out', () => {
+  it('keeps large files, many files and long scripts', () => {
     const pages = Array.from({ length: 100 }, (_, page) => [`web/var/www/${page}.html`, `${page}\n`] as const)
     const lab = {
       'lab.conf': 'big[0]=A\nweb[0]=A\n',

@@ -7,7 +7,7 @@ import { readKathara } from '#importer/formats/kathara.ts'
 import { writeTopology } from '#importer/output/write.ts'
 import { folderOf } from './samples.ts'
 
-/** Returns the first node of a lab, also as release 0.2.0 read it, and all notes. */
+/** Returns the first node of a lab and all notes. */
 function containerlab(topology: object, folder: Folder = folderOf({}), mgmt: object = {}) {
   const notes = new Notes()
   const lab = readContainerlab(JSON.stringify({ name: 'l', mgmt, topology }), 'l.clab.yml', folder, notes)

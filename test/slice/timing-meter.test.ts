@@ -68,6 +68,7 @@ test('the warning of a host ends after it has caught up', () => {
       nics: [],
       lans: [],
       trunks: [],
+      threadsCpuMs: [],
       ...meter.read({ ...empty, ports: [port('a', 100, 5)] }, atMs)
     }
     return mergeCounters(new Map([['p1' as HostId, [counters]]]), String, '').behind?.length

@@ -76,7 +76,7 @@ export function describeGap(gap: DriverGap): GapText {
     : texts[gap]
 }
 
-/** Returns the end of a sentence that begins with the host's name. Hosts of older releases publish no gap. */
+/** Returns the end of a sentence that begins with the host's name. */
 export function describeLack(driver: DriverName, gap: DriverGap | undefined): string {
   const lack = isMachine({ driver }) ? `has no ${driver} driver` : 'cannot create network devices'
   return gap === undefined ? lack : `${lack}, because ${describeGap(gap).cause}`

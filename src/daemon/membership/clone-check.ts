@@ -69,8 +69,7 @@ export class CloneCheck {
     const isOther = (answer: Promise<Uint8Array>): Promise<boolean> =>
       answer.then(
         (bytes) => daemonId.safeParse(parseJsonBytes(bytes)).data?.daemon !== daemon,
-        // The asking daemon knows the protocol, so a daemon that does not is another one.
-        (error: unknown) => ((error as Error).cause as Error | undefined)?.name === 'UnsupportedProtocolError'
+        () => false
       )
     return (await Promise.all(answers.map(isOther))).includes(true)
   }

@@ -55,7 +55,7 @@ export class Coordinates {
     clearTimeout(this.#timer)
   }
 
-  /** Returns the coordinate of a host; null: it does not answer, or has a release without coordinates. */
+  /** Returns the coordinate of a host; null: it does not answer. */
   async of(host: HostId): Promise<Coordinate | null> {
     if (host === this.#mesh.self) return this.#own
     return this.#request(host, AbortSignal.timeout(answerTimeoutMs)).catch(() => null)
@@ -72,7 +72,7 @@ export class Coordinates {
     const peer = members[Math.floor(Math.random() * members.length)]
     const isPlaced = this.#attempts > firstAttempts
     if (peer !== undefined && this.#rounds.take(isPlaced && this.#isQuiet(), performance.now()))
-      // A host that was lost, or has a release without coordinates, does not answer.
+      // A host that was lost does not answer.
       await this.#measure(peer).catch(() => undefined)
     this.#timer = this.#schedule()
   }

@@ -111,7 +111,7 @@ export function accelerationOf(body: HostBody): Acceleration | null {
   return hasCapability(body, 'kvm') ? 'kvm' : 'tcg'
 }
 
-/** Returns the causes that a host's record names; older releases name none. */
+/** Returns the causes that a host's record names. */
 export function missingDriversOf(body: HostBody): MissingDrivers {
   return collect(
     drivers,

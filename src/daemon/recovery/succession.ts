@@ -158,20 +158,10 @@ async function inheritAdmission({ memberships }: SuccessionParts, { entries }: R
   }
 }
 
-function successionWarnings({ host, records, peers }: SuccessionParts, { summary }: SavedHost): string[] {
+function successionWarnings({ host, records }: SuccessionParts, { summary }: SavedHost): string[] {
   const unsigned = [...records.view.violins.values()].filter(
     ({ spec, owner, ownerHost }) =>
       spec !== null && ownerHost === summary.id && findOwnerKey(host.ownerKeys, owner) !== null
   )
-  const older = [...records.view.members.values()]
-    .filter(({ body }) => records.isOlderHost(body.host) && !body.left && body.host !== summary.id)
-    .map((member) => peers.nameOf(member.host))
-  return [
-    ...unsigned.map(({ name }) => `${name} is not signed on this host yet; see \`violin events ${name}\``),
-    ...(older.length === 0
-      ? []
-      : [
-          `upgrade ${older.slice(0, 5).join(', ')} before the revocation: an older release may send this host only the VIOLINs in which it takes part`
-        ])
-  ]
+  return unsigned.map(({ name }) => `${name} is not signed on this host yet; see \`violin events ${name}\``)
 }

@@ -5,14 +5,13 @@ import type { FrameWay, ShowLan, ShowPath } from '#api/results.ts'
 import type { TrunkStatus } from '#slice/status.ts'
 import type { Detours } from './detours.ts'
 
-/** Returns the path of a trunk. An older host may report only whether a host of the VIOLIN relays. */
+/** Returns the path of a trunk. */
 export function trunkPathOf(
-  { up, path, relay, rttMs, jitterMs = null, loss = null, rate = null, datagramBytes }: TrunkStatus,
+  { up, path = 'direct', relay, rttMs, jitterMs, loss, rate, datagramBytes }: TrunkStatus,
   nameOf: (host: HostId) => string
 ): Omit<ShowPath, 'hosts'> {
-  const kind = path ?? (relay === undefined ? 'direct' : 'relayed')
   return {
-    path: up ? kind : 'none',
+    path: up ? path : 'none',
     via: up && relay !== undefined ? nameOf(relay) : null,
     rttMs: up ? rttMs : null,
     datagramBytes: up ? (datagramBytes ?? null) : null,

@@ -23,7 +23,7 @@ const maxStreams = 4
 
 export interface TrunkStreamsOptions {
   readonly slices: Slices
-  /** Returns whether a host may have a trunk of a VIOLIN with this host, and its release knows streams. */
+  /** Returns whether a host may have a trunk of a VIOLIN with this host. */
   readonly accepts: (violin: ViolinId, host: HostId) => boolean
   /** Takes over a stream that a peer has opened. */
   readonly onStream: (stream: Duplex, from: HostId) => void

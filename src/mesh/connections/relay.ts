@@ -88,7 +88,7 @@ export class Relay {
     }
   }
 
-  /** Opens the stream to the other member. Returns null if the member is unreachable or its release has no relaying. */
+  /** Opens the stream to the other member. Returns null if the member is unreachable. */
   async #open(from: HostId, to: HostId, signal: AbortSignal): Promise<Stream | null> {
     const connection = this.#options.directConnection(to)
     if (connection === undefined) return null

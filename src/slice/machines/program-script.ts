@@ -79,9 +79,9 @@ export function readyScript(entity: SpecEntity): string {
 
 /**
  * Returns a shell script: without an argument it starts the program, and prints a warning if its health check
- * fails. With `stop` it stops the program. `reports`: the slice understands the reports of the watcher.
+ * fails. With `stop` it stops the program.
  */
-export function programScript(entity: SpecEntity, program: ImageProgram, reports = true): string {
+export function programScript(entity: SpecEntity, program: ImageProgram): string {
   const tools = toolsOf(entity)
   const hasUsers = !isNamespace(entity) || entity.users === true
   const script = withVariables(readShellFile('program.sh', import.meta.url), {
@@ -96,7 +96,7 @@ export function programScript(entity: SpecEntity, program: ImageProgram, reports
     violin_phase_file: phasePath,
     violin_paused_file: pausedPath,
     violin_killed_file: '/run/violin/program.killed',
-    violin_reports: reports ? reportsPath : '',
+    violin_reports: reportsPath,
     violin_stable_seconds: stableSeconds,
     violin_max_pause_seconds: maxPauseSeconds,
     violin_stop_polls: programStopMs / pollMs,

@@ -4,7 +4,7 @@
 # The program inherits each variable that its image exports. The prefix `violin_` keeps this script from changing one.
 # shellcheck shell=dash
 : "${violin_tools:?}" "${violin_folder?}" "${violin_name:?}" "${violin_stop_signal:?}" "${violin_respawn:?}"
-: "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports?}"
+: "${violin_output:?}" "${violin_pid_file:?}" "${violin_state_file:?}" "${violin_phase_file:?}" "${violin_reports:?}"
 : "${violin_stable_seconds:?}" "${violin_max_pause_seconds:?}" "${violin_paused_file:?}" "${violin_killed_file:?}"
 : "${violin_stop_polls:?}" "${violin_poll_us:?}" "${violin_early_end_us:?}"
 

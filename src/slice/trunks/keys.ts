@@ -15,7 +15,7 @@ import { answerKem, type KemPart, offerKem } from './kem.ts'
 export interface LocalHalf {
   readonly half: KeyShare
   readonly privateKey: KeyObject
-  /** Null: the peer, a daemon or this version of Node supports only X25519. */
+  /** Null: the peer supports only X25519, as release 0.6.0 does on Node 22. */
   readonly kem: KemPart | null
 }
 

@@ -65,7 +65,7 @@ class EarlyReportingSlices extends FakeSlices {
 
   override adopt(): ReturnType<FakeSlices['adopt']> {
     for (const violin of this.specs.keys())
-      this.onEvent(violin, { kind: 'trunk', peer: 'nobody' as HostId, up: false })
+      this.onEvent(violin, { kind: 'trunk', peer: 'nobody' as HostId, up: false, direct: false })
     return super.adopt()
   }
 }

@@ -7,7 +7,15 @@ test('a VIOLIN whose hosts find no path to each other is degraded, with the reas
   const [home, cafe] = (await meshOf(['home', 'cafe'], stack)) as [TestHost, TestHost]
   await collect(home.topologies.apply(oneLan('net', ['home', 'cafe']), true, 20_000))
   const counts = { rxFrames: 0, txFrames: 0, rxBytes: 0, txBytes: 0, rejected: 0 }
-  const trunk = { peer: cafe.mesh.self, rttMs: null, address: null, ...counts }
+  const trunk = {
+    peer: cafe.mesh.self,
+    rttMs: null,
+    jitterMs: null,
+    loss: null,
+    rate: null,
+    address: null,
+    ...counts
+  }
   home.slices.trunks = [{ ...trunk, up: true }]
   const { state, trouble } = await home.violins.show('net')
   assert.deepEqual([state, trouble], ['running', undefined])

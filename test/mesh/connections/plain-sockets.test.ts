@@ -51,7 +51,7 @@ test('a plain connection without a ticket is closed', async () => {
   await new Promise((resolve) => socket.on('error', resolve).on('close', resolve).resume())
 })
 
-test('a member of an earlier release refuses plain connections', async () => {
+test('a member that serves no plain connections refuses them', async () => {
   await using a = await node('a', { networkKey: key })
   await using b = await node('b', { networkKey: key })
   await join(a, b)

@@ -193,7 +193,7 @@ describe('the output', () => {
     const [version, build, peers] = (await runViolin(['--version'])).stdout.split('\n')
     assert.equal(version, manifest.version)
     assert.match(build ?? '', /^build \w+; formats: record \d+, exchange \d+, image \d+, invite \d+$/)
-    assert.equal(peers, 'shares a mesh with release 0.5.0 and later')
+    assert.equal(peers, 'shares a mesh with release 0.6.0 and later')
   })
 
   it('ends silently when the reader closes the pipe', async () => {

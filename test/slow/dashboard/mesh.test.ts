@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { after, afterEach, test } from 'node:test'
 import type { Page } from 'playwright-core'
 import type { Service } from '#api/contract.ts'
-import { ViolinError } from '#core/base/errors.ts'
 import type { Box } from '#picture/map/room.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import { idOf, scriptMesh } from './members.ts'
@@ -126,17 +125,6 @@ test('with 500 members, each request of the page names a bounded number of hosts
   assert.deepEqual(new Set(mesh.asked.map(({ length }) => length)), new Set([50]))
   assert.ok(hosts.mock.calls.some(({ arguments: [request] }) => request.maxLoads === 64))
   assert.equal(ping.mock.callCount(), 0)
-})
-
-test('with a daemon of release 0.5.0, the picture has the paths of this host', async () => {
-  const daemon = scriptedDaemon([])
-  const mesh = scriptMesh(daemon, 3)
-  const refuse = (): Promise<never> => Promise.reject(new ViolinError('usage', 'invalid request', ''))
-  daemon.connections = refuse
-  daemon.hosts = async ({ maxLoads }) => (maxLoads === undefined ? mesh.hosts : refuse())
-  const page = await openMesh(daemon)
-  await page.waitForSelector('text=2 hosts do not report their paths')
-  assert.equal(await page.locator('.ring line').count(), 2)
 })
 
 test('at a width of 390, a console fills the window, and the first tab returns to the selection', async () => {

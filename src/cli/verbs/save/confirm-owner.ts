@@ -12,7 +12,7 @@ export async function confirmOwner(
   flags: Parameters<typeof canAsk>[0]
 ): Promise<void> {
   const found = await service.ownership({ name }).catch((error: unknown) => {
-    // `save` reports a wrong name later. A daemon that was not restarted after its upgrade lacks the method.
+    // `save` reports a wrong name later.
     if (['unknown-violin', 'usage'].includes(errorData(error).code)) return null
     throw error
   })

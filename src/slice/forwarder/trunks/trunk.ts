@@ -407,7 +407,7 @@ export class Trunk implements FrameSink, TrunkContext {
   /** Starts to use the new session, because the peer uses it too. */
   #promote(): void {
     this.sessions.promote(this.env.nowMs)
-    // The peer may have restarted with an older release.
+    // The peer may have restarted, so its reports are outdated.
     this.setNeighbours(null)
     this.#unpacker.close()
     this.repairs.reset()
