@@ -483,10 +483,9 @@ const opening = syncRequest(mesh, scopes, start)
 const reply = answerSync(behind, opening, start, accessToScopes(scopes)).answer
 const further = applySync(mesh, reply, start, accessToScopes(scopes)).next
 
-/** The opening of a release that offers no newer format. */
+/** The opening of release 0.6.0. */
 const [, , ranges] = decodeCbor(opening, maxSyncBytes) as [number, number, unknown[][]]
-const formerOpening = encodeCbor([2, start, ranges.map((range) => range.slice(0, 4)), []])
-const formerReply = answerSync(behind, formerOpening, start, accessToScopes(scopes)).answer
+const formerOpening = encodeCbor([2, start, ranges.map((range) => [...range, 3]), []])
 const deltas = mesh
   .entries(violin)
   .filter(({ kind }) => kind === 'violin')
@@ -511,7 +510,7 @@ const reconciliation: Target = {
   samples: [
     opening,
     reply,
-    formerReply,
+    formerOpening,
     encodeCbor([3, start, [], [], deltas]),
     ...(further === null ? [] : [further])
   ],
