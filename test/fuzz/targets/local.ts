@@ -14,12 +14,14 @@ import {
   maxSessionPayload,
   sessionFrameType
 } from '#core/base/session.ts'
+import { outputSources } from '#core/run/machine-output.ts'
 import { encodeBody } from '#api/methods.ts'
 import { requests, sessionRequest } from '#api/requests.ts'
 import { maxLineBytes } from '#slice/contract.ts'
 import { parseLease } from '#daemon/doors/dhcp-client.ts'
 import { decodeEnvelope, decodeRecovery, encodeRecoveryFile } from '#daemon/recovery/file.ts'
 import { LineSplitter, decodeLine, encodeLine } from '#slice/json-lines.ts'
+import { decodeLogRecords, encodeLogRecord } from '#slice/logs/log-format.ts'
 import { Agent } from '#slice/machines/virtual/agent.ts'
 import { TelnetDecoder, encodeSize, encodeTelnet } from '#slice/machines/virtual/telnet.ts'
 import { VhostProtocolError } from '#slice/vhost/fault.ts'
@@ -70,6 +72,25 @@ function sessionFrames(chunks: readonly Uint8Array[]): Uint8Array[] | null {
   } catch (error: unknown) {
     if (error instanceof RangeError && error.message.startsWith('session frame of')) return null
     throw error
+  }
+}
+
+const logRecord = (line: string): Buffer =>
+  encodeLogRecord({ timeUs: 1e15, source: outputSources[0], continuesLine: false, bytes: bytesOf(line) })
+
+const storedLog: Target = {
+  name: 'stored log',
+  enters: ['slice/logs/log-format.ts decodeLogRecords'],
+  form: 'bytes',
+  samples: [logRecord('one\n'), Buffer.concat([logRecord('tw'), logRecord('o\n')])],
+  maxBytes: 4_096,
+  weight: 5,
+  decode(bytes) {
+    const { records, end } = decodeLogRecords(Buffer.from(bytes))
+    const again = Buffer.concat(records.map(encodeLogRecord))
+    assert.ok(again.length === end && end <= bytes.length)
+    assert.deepEqual(decodeLogRecords(again).records, records)
+    return records.length > 0
   }
 }
 
@@ -464,6 +485,7 @@ export const local: readonly Target[] = [
   recoveryFiles,
   recoveryContents,
   sessions,
+  storedLog,
   sessionEnds,
   lines,
   agents,
