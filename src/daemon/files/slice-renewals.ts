@@ -10,12 +10,14 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { copyKeyOf } from '#core/files/copies.ts'
+import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, renameDurably } from '#process/durable.ts'
+import { readResult } from '#process/sessions/program-result.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { isPreviousSlice } from '../peers/older-host.ts'
@@ -25,6 +27,7 @@ import { openTimeoutMs, receiveArchive } from './machine-streams.ts'
 
 /** Time after which a request is answered although the copies are not complete. */
 const answerMs = 2_000
+const roomScript = `${busyboxFirst}; dd if=/dev/zero of=/.violin-room bs=64k count=4; rm -f /.violin-room`
 const renewProtocol = jsonProtocol('renew-slice', z.object({ violin: z.string().regex(hex256) }), z.boolean())
 
 export interface SliceRenewalsParts extends HostParts<'records' | 'mesh' | 'slices'> {
@@ -33,7 +36,7 @@ export interface SliceRenewalsParts extends HostParts<'records' | 'mesh' | 'slic
   readonly folder: string
   /** Returns the entities with which the slice is configured; null: this daemon has not configured it yet. */
   readonly configuredIn: (violin: ViolinId) => readonly SpecEntity[] | null
-  /** Returns whether a machine has files here: it runs, boots, or can be entered after a failure. */
+  /** Returns whether a machine runs or boots here. */
   readonly isAlive: (violin: ViolinId, entity: string) => boolean
   /** Called when a slice must be replaced. */
   readonly onChange: () => void
@@ -127,15 +130,21 @@ export class SliceRenewals {
     const machines = entities.filter((one) => isMachine(one) && one.keptSince === undefined)
     try {
       await makeFolder(staging, 0o700)
+      for (const { name } of machines) await this.#assertRoom(violin, name)
       for (const machine of machines) {
         const open = () => files.openForRenewal(violin, machine)
         const path = join(staging, nameOfCopy(machine))
-        const isCopied = await receiveArchive(open, path, { room: await files.roomFor(machine) })
+        const isCopied = await receiveArchive(open, path, { room: await files.roomFor(machine) }).catch(
+          (error: unknown) => {
+            if (errorData(error).code === 'not-running-here') return false
+            throw error
+          }
+        )
         if (!isCopied && isAlive(violin, machine.name))
           throw new ViolinError(
             'refused',
             `the files of ${machine.name} cannot be copied, because it has not started completely`,
-            'wait for it, or save its files with `violin cp` and stop it'
+            'repeat the command when it runs'
           )
       }
       await renameDurably(staging, join(folder, violin))
@@ -144,6 +153,23 @@ export class SliceRenewals {
     }
     this.#copied.add(violin)
     onChange()
+  }
+
+  /** A start writes files, so it fails on a full root. Unlike after a move, no former machine could continue then. */
+  async #assertRoom(violin: ViolinId, entity: string): Promise<void> {
+    const argv = ['/bin/sh', '-c', roomScript]
+    const result = await this.#parts.slices
+      .get(violin)
+      ?.session({ violin, entity, argv })
+      .then((stream) => readResult(stream, { signal: AbortSignal.timeout(openTimeoutMs) }))
+      // Some machines serve no sessions.
+      .catch(() => null)
+    if (result?.stderr.includes('No space left') === true)
+      throw new ViolinError(
+        'disk-full',
+        `${entity} has no free space for its next start`,
+        'delete files in it, and repeat the command'
+      )
   }
 }
 

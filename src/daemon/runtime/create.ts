@@ -54,7 +54,8 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
         runsHere: (violin, entity) =>
           reconciler.violins.get(violin)?.entities.get(entity)?.state === 'running',
         configuredIn: (violin) => reconciler.violins.get(violin)?.part?.entities ?? null,
-        isAlive: (violin, entity) => reconciler.violins.isRunning(violin, entity),
+        isAlive: (violin, entity) =>
+          ['running', 'booting'].includes(reconciler.violins.get(violin)?.entities.get(entity)?.state ?? ''),
         configured: (violin, entity) => reconciler.violins.configured(violin, entity),
         freezeOf: (violin, entity) => reconciler.violins.get(violin)?.entities.get(entity)?.run?.freeze,
         hasStarted: () => reconciler.hasStarted,

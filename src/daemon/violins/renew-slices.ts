@@ -1,7 +1,7 @@
 /** The part of `up --update` that replaces the slices of the previous release (files/slice-renewals.ts). */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Progress } from '#api/results.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { oldestPeer } from '#core/spec/capabilities.ts'
@@ -23,16 +23,23 @@ export async function hostsToRenew({ violins }: RenewalParts, violin: ViolinView
 }
 
 export function describeRenewal({ peers }: RenewalParts, host: HostId): string {
-  return `the machines that release ${oldestPeer} started on ${peers.nameOf(host)} restart with their files`
+  return `the machines that release ${oldestPeer} started on ${peers.nameOf(host)} restart with their files, and repeat \`run:\``
 }
 
-/** Renews one host after the other. Throws ViolinError. */
+/** Renews one host after the other. `starts` ends when the machines run, because only then can they be copied. Throws ViolinError. */
 export async function* renewSlices(
   parts: RenewalParts,
   violin: ViolinView,
   hosts: readonly HostId[],
+  starts: AsyncIterable<Progress>,
   deadline: AbortSignal
 ): AsyncGenerator<Progress> {
+  try {
+    yield* starts
+  } catch (error: unknown) {
+    // A failed machine must not keep the others from the new code. It fails there again.
+    if (errorData(error).code !== 'boot-failed') throw error
+  }
   for (const host of hosts) {
     yield { kind: 'step', text: describeRenewal(parts, host) }
     while (!(await parts.renewals.ask(host, violin.id))) {

@@ -189,11 +189,7 @@ export class Topologies {
     const untilRunning = () =>
       this.#parts.waiting.waitUntilRunning(violin, { kind: 'all', away }, deadline, timeoutMs)
     const renewed = update ? await hostsToRenew(this.#parts, violin) : []
-    if (renewed.length > 0) {
-      // Only machines that have started can be copied.
-      yield* untilRunning()
-      yield* renewSlices(this.#parts, violin, renewed, deadline)
-    }
+    if (renewed.length > 0) yield* renewSlices(this.#parts, violin, renewed, untilRunning(), deadline)
     if (wait) yield* untilRunning()
     if (wait && planned.spec.access !== undefined)
       yield* this.#parts.waiting.waitUntilEnforced(violin, deadline)

@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { Lab } from '#test-mesh/lab.ts'
 import { writeFiles } from '../../daemon/up.ts'
-import { inside, nearMs, show } from '../../support/world.ts'
+import { exec, inside, nearMs, refused, show, until } from '../../support/world.ts'
 import { unpackRelease, upgrade } from './release.ts'
 
 const release = unpackRelease()
@@ -45,3 +45,27 @@ for (const [when, pattern] of Object.entries(steps))
     assert.equal(await inside(home, 'net/a', 'cat', '/root/note', '/data/note'), 'mine\nshared')
     assert.equal(await inside(home, 'net/b', 'cat', '/root/note'), 'mine')
   })
+
+test('a full machine is refused and keeps running, and a failed machine delays no other', async () => {
+  await using lab = await Lab.create([{ name: 'home', delayMs: nearMs }])
+  const home = lab.host('home')
+  home.program = release.program
+  await lab.foundMesh()
+  const project = writeFiles(join(lab.plan.folder, 'net'), {
+    'net.violin.yaml':
+      '{ name: net, driver: netns, lans: { l: {} }, hosts: { a: { lan: l }, f: { lan: l, after: a, run: exit 1 } } }'
+  })
+  refused(await home.runViolin(['up', project]), /f did not start/)
+  await exec(home, 'net/a', 'sh', '-c', 'echo mine >/root/note; cat /dev/zero >/root/big')
+  await upgrade(home)
+  refused(await home.runViolin(['up', project, '--update']), /a has no free space/)
+  await inside(home, 'net/a', 'rm', '/root/big')
+  refused(await home.runViolin(['up', project, '--update']), /f did not start/)
+  await until(
+    'the start of a',
+    () => exec(home, 'net/a', 'true'),
+    ({ status }) => status === 0
+  )
+  assert.equal((await show(home, 'net')).olderSlices, undefined)
+  assert.equal(await inside(home, 'net/a', 'cat', '/root/note'), 'mine')
+})
