@@ -8,6 +8,7 @@ import { hashOf } from '#client/lab-folder/entries.ts'
 import { quote } from '#core/base/shell.ts'
 import type { CorrectedFile } from '#core/class/corrected-files.ts'
 import { correctionsFolder, correctorPath } from '#core/files/corrections.ts'
+import { busyboxFirst } from '#core/files/lab-paths.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'
 import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
@@ -22,6 +23,9 @@ export type Steps = readonly EntityFile[]
 
 /** corrector.sh has the same path. */
 const archivesFolder = '/var/lib/violin/carried'
+
+/** Exists when the steps have run since the start. */
+const correctedMark = '/run/violin/corrected'
 
 const corrector = readShellFile('corrector.sh', import.meta.url)
 
@@ -75,9 +79,12 @@ export function withSteps(entity: TopologyEntity, places: ReadonlyMap<string, St
     `machine=${quote(entity.name)}`,
     corrector,
     ...used.map(([place]) => `place ${keyOf(place)} ${quote(place)}`),
-    `[ $part$failed != all ] || rm -rf ${archivesFolder}`
+    `[ $part$failed != all ] || rm -rf ${archivesFolder}`,
+    `[ $part != all ] || mkdir -p ${correctedMark}`
   ])
-  return { ...entity, files: [...entity.files, ...files, script] }
+  // Stored copies have this script and this start of `run:`. Any change would restart their unchanged machines at the next update.
+  const run = `[ -e ${correctedMark} ] || (${busyboxFirst}; sh ${correctorPath} all); ${entity.run ?? ''}`
+  return { ...entity, run, files: [...entity.files, ...files, script] }
 }
 
 function keyOf(place: string): string {
