@@ -30,7 +30,7 @@ import { steps } from '#daemon/migrations/migrate.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'
 import { readClass } from '#store/classes/class-file.ts'
 import { peekSection } from '#store/level.ts'
-import { forMachines, needs } from '../../support/abilities.ts'
+import { forMachines, needs, program } from '../../support/abilities.ts'
 import { unpackFolders } from './folders.ts'
 import { migrate } from './migrated.ts'
 
@@ -145,26 +145,30 @@ test('kills before and after each rename lose nothing', asRoot, async (t) => {
   assert.deepEqual(await contentOf(t, dir), await convertedContent(t))
 })
 
-test('a full disk gives one line, and leaves the old files until there is room', asRoot, async (t) => {
-  const dir = oldFolder(t)
-  const disk = createFolder(t)
-  const script = `mount -t tmpfs -o size=32M none "$1"; cp -a "$2" "$1/h1"
+test(
+  'a full disk gives one line, and leaves the old files until there is room',
+  needs('root', program('mount'), ...forMachines),
+  async (t) => {
+    const dir = oldFolder(t)
+    const disk = createFolder(t)
+    const script = `mount -t tmpfs -o size=32M none "$1" || exit; cp -a "$2" "$1/h1"
     for kib in 0 64 160; do
-      cat /dev/zero >"$1/filler" 2>/dev/null; truncate -s -$((kib + 256))K "$1/filler"; "$3" "$4" "$1/h1"
+      head -c 32M /dev/zero >"$1/filler" 2>/dev/null; truncate -s -$((kib + 256))K "$1/filler"; "$3" "$4" "$1/h1"
     done
     rm -r "$2"; cp -a "$1/h1" "$2"`
-  const args = ['-m', 'sh', '-c', script, 'sh', disk, dir, process.execPath, child]
-  const archives = (): string[] => globSync(join(dir, 'checkpoints/*/*/disk.*')).map(sha256)
-  const before = archives()
-  const lines = execFileSync('unshare', args, { encoding: 'utf8' }).trimEnd().split('\n')
-  assert.equal(lines.length, 3)
-  for (const line of lines)
-    assert.match(line, /^cannot convert the checkpoints in \S+: its disk is full; free disk space/)
-  assert.deepEqual(archives(), before)
-  assert.deepEqual(globSync(['converting', `identity/${stopFile.name}`], { cwd: dir }), [])
-  await migrate(dir)
-  assert.deepEqual(await contentOf(t, dir), await convertedContent(t))
-})
+    const args = ['-m', 'sh', '-c', script, 'sh', disk, dir, process.execPath, child]
+    const archives = (): string[] => globSync(join(dir, 'checkpoints/*/*/disk.*')).map(sha256)
+    const before = archives()
+    const lines = execFileSync('unshare', args, { encoding: 'utf8' }).trimEnd().split('\n')
+    assert.equal(lines.length, 3)
+    for (const line of lines)
+      assert.match(line, /^cannot convert the checkpoints in \S+: its disk is full; free disk space/)
+    assert.deepEqual(archives(), before)
+    assert.deepEqual(globSync(['converting', `identity/${stopFile.name}`], { cwd: dir }), [])
+    await migrate(dir)
+    assert.deepEqual(await contentOf(t, dir), await convertedContent(t))
+  }
+)
 
 test("a slice's link to a copy keeps its content", asRoot, async (t) => {
   const dir = oldFolder(t)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { duplexPair, Readable } from 'node:stream'
 import { test } from 'node:test'
-import type { SessionRequest } from '#core/base/session.ts'
+import type { FaultRequest } from '#core/status/machine-faults.ts'
 import { healMachines } from '#daemon/violins/machine-faults.ts'
 import type { Sessions } from '#daemon/violins/sessions.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
@@ -21,8 +21,8 @@ test('healing ends the faults that hosts report, and names the host that does no
   })
   const sent: string[] = []
   const open: Sessions['open'] = (_, host, request) => {
-    const { entity, argv } = request as SessionRequest
-    sent.push(`${owner.peers.nameOf(host)} ${entity} ${argv.slice(1).join(' ')}`)
+    const { entity, fault } = request as FaultRequest
+    sent.push(`${owner.peers.nameOf(host)} ${entity} ${fault.action} ${fault.offsetS ?? 0}`)
     const [own, served] = duplexPair()
     void sendOutput(served, Readable.from([Buffer.from('{}')]))
     return Promise.resolve(own)
