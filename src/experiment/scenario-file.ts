@@ -7,6 +7,7 @@ import { getBuiltImage, supplyImages } from '#client/input/lab-images.ts'
 import { type ConfirmOutside, UsedFiles } from '#client/input/used-files.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { isPartOfSecret, secretsAmong } from '#core/base/secrets.ts'
 import { isEnvFile } from '#core/files/env-files.ts'
 import { formatJunit, type JunitCase } from '#core/checks/junit.ts'
 import { decodeText } from '#core/base/text-file.ts'
@@ -118,7 +119,7 @@ async function runAll(
     onStarted: () => Promise<void>
   ): ReturnType<typeof runExperiment> => {
     const { scenario, inputs } = read[index] as ScenarioFiles
-    const again = `violin run ${resultNames.experiment}/${basename(path)}${setFlags(settings, runs[index] as Run)}`
+    const again = `violin run ${resultNames.experiment}/${basename(path)}${flagsOf(settings, runs[index] as Run, scenario)}`
     const suffix = runs.length > 1 ? ` (${describeRun(runs[index] as Run)})` : ''
     const onCases: RunOptions['onCases'] = (added) =>
       report.results.push(...added.map((one) => ({ ...one, name: one.name + suffix })))
@@ -150,10 +151,14 @@ function withRun(settings: Settings, { variables }: Run): Settings {
   return { ...settings, variables: new Map([...(settings.variables ?? []), ...variables]) }
 }
 
-/** Returns the flags that repeat a run. */
-function setFlags(settings: Settings, run: Run): string {
+/** Returns the flags that repeat a run. A secret that the user has passed to a machine must be supplied again. */
+function flagsOf(settings: Settings, run: Run, { topology }: Scenario): string {
   const { variables = new Map<string, string>(), driver } = withRun(settings, run)
-  const flags = Array.from(variables, ([name, value]) => ` --set '${name}=${value.replaceAll("'", "'\\''")}'`)
+  const secrets = secretsAmong(topology.entities.flatMap(({ env }) => Object.entries(env)))
+  const flags = Array.from(variables, ([name, value]) => {
+    const isSecret = !run.variables.has(name) && isPartOfSecret([name, value], secrets)
+    return isSecret ? ` --set "${name}=$${name}"` : ` --set '${name}=${value.replaceAll("'", "'\\''")}'`
+  })
   return `${flags.join('')}${driver === undefined ? '' : ` --driver ${driver}`}`
 }
 

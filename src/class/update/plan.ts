@@ -145,7 +145,7 @@ function asInExercise(step: PlanStep, versions: CopyPlan['versions']): PlanStep 
   const [former, next] = versions.map(({ entities }) => findByName(entities, step.name)?.run)
   const values = (step.values ?? []).flatMap((value) => {
     if (value.of !== `${step.name} run`) return value.of.includes(correctionsFolder) ? [] : value
-    const env = versions.flatMap(({ entities }) => Object.values(findByName(entities, step.name)?.env ?? {}))
+    const env = versions.flatMap(({ entities }) => Object.entries(findByName(entities, step.name)?.env ?? {}))
     const [from = null, to = null] = [former, next].map(
       (run) => run && shortened(redactSecrets(run, secretsAmong(env))).text
     )

@@ -3,7 +3,7 @@ import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { EventRow } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
-import { redactSecrets, secretsAmong } from '#core/base/secrets.ts'
+import { redactSecrets, secretsAmong, type Variable } from '#core/base/secrets.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { logFile } from './log-file.ts'
@@ -72,14 +72,14 @@ async function violinParts({ service }: Context): Promise<readonly Part[]> {
   return rows.map(({ id }) => [`violins/${id}.json`, () => service.show({ name: id })])
 }
 
-/** Returns the values of `env:` in the VIOLINs that this host may read. A log or an event can quote a program that printed one. */
-async function variablesOf({ service }: Context): Promise<string[]> {
-  const values: string[] = []
+/** Returns `env:` of the VIOLINs that this host may read. A log or an event can quote a program that printed a value. */
+async function variablesOf({ service }: Context): Promise<Variable[]> {
+  const variables: Variable[] = []
   for (const { id } of await service.list({}).catch(() => [])) {
     const topology = await service.topology({ name: id }).catch(() => null)
-    values.push(...(topology?.entities ?? []).flatMap(({ env }) => Object.values(env)))
+    variables.push(...(topology?.entities ?? []).flatMap(({ env }) => Object.entries(env)))
   }
-  return values
+  return variables
 }
 
 async function sliceLogs(dir: string): Promise<readonly Part[]> {
@@ -97,9 +97,10 @@ async function readEnd(path: string): Promise<string> {
 }
 
 /** Returns the texts of this host's keys and invites. */
-async function secretsOf(dir: string): Promise<readonly string[]> {
+async function secretsOf(dir: string): Promise<readonly Variable[]> {
   const folder = join(dir, 'identity')
   const names = (await readdir(folder).catch(() => [])).filter((name) => !publicIdentityFiles.has(name))
   const texts = await Promise.all(names.map((name) => readFile(join(folder, name), 'latin1')))
-  return texts.flatMap((text) => text.split(/\s+/)).filter((word) => word.length >= minSecretLength)
+  const words = texts.flatMap((text) => text.split(/\s+/)).filter((word) => word.length >= minSecretLength)
+  return words.map((word) => ['KEY', word])
 }

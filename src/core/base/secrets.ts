@@ -1,25 +1,45 @@
 /** Keeps the values of variables out of messages. */
 
+export type Variable = readonly [name: string, value: string]
+
 /** Shorter values, such as `1` or `true`, occur in any text by chance. */
 const minSecretLength = 5
+/** The value of such a variable is a secret however short it is, unless it is a switch. */
+const credentialName = /(?:PASS(?:WORD|WD|PHRASE)?|PWD|SECRET|TOKEN|KEY|PIN)$/i
+const switchValue = /^(?:[01]?|yes|no|on|off|true|false)$/i
 
 /** Returns the values that a text must not contain, also as JSON spells them. A value precedes those that it contains. */
-export function secretsAmong(values: Iterable<string>): string[] {
-  // A message can quote single lines of a key.
-  const parts = [...values].flatMap((value) => [value, ...value.split(/\r?\n/).map((line) => line.trim())])
-  const long = parts.filter((value) => value.length >= minSecretLength && value !== 'false')
-  const spellings = new Set(long.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]))
+export function secretsAmong(variables: Iterable<Variable>): string[] {
+  const values = [...variables].flatMap(secretsIn)
+  const spellings = new Set(values.flatMap((value) => [value, JSON.stringify(value).slice(1, -1)]))
   return [...spellings].toSorted((a, b) => b.length - a.length)
 }
 
-/** Replaces every occurrence of a secret. */
+function secretsIn([name, value]: Variable): string[] {
+  if (switchValue.test(value.trim())) return []
+  if (value.length < minSecretLength) return credentialName.test(name) ? [value] : []
+  // A message can quote single lines of a key.
+  const lines = value.split(/\r?\n/).map((line) => line.trim())
+  return [value, ...lines.filter((line) => line.length >= minSecretLength)]
+}
+
+/** Returns whether one of the secrets contains the value of a variable, as a URL contains a password. */
+export function isPartOfSecret(variable: Variable, secrets: readonly string[]): boolean {
+  return secretsIn(variable).some((part) => secrets.some((secret) => secret.includes(part)))
+}
+
+/** Replaces every occurrence of a secret. A short secret counts only as a whole word. */
 export function redactSecrets(text: string, secrets: readonly string[]): string {
-  return secrets.reduce((rest, secret) => rest.replaceAll(secret, '[secret]'), text)
+  return secrets.reduce((rest, secret) => {
+    const isShort = secret.length < minSecretLength
+    const pattern = isShort ? new RegExp(`(?<!\\w)${RegExp.escape(secret)}(?!\\w)`, 'g') : secret
+    return rest.replaceAll(pattern, '[secret]')
+  }, text)
 }
 
 /** Redacts the output that a machine's failure or warning quotes after a colon. Other hosts interpret the words before it. */
 export function redactOutput(text: string, env: Readonly<Record<string, string>>): string {
-  const secrets = secretsAmong(Object.values(env))
+  const secrets = secretsAmong(Object.entries(env))
   return text.replace(/(?<=: ).*/s, (output) =>
     secrets.reduce(redactCutSecret, redactSecrets(output, secrets))
   )

@@ -1,6 +1,6 @@
 /** Lists the old and new values of the settings that an `apply` changes, with the terms of the topology file. */
 import { accessTexts } from '../access/explain.ts'
-import { secretsAmong } from '../base/secrets.ts'
+import { redactSecrets, secretsAmong } from '../base/secrets.ts'
 import { correctionsFolder } from '../files/corrections.ts'
 import { dnsTexts } from '../names/bind.ts'
 import { aliasesOf } from '../spec/aliases.ts'
@@ -54,7 +54,7 @@ export function lanValueChanges(before: SpecLan, after: SpecLan): ValueChange[] 
 
 /** Omits routes, because they follow from the other settings. Hides the values of `env:`. */
 export function entityValueChanges(before: SpecEntity, after: SpecEntity): ValueChange[] {
-  const secrets = secretsAmong([before, after].flatMap(({ env }) => Object.values(env)))
+  const secrets = secretsAmong([before, after].flatMap(({ env }) => Object.entries(env)))
   const valuesOf = (entity: SpecEntity): Values => withoutSecrets(entityValues(entity), secrets)
   return [...differences(after.name, valuesOf(before), valuesOf(after)), ...fileChanges(before, after)]
 }
@@ -65,7 +65,7 @@ function withoutSecrets(values: Values, secrets: readonly string[]): Values {
       const whole = typeof value.whole === 'string' ? value.whole : value.text
       const isSecret =
         setting.startsWith('env ') ||
-        (commandSettings.includes(setting) && secrets.some((secret) => whole.includes(secret)))
+        (commandSettings.includes(setting) && redactSecrets(whole, secrets) !== whole)
       return [setting, isSecret ? { text: hidden, whole } : value]
     })
   )

@@ -80,7 +80,7 @@ export class MachineOutput {
 
   /** Unlike the log, warnings and failures reach hosts without the right to enter the machine. */
   #redacted(text: string): string {
-    return redactSecrets(text, secretsAmong(Object.values(this.#entity.env)))
+    return redactSecrets(text, secretsAmong(Object.entries(this.#entity.env)))
   }
 
   #isInsideLine(source: OutputSource): boolean {

@@ -49,6 +49,17 @@ test('results omit env files and earlier results, list them, and keep private fi
   assert.equal(modeOf(results, 'files/get/a', cwd, 'key'), 0o600)
 })
 
+test('results repeat the values of --set, except one that reaches the `env:` of a machine', async () => {
+  const words = 'env: { URL: "db://app:${PASSWORD}@db" }, memory: "${MEMORY}"'
+  const cwd = writeFiles(join(bench.dir, 'settings'), {
+    'app.violin.yaml': `vars: { PASSWORD: none, MEMORY: 64M }\n${topology('set', words)}`,
+    'trial.yaml': '{ name: trial, topology: app.violin.yaml, steps: [{ exec: a, run: "true" }] }'
+  })
+  await bench.violin(['run', 'trial.yaml', '--set', 'PASSWORD=hunter2', '--set', 'MEMORY=128M'], { cwd })
+  const { again } = JSON.parse(readFileSync(join(cwd, 'trial.results/environment.json'), 'utf8'))
+  assert.equal(again, `violin run experiment/trial.yaml --set "PASSWORD=$PASSWORD" --set 'MEMORY=128M'`)
+})
+
 test('an error about `env:` quotes no part of a value', async () => {
   for (const words of [
     'env: PASSWORD=hunter2',

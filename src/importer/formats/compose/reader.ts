@@ -49,8 +49,8 @@ export class ComposeReader {
   readonly #dotEnv: ReadonlyMap<string, string> = new Map()
   /** Variables that Compose sets itself. */
   readonly #own = new Map<string, string>()
-  /** The values of `.env` that it has used. */
-  readonly #secrets = new Set<string>()
+  /** The variables of `.env` that it has used. */
+  readonly #secrets = new Map<string, string>()
 
   constructor(source: Source, file: string, surroundings: Surroundings) {
     this.source = source
@@ -118,7 +118,7 @@ export class ComposeReader {
     const value = Object.hasOwn(environment, name) ? environment[name] : undefined
     if (value !== undefined) this.inherited.add(name)
     const stored = value === undefined ? this.#dotEnv.get(name) : undefined
-    if (stored !== undefined) this.#secrets.add(stored)
+    if (stored !== undefined) this.#secrets.set(name, stored)
     return value ?? stored
   }
 
