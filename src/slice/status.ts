@@ -4,7 +4,7 @@
  */
 import { accessLimits } from '#core/spec/access/words.ts'
 import * as z from 'zod'
-import type { DeepReadonly } from '#core/base/fields.ts'
+import type { Parsed } from '#core/base/fields.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { maxHistoryRuns, runIdPattern } from '#core/files/file-history.ts'
@@ -14,8 +14,6 @@ import { maxHostNics, maxWarnings } from '#core/spec/limits.ts'
 import { maxClockOffsetS } from '#core/status/machine-faults.ts'
 import { programFaults, programStates } from '#core/status/program.ts'
 import { kemText } from './trunks/kem.ts'
-
-type Infer<Schema> = DeepReadonly<z.output<Schema>>
 
 /** Maximum number of rows in a list. No VIOLIN has as many entities or vLANs, and no slice as many ports. */
 const maxRows = 2 * maxHostNics
@@ -39,7 +37,7 @@ export const fileHistory = z
   .max(maxHistoryRuns)
 
 /** One start of a machine. */
-export type EntityRun = Infer<typeof entityRun>
+export type EntityRun = Parsed<typeof entityRun>
 const entityRun = z.object({
   id: runId,
   /** History of the archive with which the machine started; null: it started without one. */
@@ -65,7 +63,7 @@ export const machineFaults = z.object({
 })
 
 export type EntityState = EntityStatus['state']
-export type EntityStatus = Infer<typeof entityStatus>
+export type EntityStatus = Parsed<typeof entityStatus>
 export const entityStatus = z.object({
   name: word,
   state: z.enum(['pending', 'booting', 'running', 'stopped', 'failed']),
@@ -112,7 +110,7 @@ export const entityStatus = z.object({
   nics: z.array(nicStatus).max(64)
 })
 
-export type SwitchStatus = Infer<typeof switchStatus>
+export type SwitchStatus = Parsed<typeof switchStatus>
 export const switchStatus = z.object({
   lan: word,
   active: hostId.nullable(),
@@ -123,7 +121,7 @@ export const switchStatus = z.object({
 })
 
 /** One side's key share of a trunk; the daemons exchange and authenticate it. */
-export type KeyShare = Infer<typeof keyShare>
+export type KeyShare = Parsed<typeof keyShare>
 export const keyShare = z.strictObject({
   /** Ephemeral X25519 public key. */
   publicKey: z.string().regex(hex256),
@@ -136,7 +134,7 @@ export const keyShare = z.strictObject({
 })
 
 /** Other hosts send this, too. */
-export type TrunkStatus = Infer<typeof trunkStatus>
+export type TrunkStatus = Parsed<typeof trunkStatus>
 const trunkStatus = z.object({
   peer: hostId,
   up: z.boolean(),
@@ -180,7 +178,7 @@ export const trunkStatuses = z.array(trunkStatus).max(maxRows)
 export type TrunkPathKind = NonNullable<TrunkStatus['path']>
 
 /** Dropped frames by reason (frame/drops.ts). A slice of another release may report other reasons. */
-export type DropStatus = Infer<typeof dropStatuses>[number]
+export type DropStatus = Parsed<typeof dropStatuses>[number]
 export const dropStatuses = z.array(z.object({ reason: word, frames: count })).max(64)
 
 /** The queue of one direction of a link (frame/links/direction.ts). */
@@ -218,7 +216,7 @@ const timing = z.object({
 })
 
 /** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */
-export type SliceCounters = Infer<typeof sliceCounters>
+export type SliceCounters = Parsed<typeof sliceCounters>
 export const sliceCounters = z.object({
   nics: z
     .array(
@@ -255,7 +253,7 @@ export const sliceCounters = z.object({
   timing: z.object({ total: timing, recent: timing }).exactOptional()
 })
 
-export type SliceStatus = Infer<typeof sliceStatus>
+export type SliceStatus = Parsed<typeof sliceStatus>
 export const sliceStatus = z.object({
   contract: count,
   /** Its machines can have bind stores. Absent: they cannot. */
@@ -276,7 +274,7 @@ export const sliceStatus = z.object({
 })
 
 /** Events, sent to every connection that said hello. */
-export type SliceEvent = Infer<typeof sliceEvent>
+export type SliceEvent = Parsed<typeof sliceEvent>
 export const sliceEvent = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('entity'), entity: entityStatus }),
   z.object({ kind: z.literal('switch'), status: switchStatus }),

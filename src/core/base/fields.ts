@@ -24,3 +24,8 @@ export type DeepReadonly<T> = T extends string | Uint8Array
   : unknown extends T
     ? T
     : { readonly [K in keyof T]: DeepReadonly<T[K]> }
+
+/** The read-only type of the values that a schema returns. */
+export type Parsed<Schema extends { readonly _zod: { readonly output: unknown } }> = DeepReadonly<
+  Schema['_zod']['output']
+>

@@ -1,5 +1,6 @@
 /** The content of a containerlab file. A node inherits settings from its group, its kind and `defaults`. */
 import * as z from 'zod'
+import type { Parsed } from '#core/base/fields.ts'
 import { maxEntities } from '#topology/schema.ts'
 import { type Path, Source } from '#topology/yaml/source.ts'
 import type { Notes, Place } from '../../foreign.ts'
@@ -76,6 +77,7 @@ const link = z.looseObject({
 })
 const schema = z.looseObject({
   name: z.string().max(256),
+  /** First part of the names of containers; absent: `clab`. */
   prefix: z.string().nullish(),
   settings: z.looseObject({ 'certificate-authority': certificate.nullish() }).nullish(),
   mgmt: z
@@ -95,94 +97,11 @@ const schema = z.looseObject({
   })
 })
 
-type Optional<T> = T | null | undefined
-
-interface Stage {
-  readonly 'wait-for'?: Optional<readonly { readonly node: string }[]>
-  readonly exec?: Optional<
-    readonly { readonly command: string; readonly target?: string | undefined; readonly phase?: unknown }[]
-  >
-}
-
 /** Those of a node, or of the authority. */
-export type CertificateSettings = { readonly sans?: Optional<readonly string[]> } & {
-  readonly [K in 'issue' | 'key-size' | 'validity-duration' | 'cert' | 'key']?: Optional<string>
-}
-
-export interface Settings {
-  readonly [key: string]: unknown
-  readonly kind?: string | undefined
-  readonly group?: Optional<string>
-  readonly image?: Optional<string>
-  readonly entrypoint?: Optional<string>
-  readonly cmd?: Optional<string>
-  readonly user?: Optional<string>
-  readonly exec?: Optional<readonly string[]>
-  readonly binds?: Optional<readonly string[]>
-  readonly env?: Optional<Readonly<Record<string, string | null>>>
-  readonly 'env-files'?: Optional<readonly string[]>
-  readonly sysctls?: Optional<Readonly<Record<string, string>>>
-  readonly memory?: Optional<string>
-  readonly 'startup-config'?: Optional<string>
-  readonly 'startup-delay'?: Optional<string>
-  readonly cpu?: Optional<string>
-  readonly aliases?: Optional<readonly string[]>
-  readonly certificate?: Optional<CertificateSettings>
-  readonly dns?: Optional<{ readonly [K in 'servers' | 'search' | 'options']?: Optional<readonly string[]> }>
-  readonly healthcheck?: Optional<
-    { readonly test?: Optional<readonly string[]> } & {
-      readonly [K in 'start-period' | 'interval' | 'timeout' | 'retries']?: Optional<string>
-    }
-  >
-  readonly stages?: Optional<Readonly<Record<string, Stage | null>>>
-  readonly 'mgmt-ipv4'?: Optional<string>
-  readonly 'mgmt-ipv6'?: Optional<string>
-  readonly ports?: Optional<readonly string[]>
-  readonly 'network-mode'?: Optional<string>
-}
-
-export type Endpoint =
-  | string
-  | {
-      readonly node: string
-      readonly interface: string
-      readonly mac?: Optional<string>
-      readonly ipv4?: Optional<string>
-      readonly ipv6?: Optional<string>
-    }
-
-export interface Link {
-  readonly [key: string]: unknown
-  readonly type?: string | undefined
-  readonly endpoints?: readonly Endpoint[] | undefined
-  readonly endpoint?: Endpoint | undefined
-  readonly mtu?: Optional<string>
-  readonly ipv4?: Optional<readonly string[]>
-  readonly ipv6?: Optional<readonly string[]>
-}
-
-interface Content {
-  readonly [key: string]: unknown
-  readonly name: string
-  /** First part of the names of containers; absent: `clab`. */
-  readonly prefix?: Optional<string>
-  readonly settings?: Optional<{ readonly 'certificate-authority'?: Optional<CertificateSettings> }>
-  readonly mgmt?: Optional<{
-    readonly mtu?: unknown
-    readonly 'ipv4-gw'?: Optional<string>
-    readonly 'ipv6-gw'?: Optional<string>
-    readonly 'ipv4-subnet'?: Optional<string>
-    readonly 'ipv6-subnet'?: Optional<string>
-  }>
-  readonly topology: {
-    readonly [key: string]: unknown
-    readonly defaults?: Optional<Settings>
-    readonly kinds?: Optional<Readonly<Record<string, Settings | null>>>
-    readonly groups?: Optional<Readonly<Record<string, Settings | null>>>
-    readonly nodes: Readonly<Record<string, Settings | null>>
-    readonly links?: Optional<readonly Link[]>
-  }
-}
+export type CertificateSettings = Parsed<typeof certificate>
+export type Settings = Parsed<typeof settings>
+export type Endpoint = Parsed<typeof endpoint>
+export type Link = Parsed<typeof link>
 
 /** Supported keys of a node. */
 export const nodeKeys: ReadonlySet<string> = new Set(Object.keys(settings.shape))
@@ -220,7 +139,7 @@ export interface Found<T> {
 
 export class ContainerlabFile {
   readonly source: Source
-  readonly content: Content
+  readonly content: Parsed<typeof schema>
   readonly notes: Notes
   readonly #file: string
 

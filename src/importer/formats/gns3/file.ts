@@ -1,80 +1,16 @@
 /** The parts of a GNS3 project file (`*.gns3`, JSON) that the import reads. */
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
+import type { Parsed } from '#core/base/fields.ts'
 import type { Place } from '../../foreign.ts'
 
 const maxNodes = 5_000
 const maxLinks = 16_000
 
-type Maybe<T> = T | null | undefined
+export type Gns3Node = Parsed<typeof node>
+export type Gns3Link = Parsed<typeof link>
 
-/** The properties of a QEMU node that are texts. */
-const qemuTexts = [
-  'hda_disk_image',
-  'hdb_disk_image',
-  'hdc_disk_image',
-  'hdd_disk_image',
-  'hda_disk_interface',
-  'cdrom_image',
-  'bios_image',
-  'kernel_image',
-  'adapter_type',
-  'platform',
-  'qemu_path',
-  'options'
-] as const
-
-export interface Gns3Node {
-  readonly node_id: string
-  readonly node_type: string
-  readonly name: string
-  readonly custom_adapters?: Maybe<
-    readonly {
-      readonly adapter_number: number
-      readonly mac_address?: Maybe<string>
-      readonly adapter_type?: Maybe<string>
-    }[]
-  >
-  readonly properties: { readonly [Name in (typeof qemuTexts)[number]]?: Maybe<string> } & {
-    /** MiB, of a QEMU node. */
-    readonly ram?: Maybe<number>
-    readonly cpus?: Maybe<number>
-    readonly uefi?: Maybe<boolean>
-    readonly tpm?: Maybe<boolean>
-    readonly image?: Maybe<string>
-    readonly adapters?: Maybe<number>
-    readonly start_command?: Maybe<string>
-    readonly environment?: Maybe<string>
-    readonly extra_hosts?: Maybe<string>
-    readonly mac_address?: Maybe<string>
-    /** MiB. */
-    readonly memory?: Maybe<number>
-    readonly startup_script?: Maybe<string>
-    readonly ports_mapping?: Maybe<
-      readonly {
-        readonly port_number: number
-        readonly type?: Maybe<string>
-        readonly vlan?: Maybe<number>
-      }[]
-    >
-  }
-}
-
-export interface Gns3Link {
-  readonly link_id?: Maybe<string>
-  readonly nodes: readonly {
-    readonly node_id: string
-    readonly adapter_number: number
-    readonly port_number: number
-  }[]
-  readonly filters?: Maybe<Readonly<Record<string, readonly (number | string)[]>>>
-  readonly suspend?: Maybe<boolean>
-}
-
-export interface Gns3Project {
-  readonly name: string
-  readonly variables?: Maybe<readonly { readonly name: string; readonly value?: Maybe<string> }[]>
-  readonly topology: { readonly nodes: readonly Gns3Node[]; readonly links: readonly Gns3Link[] }
+export interface Gns3Project extends Parsed<typeof project> {
   /** Returns the place of the node or link with an id. */
   readonly placeOf: (id: string) => Place
 }
@@ -91,7 +27,19 @@ const node = z.object({
     .nullish(),
   properties: z
     .object({
-      ...Object.fromEntries(qemuTexts.map((key) => [key, z.string().nullish()])),
+      hda_disk_image: z.string().nullish(),
+      hdb_disk_image: z.string().nullish(),
+      hdc_disk_image: z.string().nullish(),
+      hdd_disk_image: z.string().nullish(),
+      hda_disk_interface: z.string().nullish(),
+      cdrom_image: z.string().nullish(),
+      bios_image: z.string().nullish(),
+      kernel_image: z.string().nullish(),
+      adapter_type: z.string().nullish(),
+      platform: z.string().nullish(),
+      qemu_path: z.string().nullish(),
+      options: z.string().nullish(),
+      /** MiB, of a QEMU node. */
       ram: z.number().min(0).nullish(),
       cpus: number.nullish(),
       uefi: z.boolean().nullish(),
@@ -102,6 +50,7 @@ const node = z.object({
       environment: z.string().nullish(),
       extra_hosts: z.string().nullish(),
       mac_address: name.nullish(),
+      /** MiB. */
       memory: z.number().nullish(),
       startup_script: z.string().nullish(),
       ports_mapping: z
