@@ -206,7 +206,7 @@ export class Violin implements AsyncDisposable {
     name: string,
     { replace = false, timeoutMs = checkpointTimeoutMs }: TimeoutOptions & { readonly replace?: boolean } = {}
   ): Promise<void> {
-    await collect(this.#service.checkpoint({ violin: this.#id, name, replace, timeoutMs }))
+    await Array.fromAsync(this.#service.checkpoint({ violin: this.#id, name, replace, timeoutMs }))
   }
 
   /** Returns its checkpoints, oldest first. */
@@ -216,12 +216,12 @@ export class Violin implements AsyncDisposable {
 
   /** Deletes a checkpoint from all hosts. */
   async deleteCheckpoint(name: string): Promise<void> {
-    await collect(this.#service.deleteCheckpoint({ violin: this.#id, name }))
+    await Array.fromAsync(this.#service.deleteCheckpoint({ violin: this.#id, name }))
   }
 
   /** Returns to a checkpoint, by default the last one, as `violin rollback`. The default time limit is 10 minutes. */
   async rollback(name?: string, { timeoutMs = checkpointTimeoutMs }: TimeoutOptions = {}): Promise<void> {
-    await collect(
+    await Array.fromAsync(
       await this.#lifecycle.rollback({ violin: this.#id, ...(name === undefined ? {} : { name }), timeoutMs })
     )
   }
@@ -250,7 +250,7 @@ export class Violin implements AsyncDisposable {
 
   /** Returns its stored events from all hosts, sorted by time. */
   events(): Promise<EventRow[]> {
-    return collect(this.#service.events({ follow: false, violin: this.#id }))
+    return Array.fromAsync(this.#service.events({ follow: false, violin: this.#id }))
   }
 
   /** Returns the stored output of a machine, or of all machines, sorted by time. `tail`: lines from the end of each log. */
@@ -260,7 +260,7 @@ export class Violin implements AsyncDisposable {
       ...(machine !== null && { machine }),
       ...(tail !== undefined && { tail })
     }
-    return (await collect(this.#service.logs(query))).flatMap(({ lines }) => lines)
+    return (await Array.fromAsync(this.#service.logs(query))).flatMap(({ lines }) => lines)
   }
 
   /** Subscribes to the changes after its return, until the VIOLIN is deleted. */
@@ -299,7 +299,7 @@ export class Violin implements AsyncDisposable {
   }
 
   async #delete(name: string, timeoutMs: number): Promise<void> {
-    await collect(await this.#lifecycle.delete({ name, timeoutMs }))
+    await Array.fromAsync(await this.#lifecycle.delete({ name, timeoutMs }))
     this.#isDeleted = true
   }
 
@@ -358,9 +358,3 @@ checkMethods(Violin.prototype, {
   watch: [],
   delete: [timeout]
 })
-
-async function collect<Row>(rows: AsyncIterable<Row>): Promise<Row[]> {
-  const all: Row[] = []
-  for await (const row of rows) all.push(row)
-  return all
-}

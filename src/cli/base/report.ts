@@ -1,7 +1,6 @@
 /** Collects the files of a bug report: state, settings and logs of a host. */
 import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { EventRow } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import { redactSecrets, secretsAmong, type Variable } from '#core/base/secrets.ts'
 import { programPath } from '#process/programs.ts'
@@ -33,7 +32,7 @@ export async function collectReport(context: Context): Promise<ReadonlyMap<strin
     ['settings.json', () => readFile(join(dir, 'settings.json'), 'utf8')],
     ['hosts.json', () => service.hosts({})],
     ['violins.json', () => service.list({})],
-    ['events.json', () => eventsOf(context)],
+    ['events.json', () => Array.fromAsync(context.service.events({ follow: false }))],
     ['images.json', () => service.images({})],
     ['journal.log', () => run(programPath('journalctl'), ['-u', 'violin', '-n', journalLines, '--no-pager'])],
     ...(isStartedBySystemd(dir) ? [] : [['daemon.log', () => logFile(context).then(readEnd)] as const]),
@@ -59,12 +58,6 @@ async function describeSystem(): Promise<string> {
   const release = await readFile('/etc/os-release', 'utf8').catch(() => '')
   const kernel = await readFile('/proc/version', 'utf8')
   return `violin ${version}, ${describeBuild()}\nNode ${process.version} ${process.arch}\n${kernel}${release}`
-}
-
-async function eventsOf({ service }: Context): Promise<readonly EventRow[]> {
-  const rows: EventRow[] = []
-  for await (const row of service.events({ follow: false })) rows.push(row)
-  return rows
 }
 
 async function violinParts({ service }: Context): Promise<readonly Part[]> {

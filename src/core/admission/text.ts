@@ -7,7 +7,7 @@ import { concatBytes } from '../base/cbor.ts'
 /** Prefix of every invite. */
 export const tokenPrefix = 'violin1-'
 
-const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
+const base64urlDigits = /^[A-Za-z0-9_-]*$/
 const lengthBytes = 2
 const checksumBytes = 4
 
@@ -26,7 +26,7 @@ export function unarmour(text: string): Uint8Array | 'foreign' | 'cut-short' | '
   if (!compact.startsWith(tokenPrefix)) return tokenPrefix.startsWith(compact) ? 'cut-short' : 'foreign'
   const digits = compact.slice(tokenPrefix.length)
   const bytes = unbase64url(digits)
-  if (bytes === null) return /^[A-Za-z0-9_-]*$/.test(digits) ? 'cut-short' : 'altered'
+  if (bytes === null) return base64urlDigits.test(digits) ? 'cut-short' : 'altered'
   if (bytes.length < lengthBytes) return 'cut-short'
   const expectedLength = lengthBytes + (((bytes[0] as number) << 8) | (bytes[1] as number)) + checksumBytes
   if (bytes.length !== expectedLength) return bytes.length < expectedLength ? 'cut-short' : 'altered'
@@ -36,33 +36,14 @@ export function unarmour(text: string): Uint8Array | 'foreign' | 'cut-short' | '
 }
 
 function base64url(bytes: Uint8Array): string {
-  let text = ''
-  let buffer = 0
-  let bits = 0
-  for (const byte of bytes) {
-    buffer = ((buffer << 8) | byte) & 0xffff
-    for (bits += 8; bits >= 6; bits -= 6) text += alphabet.charAt((buffer >>> (bits - 6)) & 63)
-  }
-  return bits === 0 ? text : text + alphabet.charAt((buffer << (6 - bits)) & 63)
+  return bytes.toBase64({ alphabet: 'base64url', omitPadding: true })
 }
 
 /** Decodes base64url; null: other characters, impossible lengths, or left-over bits that are not zero. */
 function unbase64url(text: string): Uint8Array | null {
-  if (text.length % 4 === 1) return null
-  const bytes = new Uint8Array(Math.floor((text.length * 3) / 4))
-  let buffer = 0
-  let bits = 0
-  let at = 0
-  for (const character of text) {
-    const digit = alphabet.indexOf(character)
-    if (digit < 0) return null
-    buffer = ((buffer << 6) | digit) & 0xffff
-    bits += 6
-    if (bits < 8) continue
-    bits -= 8
-    bytes[at++] = (buffer >>> bits) & 0xff
-  }
-  return (buffer & ((1 << bits) - 1)) === 0 ? bytes : null
+  if (text.length % 4 === 1 || !base64urlDigits.test(text)) return null
+  const bytes = Uint8Array.fromBase64(text, { alphabet: 'base64url' })
+  return base64url(bytes) === text ? bytes : null
 }
 
 /** Returns the CRC-32 (ISO 3309, as in zip and Ethernet), which detects every run of up to 32 altered bits. */

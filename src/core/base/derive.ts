@@ -10,23 +10,15 @@ export function ascii(text: string): Uint8Array {
   return bytes
 }
 
-const hexOfByte: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
-  byte.toString(16).padStart(2, '0')
-)
-
 /** Returns the lower-case hex digits of `bytes`. */
 export function hex(bytes: Uint8Array): string {
-  let text = ''
-  for (const byte of bytes) text += hexOfByte[byte]
-  return text
+  return bytes.toHex()
 }
 
 /** Returns the bytes of lower-case hex digits; null: `text` is invalid. */
 export function unhex(text: string): Uint8Array | null {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) return null
-  const bytes = new Uint8Array(text.length / 2)
-  for (let i = 0; i < bytes.length; i++) bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16)
-  return bytes
+  return Uint8Array.fromHex(text)
 }
 
 /** Returns the key of a host in trunks and elections. */
@@ -45,7 +37,7 @@ export function macOf(hash: Hash, violin: ViolinId, entity: string, nic: string)
   // Copied, because the slice of a Node Buffer shares the hash's bytes.
   const bytes = Uint8Array.from(hash.sha256(ascii(`violin mac ${violin} ${entity} ${nic}`)).subarray(0, 6))
   bytes[0] = 0x02
-  return Array.from(bytes, (byte) => hexOfByte[byte]).join(':') as Mac
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(':') as Mac
 }
 
 /** Returns the 32-bit hash FNV-1a. It distinguishes texts only if nobody chose them to collide. */

@@ -1,4 +1,5 @@
 /** Requests the status of a VIOLIN from its hosts. A request can wait until the answer changes. */
+import { setTimeout } from 'node:timers/promises'
 import * as z from 'zod'
 import { hex } from '#core/base/derive.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
@@ -219,15 +220,6 @@ const clockIsWrong =
 const none: HostStatus = { holds: 0, runs: null, trouble: '', entities: [], switches: [], digest: '' }
 
 /** Resolves after a time, or at once when the signal aborts. */
-async function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return
-  await new Promise<void>((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    const timer = setTimeout(end, ms)
-    signal.addEventListener('abort', end, { once: true })
-  })
+function sleep(ms: number, signal: AbortSignal): Promise<void> {
+  return setTimeout(ms, undefined, { signal }).catch(() => undefined)
 }
