@@ -24,18 +24,28 @@ export function switchFlag(brief: string): SwitchFlag {
   return { kind: 'boolean', optional: true, withNegated: false, brief }
 }
 
-type TextFlag = Readonly<{
+export type ParsedFlag<Value> = Readonly<{
   kind: 'parsed'
-  parse: (text: string) => string
+  parse: (text: string) => Value
   optional: true
   placeholder: string
   brief: string
 }>
+type TextFlag = ParsedFlag<string>
 type ListFlag = TextFlag & { readonly variadic: true }
+
+/** Returns an optional flag whose value `parse` reads. */
+export function parsedFlag<Value>(
+  placeholder: string,
+  brief: string,
+  parse: (text: string) => Value
+): ParsedFlag<Value> {
+  return { kind: 'parsed', parse, optional: true, placeholder, brief }
+}
 
 /** Returns an optional flag with any text as its value. */
 export function textFlag(placeholder: string, brief: string): TextFlag {
-  return { kind: 'parsed', parse: String, optional: true, placeholder, brief }
+  return parsedFlag(placeholder, brief, String)
 }
 
 /** Returns a {@link textFlag} that can be repeated. */
@@ -306,12 +316,7 @@ function violinName(text: string): string {
   throw new Error(`use letters a-z, digits and hyphens, at most ${maxNameLength}`)
 }
 
-export const networkArgument: {
-  readonly parse: (text: string) => string
-  readonly placeholder: string
-  readonly brief: string
-  proposeCompletions(this: Context): Promise<readonly string[]>
-} = {
+export const networkArgument: PartArgument = {
   parse: (text: string): string => text,
   placeholder: 'NAME',
   brief: 'Name of a private network',

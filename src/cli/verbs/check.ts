@@ -12,10 +12,11 @@ import { resolveViolin } from '#client/input/names.ts'
 import {
   type JsonFlag,
   jsonFlag,
+  parsedFlag,
+  textFlag,
   type TopologyFlags,
   topologyFlags,
-  violinArgument,
-  textFlag
+  violinArgument
 } from '../base/flags.ts'
 
 interface Flags extends JsonFlag, Pick<TopologyFlags, 'set'> {
@@ -33,13 +34,9 @@ export const check: Command<Context> = buildCommand<Flags, [name: string, file?:
     flags: {
       ...jsonFlag,
       junit: textFlag('FILE', 'Also write the results as JUnit XML'),
-      deadline: {
-        kind: 'parsed',
-        parse: (text) => Math.min(parseDuration(text), maxDeadlineMs),
-        optional: true,
-        placeholder: 'TIME',
-        brief: 'Shorten longer deadlines; 0s tries each check once'
-      },
+      deadline: parsedFlag('TIME', 'Shorten longer deadlines; 0s tries each check once', (text) =>
+        Math.min(parseDuration(text), maxDeadlineMs)
+      ),
       set: topologyFlags.set
     },
     positional: {

@@ -10,7 +10,7 @@ import { resolvePart } from '#client/input/names.ts'
 import { execIn, type Machine } from '#library/exec.ts'
 import { unreachableStatus } from '#client/streams/session.ts'
 import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
-import { entityArgument } from '../base/flags.ts'
+import { entityArgument, switchFlag } from '../base/flags.ts'
 
 const explainTimeoutMs = 5_000
 
@@ -19,13 +19,6 @@ interface Flags {
   readonly tty?: boolean
   readonly 'no-input'?: boolean
 }
-
-const flag = (brief: string): { kind: 'boolean'; optional: true; withNegated: false; brief: string } => ({
-  kind: 'boolean',
-  optional: true,
-  withNegated: false,
-  brief
-})
 
 export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
   docs: {
@@ -36,9 +29,9 @@ export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
   },
   parameters: {
     flags: {
-      interactive: flag('Pass on what is typed at the terminal'),
-      tty: flag('Run it on a terminal, if this is one (Ctrl-] leaves)'),
-      'no-input': flag('Read no standard input')
+      interactive: switchFlag('Pass on what is typed at the terminal'),
+      tty: switchFlag('Run it on a terminal, if this is one (Ctrl-] leaves)'),
+      'no-input': switchFlag('Read no standard input')
     },
     aliases: { i: 'interactive', t: 'tty', n: 'no-input' },
     positional: { kind: 'array', parameter: entityArgument, minimum: 1 }

@@ -5,7 +5,7 @@ import { describePathRule, type PathRule } from '#core/spec/path-rules.ts'
 import { delayOf, partitionOf } from '#library/path-faults.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { durationFlag, type JsonFlag, jsonFlag, switchFlag, violinArgument } from '../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, switchFlag, textFlag, violinArgument } from '../base/flags.ts'
 
 interface WaitFlags extends JsonFlag {
   readonly timeout: number
@@ -71,20 +71,8 @@ export const delay: Command<Context> = buildCommand<DelayFlags, [...Groups, dela
   },
   parameters: {
     flags: {
-      jitter: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'TIME',
-        brief: 'Random variation of the delay'
-      },
-      loss: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        placeholder: 'SHARE',
-        brief: 'Share of packets that are lost, such as 1%'
-      },
+      jitter: textFlag('TIME', 'Random variation of the delay'),
+      loss: textFlag('SHARE', 'Share of packets that are lost, such as 1%'),
       ...pathFlags
     },
     positional: {

@@ -8,7 +8,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { warnOfOpenNetworks } from '../base/open-networks.ts'
 import { readToken } from '../base/token.ts'
-import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, parsedFlag, switchFlag, textFlag } from '../base/flags.ts'
 import { counted } from '#core/base/list-first.ts'
 
 interface Flags extends JsonFlag {
@@ -38,27 +38,13 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
   docs: { brief: 'Create an invite to the mesh, or cancel one' },
   parameters: {
     flags: {
-      expires: {
-        kind: 'parsed',
-        parse: parseDuration,
-        optional: true,
-        placeholder: 'TIME',
-        brief: 'Validity of the invite (default: 24h; at most 366d)'
-      },
-      uses: {
-        kind: 'parsed',
-        parse: parseUses,
-        optional: true,
-        placeholder: 'N',
-        brief: 'Number of hosts that may join with it (default: 1)'
-      },
-      ephemeral: {
-        kind: 'parsed',
-        parse: parseDuration,
-        optional: true,
-        placeholder: 'TIME',
-        brief: 'Its hosts leave after this absence, and free their name, address and use'
-      },
+      expires: parsedFlag('TIME', 'Validity of the invite (default: 24h; at most 366d)', parseDuration),
+      uses: parsedFlag('N', 'Number of hosts that may join with it (default: 1)', parseUses),
+      ephemeral: parsedFlag(
+        'TIME',
+        'Its hosts leave after this absence, and free their name, address and use',
+        parseDuration
+      ),
       role: {
         kind: 'enum',
         values: ['member', 'admin'],

@@ -4,7 +4,7 @@ import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag, listFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number
@@ -14,18 +14,6 @@ interface Flags extends JsonFlag {
 
 const actions = ['on', 'off', 'allow', 'forbid'] as const
 type JetwayAction = (typeof actions)[number]
-
-const listFlag = <const P extends string>(
-  placeholder: P,
-  brief: string
-): {
-  kind: 'parsed'
-  parse: (text: string) => string
-  optional: true
-  variadic: true
-  placeholder: P
-  brief: string
-} => ({ kind: 'parsed', parse: (text) => text, optional: true, variadic: true, placeholder, brief })
 
 export const jetway: Command<Context> = buildCommand<Flags, [word: JetwayAction, target: string], Context>({
   docs: {

@@ -23,8 +23,10 @@ import {
   entityArgument,
   type JsonFlag,
   jsonFlag,
-  switchFlag,
-  nicArgument
+  nicArgument,
+  parsedFlag,
+  type ParsedFlag,
+  switchFlag
 } from '../base/flags.ts'
 
 interface ChangeFlags extends JsonFlag {
@@ -35,13 +37,7 @@ type SetFlags = ChangeFlags & LinkFlags<ConditionName | 'seed'> & { readonly dir
 
 const changeFlags = { timeout: durationFlag('Longest time to wait', '20s'), ...jsonFlag } as const
 
-interface ParameterFlag {
-  readonly kind: 'parsed'
-  readonly parse: (text: string) => LinkChange
-  readonly optional: true
-  readonly placeholder: string
-  readonly brief: string
-}
+type ParameterFlag = ParsedFlag<LinkChange>
 
 const conditionFlags = Object.fromEntries(
   Object.entries(conditionWords).map(([word, texts]) => [word, wordFlag(word as ConditionName, texts)])
@@ -221,13 +217,7 @@ function wordFlag(
   word: ConditionName | 'seed',
   { example, brief }: Readonly<Record<'example' | 'brief', string>>
 ): ParameterFlag {
-  return {
-    kind: 'parsed',
-    parse: (text) => readLinkWord(word, text),
-    optional: true,
-    placeholder: example,
-    brief
-  }
+  return parsedFlag(example, brief, (text) => readLinkWord(word, text))
 }
 
 function readQueueFrames(text: string): LinkChange {

@@ -2,7 +2,7 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { durationFlag, entityArgument, type JsonFlag, jsonFlag, parsedFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number
@@ -24,13 +24,7 @@ const add: Command<Context> = buildCommand<AddFlags, [target: string], Context>(
   parameters: {
     flags: {
       lan: { kind: 'parsed', parse: String, placeholder: 'LAN', brief: 'The vLAN of the new vNIC' },
-      ip: {
-        kind: 'parsed',
-        parse: bareAddress,
-        optional: true,
-        placeholder: 'IP',
-        brief: 'Its address (default: the next free one)'
-      },
+      ip: parsedFlag('IP', 'Its address (default: the next free one)', bareAddress),
       timeout,
       ...jsonFlag
     },

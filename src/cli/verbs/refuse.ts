@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine, reportParagraph } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
+import { type JsonFlag, jsonFlag, switchFlag, yesFlag } from '../base/flags.ts'
 import { reportLeftBehind } from './revoke.ts'
 
 interface Flags extends JsonFlag {
@@ -9,13 +9,6 @@ interface Flags extends JsonFlag {
   readonly everywhere?: boolean
   readonly yes?: boolean
 }
-
-const flag = (brief: string): { kind: 'boolean'; optional: true; withNegated: false; brief: string } => ({
-  kind: 'boolean',
-  optional: true,
-  withNegated: false,
-  brief
-})
 
 export const refuse: Command<Context> = buildCommand<Flags, [owner: string], Context>({
   docs: {
@@ -25,8 +18,8 @@ export const refuse: Command<Context> = buildCommand<Flags, [owner: string], Con
   },
   parameters: {
     flags: {
-      undo: flag('Unblock the owner on this host'),
-      everywhere: flag('Revoke the owner key in the whole mesh (admins)'),
+      undo: switchFlag('Unblock the owner on this host'),
+      everywhere: switchFlag('Revoke the owner key in the whole mesh (admins)'),
       ...yesFlag,
       ...jsonFlag
     },

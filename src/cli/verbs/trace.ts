@@ -10,7 +10,7 @@ import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { entityArgument, type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
+import { entityArgument, type JsonFlag, jsonFlag, parsedFlag, switchFlag } from '../base/flags.ts'
 
 interface Flags extends JsonFlag {
   readonly ipv6?: boolean
@@ -30,27 +30,9 @@ export const trace: Command<Context> = buildCommand<Flags, [from: string, to: st
     flags: {
       ...jsonFlag,
       ipv6: switchFlag('Probe the IPv6 address'),
-      tcp: {
-        kind: 'parsed',
-        parse: readPort,
-        optional: true,
-        placeholder: 'PORT',
-        brief: 'Open a connection to this port, instead of a ping'
-      },
-      size: {
-        kind: 'parsed',
-        parse: readSize,
-        optional: true,
-        placeholder: 'BYTES',
-        brief: `Payload of the probe (default: ${defaultProbeBytes})`
-      },
-      timeout: {
-        kind: 'parsed',
-        parse: readTimeout,
-        optional: true,
-        placeholder: 'DURATION',
-        brief: 'Time for the reply (default: 5s)'
-      }
+      tcp: parsedFlag('PORT', 'Open a connection to this port, instead of a ping', readPort),
+      size: parsedFlag('BYTES', `Payload of the probe (default: ${defaultProbeBytes})`, readSize),
+      timeout: parsedFlag('DURATION', 'Time for the reply (default: 5s)', readTimeout)
     },
     positional: {
       kind: 'tuple',

@@ -22,7 +22,7 @@ import { ResultFiles } from '#store/classes/result-files.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../../base/context.ts'
-import { type JsonFlag, jsonFlag, textFlag } from '../../base/flags.ts'
+import { type JsonFlag, jsonFlag, parsedFlag, textFlag } from '../../base/flags.ts'
 import {
   checksFlag,
   type ChoiceFlags,
@@ -58,13 +58,7 @@ export const grade: Command<Context> = buildCommand<Flags, [name: string], Conte
       output: textFlag('FILE', 'Write the points of each check to this CSV file'),
       ...choiceFlags,
       ...checksFlag,
-      deadline: {
-        kind: 'parsed',
-        parse: retryTime,
-        optional: true,
-        placeholder: 'TIME',
-        brief: 'Retry no check for longer than this'
-      },
+      deadline: parsedFlag('TIME', 'Retry no check for longer than this', retryTime),
       ...studentFlag,
       ...jsonFlag
     },

@@ -10,7 +10,7 @@ import { parseDuration } from '#client/base/duration.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../../base/flags.ts'
+import { type JsonFlag, jsonFlag, parsedFlag, switchFlag, textFlag } from '../../base/flags.ts'
 import { type Address, addressFlag, chooseAddress, storeAddress, urlOf } from '#web/class/address.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { readmitHosts } from './own-hosts.ts'
@@ -33,13 +33,11 @@ export const links: Command<Context> = buildCommand<Flags, [name: string], Conte
   parameters: {
     flags: {
       ...addressFlag,
-      expires: {
-        kind: 'parsed',
-        parse: readValidity,
-        optional: true,
-        placeholder: 'TIME',
-        brief: `Let the links end after this time (new links: ${formatDuration(defaultLinkMs)})`
-      },
+      expires: parsedFlag(
+        'TIME',
+        `Let the links end after this time (new links: ${formatDuration(defaultLinkMs)})`,
+        readValidity
+      ),
       output: textFlag('FILE', 'Write the CSV to this file'),
       ...studentFlag,
       teacher: switchFlag('Only the teacher’s link, which opens all copies'),

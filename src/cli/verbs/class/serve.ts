@@ -7,7 +7,7 @@ import type { PageSettings } from '#core/class/pages.ts'
 import { readPageSettings } from '#store/classes/page-settings.ts'
 import { printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../../base/context.ts'
-import { switchFlag } from '../../base/flags.ts'
+import { parsedFlag, switchFlag } from '../../base/flags.ts'
 import { classArgument } from './arguments.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import {
@@ -44,13 +44,11 @@ export const serve: Command<Context> = buildCommand<Flags, [name: string], Conte
   parameters: {
     flags: {
       ...addressFlag,
-      listen: {
-        kind: 'parsed',
-        parse: parseHostAndPort,
-        optional: true,
-        placeholder: 'IP[:PORT]',
-        brief: 'Listen here, as behind a NAT (default: only on --address)'
-      },
+      listen: parsedFlag(
+        'IP[:PORT]',
+        'Listen here, as behind a NAT (default: only on --address)',
+        parseHostAndPort
+      ),
       cert: { ...file, brief: 'Certificate with its chain, in PEM (default: a self-signed one)' },
       key: { ...file, brief: 'Private key of --cert, in PEM' },
       detach: switchFlag('Let the daemon serve the pages, also after a reboot'),
