@@ -180,8 +180,8 @@ export interface Mesh {
   unsubscribe(topic: string): void
   /** Publishes a message; needs no subscription. Equal bytes within two minutes are relayed once. */
   publish(topic: string, bytes: Uint8Array): Promise<void>
-  /** Resolves with the connected members that subscribe to a topic, once there are at least `count`. */
-  waitForTopicPeers(topic: string, count: number, signal: AbortSignal): Promise<readonly HostId[]>
+  /** Returns the connected members that receive the messages of a topic. */
+  topicPeers(topic: string): readonly HostId[]
   /**
    * Stores a small value in the DHT (≤ 4 KiB). Every host that receives the value validates it, see {@link
    * setDhtValidator}. `key` has no `/violin/` prefix, here and in the validator.

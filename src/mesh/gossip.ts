@@ -164,37 +164,15 @@ export class Gossip {
     await this.#gossip.publish(topic, bytes)
   }
 
-  subscribers(topic: string): readonly HostId[] {
-    return this.#gossip.getSubscribers(topic).map(hostIdOfPeer)
-  }
-
   /**
-   * Resolves once at least `count` connected members subscribe to the topic and can receive messages; rejects
-   * with the signal's reason. A subscription may arrive before the outbound stream to the peer is open.
-   * Gossipsub has no event for that, so each heartbeat checks again.
+   * Returns the connected members that subscribe to the topic and can receive messages. A subscription may arrive before the
+   * outbound stream to the peer is open.
    */
-  async waitForSubscribers(topic: string, count: number, signal: AbortSignal): Promise<readonly HostId[]> {
-    signal.throwIfAborted()
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const check = (): void => {
-      const open = this.#gossip
-        .getSubscribers(topic)
-        .filter((id) => this.#gossip.streamsOutbound.has(id.toString()))
-      if (open.length >= count) resolve()
-    }
-    const abort = (): void => reject(signal.reason as Error)
-    this.#gossip.addEventListener('subscription-change', check)
-    this.#gossip.addEventListener('gossipsub:heartbeat', check)
-    signal.addEventListener('abort', abort, { once: true })
-    check()
-    try {
-      await promise
-      return this.subscribers(topic)
-    } finally {
-      this.#gossip.removeEventListener('subscription-change', check)
-      this.#gossip.removeEventListener('gossipsub:heartbeat', check)
-      signal.removeEventListener('abort', abort)
-    }
+  subscribers(topic: string): readonly HostId[] {
+    return this.#gossip
+      .getSubscribers(topic)
+      .filter((id) => this.#gossip.streamsOutbound.has(id.toString()))
+      .map(hostIdOfPeer)
   }
 
   async #validateMessage({ msgId, propagationSource, msg }: GossipsubMessage): Promise<void> {

@@ -424,8 +424,8 @@ class Libp2pMesh implements Mesh {
     return this.#gossip.publish(topic, bytes)
   }
 
-  waitForTopicPeers(topic: string, count: number, signal: AbortSignal): Promise<readonly HostId[]> {
-    return this.#gossip.waitForSubscribers(topic, count, signal)
+  topicPeers(topic: string): readonly HostId[] {
+    return this.#gossip.subscribers(topic)
   }
 
   putDhtValue(key: string, value: Uint8Array, signal: AbortSignal): Promise<void> {

@@ -16,7 +16,7 @@ import {
   maxStreamWindowBytes
 } from '#mesh/bounds.ts'
 import { type Rogue, type Rpc, rogueMember } from '../slow/attacks/rogue/member.ts'
-import { badge, bytes, join, meshId, node, timeoutSignal, text, type Node } from './nodes.ts'
+import { badge, bytes, join, meshId, node, text, type Node, waitForSubscribers } from './nodes.ts'
 
 async function rogue(at: Node): Promise<Rogue> {
   const seed = createHash('sha256').update('rogue').digest()
@@ -45,7 +45,7 @@ test('a host that sends invalid messages is ignored for a while and accepted aga
     return text(data).startsWith('wrong') ? 'reject' : 'accept'
   })
   await join(honest, victim)
-  await honest.mesh.waitForTopicPeers('records', 1, timeoutSignal())
+  await waitForSubscribers(honest, 'records', 1)
   await using enemy = await rogue(victim)
   await enemy.gossip([packet('records', ...Array.from({ length: 12 }, (_, i) => `wrong ${i}`))])
   while (received.length < 12) {
@@ -96,7 +96,7 @@ test('a host that sends too many bytes is slowed down, and the others are not', 
     return 'accept'
   })
   await join(honest, victim)
-  await honest.mesh.waitForTopicPeers('records', 1, timeoutSignal())
+  await waitForSubscribers(honest, 'records', 1)
   await using enemy = await rogue(victim)
   const seconds = 3
   const messageBytes = 512 * 1024

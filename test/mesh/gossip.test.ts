@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { maxGossipBytes } from '#mesh/bounds.ts'
-import { bytes, join, node, timeoutSignal, text } from './nodes.ts'
+import { bytes, join, node, timeoutSignal, text, waitForSubscribers } from './nodes.ts'
 import { relayTo } from './relay.ts'
 import type { Verdict } from '#mesh/contract.ts'
 import type { Node } from './nodes.ts'
@@ -41,8 +41,8 @@ test('relays accepted messages, but not ignored or rejected ones', async () => {
   const atC = listen(c, 'records')
   await join(a, b)
   await join(b, c)
-  await a.mesh.waitForTopicPeers('records', 1, timeoutSignal())
-  await b.mesh.waitForTopicPeers('records', 1, timeoutSignal())
+  await waitForSubscribers(a, 'records', 1)
+  await waitForSubscribers(b, 'records', 1)
   for (const message of ['bad', 'dull', 'good']) await a.mesh.publish('records', bytes(message))
   await atC.count(1)
   assert.deepEqual(atB.received, ['bad', 'dull', 'good'])
@@ -55,7 +55,7 @@ test('publishes without a subscription or subscribers, and delivers equal bytes 
   await a.mesh.publish('records', bytes('to nobody'))
   const atB = listen(b, 'records')
   await join(a, b)
-  assert.deepEqual(await a.mesh.waitForTopicPeers('records', 1, timeoutSignal()), [b.id])
+  assert.deepEqual(await waitForSubscribers(a, 'records', 1), [b.id])
   for (const message of ['x', 'x', 'y']) await a.mesh.publish('records', bytes(message))
   await atB.count(2)
   assert.deepEqual(atB.received, ['x', 'y'])
@@ -69,8 +69,8 @@ test('a validator that throws relays nothing and affects no other topic', async 
   })
   const atB = listen(b, 'whole')
   await join(a, b)
-  await a.mesh.waitForTopicPeers('broken', 1, timeoutSignal())
-  await a.mesh.waitForTopicPeers('whole', 1, timeoutSignal())
+  await waitForSubscribers(a, 'broken', 1)
+  await waitForSubscribers(a, 'whole', 1)
   await a.mesh.publish('broken', bytes('1'))
   await a.mesh.publish('whole', bytes('2'))
   await atB.count(1)
@@ -85,16 +85,6 @@ test('rejects a message above the limit before sending it', async () => {
   )
 })
 
-test('waiting for subscribers ends with its signal', async () => {
-  await using a = await node('a')
-  const reason = new Error('enough')
-  await assert.rejects(a.mesh.waitForTopicPeers('records', 1, AbortSignal.abort(reason)), reason)
-  const control = new AbortController()
-  const waiting = a.mesh.waitForTopicPeers('records', 1, control.signal)
-  control.abort(reason)
-  await assert.rejects(waiting, reason)
-})
-
 test('sixteen members on one address are not penalised', async () => {
   const stack = new AsyncDisposableStack()
   await using _ = stack
@@ -103,10 +93,8 @@ test('sixteen members on one address are not penalised', async () => {
   const hub = nodes[0] as Node
   const ears = nodes.map((at) => listen(at, 'records'))
   await Promise.all(nodes.slice(1).map(async (at) => join(at, hub)))
-  await hub.mesh.waitForTopicPeers('records', 15, timeoutSignal())
-  await Promise.all(
-    nodes.slice(1).map(async (at) => at.mesh.waitForTopicPeers('records', 1, timeoutSignal()))
-  )
+  await waitForSubscribers(hub, 'records', 15)
+  await Promise.all(nodes.slice(1).map(async (at) => waitForSubscribers(at, 'records', 1)))
   for (const [i, at] of nodes.entries()) await at.mesh.publish('records', bytes(`from ${i}`))
   // Each gets the messages of all others.
   await Promise.all(ears.map(async (ear) => ear.count(15)))
@@ -122,8 +110,8 @@ test('gossip continues over the remaining connection after one of two is lost', 
   const atB = listen(b, 'records')
   await a.mesh.dial([first.address], timeoutSignal())
   await Promise.all([a.event('member-connected', b.id), b.event('member-connected', a.id)])
-  await a.mesh.waitForTopicPeers('records', 1, timeoutSignal())
-  await b.mesh.waitForTopicPeers('records', 1, timeoutSignal())
+  await waitForSubscribers(a, 'records', 1)
+  await waitForSubscribers(b, 'records', 1)
   await a.mesh.publish('records', bytes('on the first'))
   await atB.count(1)
   await b.mesh.dial([second.address], timeoutSignal())

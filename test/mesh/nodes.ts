@@ -124,3 +124,14 @@ export async function found(at: Node, key: string, wanted: string): Promise<void
     if (value !== null && text(value) === wanted) return
   }
 }
+
+/** Resolves with the members that receive a node's messages of a topic, once there are at least `count`. */
+export async function waitForSubscribers(
+  at: Node,
+  topic: string,
+  count: number,
+  signal: AbortSignal = timeoutSignal()
+): Promise<readonly HostId[]> {
+  while (at.mesh.topicPeers(topic).length < count) await delay(10, undefined, { signal })
+  return at.mesh.topicPeers(topic)
+}

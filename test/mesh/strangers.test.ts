@@ -11,7 +11,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { ViolinError } from '#core/base/errors.ts'
 import { strangerRequestBurst, strangerRequestsPerSecond } from '#mesh/bounds.ts'
-import { bytes, found, join, meshId, node, timeoutSignal, text } from './nodes.ts'
+import { bytes, found, join, meshId, node, timeoutSignal, text, waitForSubscribers } from './nodes.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Libp2p } from 'libp2p'
 import type { Node } from './nodes.ts'
@@ -91,7 +91,7 @@ test('resets streams that a stranger opens for gossip, the DHT or any other prot
     if (stream.status === 'open') stream.send(Uint8Array.from([11, 10, 9, 8, 1, 18, 5, ...bytes('other')]))
     assert.deepEqual(await ending, { received: 0, reset: true }, protocol)
   }
-  assert.deepEqual(await member.mesh.waitForTopicPeers('records', 0, timeoutSignal()), [])
+  assert.deepEqual(member.mesh.topicPeers('records'), [])
 })
 
 test('gossip neither reaches strangers nor accepts their messages', async () => {
@@ -109,12 +109,12 @@ test('gossip neither reaches strangers nor accepts their messages', async () => 
   }
   await join(other, member)
   await stranger.mesh.dial(member.mesh.addresses(), timeoutSignal())
-  await member.mesh.waitForTopicPeers('records', 1, timeoutSignal())
+  await waitForSubscribers(member, 'records', 1)
   await stranger.mesh.publish('records', bytes('lie'))
   await member.mesh.publish('records', bytes('truth'))
   await promise
   assert.deepEqual(arrived, ['truth at a member'])
-  assert.deepEqual(await stranger.mesh.waitForTopicPeers('records', 0, timeoutSignal()), [])
+  assert.deepEqual(stranger.mesh.topicPeers('records'), [])
 })
 
 test('a stranger can neither write to the DHT nor read from it', async () => {
@@ -147,7 +147,6 @@ test('a host that joined is verified on its open connection, by presentMembershi
       joiner.event('member-connected', member.id),
       member.event('member-connected', joiner.id)
     ])
-    await joiner.mesh.waitForTopicPeers('records', 0, timeoutSignal())
   }
 })
 
@@ -168,7 +167,7 @@ test('gossip and the DHT accept a host that joined on an open connection', async
   await joiner.mesh.dial(member.mesh.addresses(), timeoutSignal())
   joiner.member = true
   await joiner.mesh.presentMembership()
-  await joiner.mesh.waitForTopicPeers('records', 1, timeoutSignal())
+  await waitForSubscribers(joiner, 'records', 1)
   await joiner.mesh.publish('records', bytes('news'))
   assert.equal(await promise, 'news')
   await joiner.mesh.putDhtValue('key', bytes('v'), timeoutSignal())

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { bytes, type Node, node } from '../../mesh/nodes.ts'
+import { bytes, type Node, node, waitForSubscribers } from '../../mesh/nodes.ts'
 
 const memberCount = 320
 /** All nodes share one event loop here, so answers take much longer than between machines. */
@@ -20,7 +20,7 @@ test('one host accepts more members than libp2p does by default, and its gossip 
     await hub.event('member-connected', member.id)
   }
   const signal = AbortSignal.timeout(60_000)
-  await hub.mesh.waitForTopicPeers('news', memberCount, signal)
+  await waitForSubscribers(hub, 'news', memberCount, signal)
   await hub.mesh.publish('news', bytes('hello'))
   while (informed.size < memberCount) await delay(50, undefined, { signal })
   assert.deepEqual(hub.lost(), [])
