@@ -41,20 +41,21 @@ import {
   violinWords
 } from '../spec/words.ts'
 
+export interface EntityPlace {
+  readonly hosts: readonly HostId[]
+  readonly pinned: boolean
+  /** The entity is on an unreachable host, which applies the change when it is reachable again. */
+  readonly away: boolean
+  /** It is new on an unchosen host. */
+  readonly isLastResort?: true
+  /** The host that runs it no longer suits it, and may refuse it. */
+  readonly isUnfit?: true
+  readonly why: string
+}
+
 /** Ordered hosts of every entity and vLAN, by name. */
 export interface Placement {
-  readonly entities: ReadonlyMap<
-    string,
-    {
-      readonly hosts: readonly HostId[]
-      readonly pinned: boolean
-      readonly away: boolean
-      readonly isLastResort?: true
-      /** The host that runs it no longer suits it, and may refuse it. */
-      readonly isUnfit?: true
-      readonly why: string
-    }
-  >
+  readonly entities: ReadonlyMap<string, EntityPlace>
   readonly lans: ReadonlyMap<string, { readonly hosts: readonly HostId[]; readonly why: string }>
   /** Cost of the places of new entities, and of the best possible ones; absent: there are no such entities. */
   readonly quality?: Quality

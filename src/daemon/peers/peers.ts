@@ -108,11 +108,9 @@ export class Peers {
         `this host was revoked: ${this.nameOf(host)} rejects its records`,
         'ask an admin of the mesh for a new invite, and join in a new folder'
       )
-    const running = this.#dialling.get(host)
-    if (running !== undefined) return running
-    const dialling = this.#dial(host).finally(() => this.#dialling.delete(host))
-    this.#dialling.set(host, dialling)
-    return dialling
+    return this.#dialling.getOrInsertComputed(host, () =>
+      this.#dial(host).finally(() => this.#dialling.delete(host))
+    )
   }
 
   /**

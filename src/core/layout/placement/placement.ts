@@ -17,7 +17,7 @@ import {
 } from './image-needs.ts'
 import { memoryOf, type EntitySize } from '../limits.ts'
 import { needOfJail, offerWithoutJail } from '../without-jail.ts'
-import type { Placement } from '../resolve.ts'
+import type { EntityPlace, Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec/driver-gaps.ts'
 import { type Acceleration, type DriverName, driverTraits } from '../../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
@@ -78,17 +78,6 @@ type Candidate = Needing<TopologyEntity> & {
 interface Reservation {
   readonly room: Room
   readonly sizeMiB: number
-}
-
-interface EntityPlace {
-  readonly hosts: readonly HostId[]
-  readonly pinned: boolean
-  /** The entity is on an unreachable host, which applies the change when it is reachable again. */
-  readonly away: boolean
-  /** It is new on an unchosen host. */
-  readonly isLastResort?: true
-  readonly isUnfit?: true
-  readonly why: string
 }
 
 interface Room {
