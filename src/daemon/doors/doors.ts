@@ -389,8 +389,7 @@ export class Doors {
     if (subnets === null || !isAttached(entity)) return { entity, lan }
     const name = this.#parts.records.view.violins.get(violin)?.name ?? ''
     const { isLeased, routes = [] } = this.#reserved.get(keyOf(violin, entity.name)) ?? {}
-    // A member of a private network installs none of these routes, and needs them to find those of release 0.3.0.
-    const routed = isLeased === true ? entity : withAgreedRoutes(entity, routes)
+    const routed = withAgreedRoutes(entity, routes)
     const refusal = addressRefusal(
       name,
       entity,
