@@ -29,6 +29,6 @@ export function ownPrefixLines({ kind, anycast }: SpecEntity, ipv6: boolean): st
 }
 
 /** Returns a block with the end line that vtysh expects. */
-export function block(head: string, lines: readonly string[], end = 'exit'): string {
-  return `${[head, ...lines.map((line) => ` ${line}`), end].join('\n')}\n`
+export function block(head: string, lines: readonly string[]): string {
+  return `${[head, ...lines.map((line) => ` ${line}`), 'exit'].join('\n')}\n`
 }

@@ -53,7 +53,6 @@ import type { DryRuns, Forecast } from './dry-run/dry-runs.ts'
 import { distortedInPlan, linkWarnings } from './distorted-links.ts'
 import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
 import { olderHostWarnings } from './outdated-hosts.ts'
-import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import { lastResortWarnings, leftOutNotes, withChosenHosts } from '#core/layout/placement/unchosen-hosts.ts'
 import type { DistortedLinks } from '#core/wires/distorted-links.ts'
@@ -96,7 +95,6 @@ export interface Planned extends AppliedInputs {
 
 export interface PlannerParts extends HostParts<'host' | 'records' | 'peers' | 'slices'> {
   readonly violins: Violins
-  readonly statuses: Statuses
   readonly loads: Loads
   readonly dryRuns: DryRuns
   readonly roundTrips: RoundTrips
