@@ -12,7 +12,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import { ownerKeyFor, signingKeyFor } from '../peers/owner-keys.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
-import { formerConsent } from './former-consent.ts'
+import { recoverConsent } from './recovered-consent.ts'
 
 interface Parts extends HostParts<'host' | 'records' | 'eventLog' | 'store'> {
   readonly violins: Violins
@@ -83,7 +83,7 @@ export class SharedCopies {
     const { host, records, store } = this.#parts
     const stored = records.consents.get(violin.id)
     const self = host.identity.id
-    const consent = violin.spec === null ? null : (stored ?? formerConsent(violin, self, store))
+    const consent = violin.spec === null ? null : (stored ?? recoverConsent(violin, self, store))
     const next = consent && followGrant(violin, self, consent)
     // After a failed write, the next daemon does this again.
     if (next !== (stored ?? null)) records.consents.set(violin.id, next).catch(() => undefined)

@@ -1,4 +1,7 @@
-/** Derives the consent of a host that has signed for a VIOLIN and has no stored consent, as after a lost store. */
+/**
+ * Recovers this host's consent to a role from the records that it has signed. After a lost store or the restore of an older
+ * backup, other hosts return these records, but the stored consent is gone.
+ */
 import type { HostId } from '#core/base/ids.ts'
 import { type Consent, consentTo, grantTo, hasAccepted, noConsent } from '#core/records/sharing/consent.ts'
 import { historyOf, roleOfRecord, signerOf } from '#core/records/sharing/shared-state.ts'
@@ -7,8 +10,8 @@ import { asBytes } from '#store/codecs.ts'
 import type { Store } from '#store/contract.ts'
 import { Table } from '#store/table.ts'
 
-/** Returns the consent that a command of this host has shown by a change; null: this host has signed nothing. */
-export function formerConsent(violin: ViolinView, self: HostId, store: Store): Consent | null {
+/** Returns the consent that an answer or a change of this host shows; null: this host has signed nothing. */
+export function recoverConsent(violin: ViolinView, self: HostId, store: Store): Consent | null {
   const { id, spec, sharing } = violin
   const own = sharing?.records.find((record) => signerOf(record) === self)
   if (sharing === null || own === undefined) return null
