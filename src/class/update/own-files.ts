@@ -9,7 +9,6 @@ import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { startOf } from '../starts.ts'
 import { type Conflict, forecastConflicts } from './forecast.ts'
 import { type Correcting, isReadable, machineOf } from './machine.ts'
-import { workInTopology } from './updated-copies.ts'
 import { formerFrrPath } from './shell-functions.ts'
 import { argumentsOf, ownPlace, stampOf, stepName, stepOf, type Steps, stepsIn } from './steps.ts'
 
@@ -40,7 +39,8 @@ export async function planOwnFiles(parts: Correcting, next: TopologyEntity): Pro
   const takeOver = ({ path }: { readonly path: string }): string =>
     `take_over ${quote(path)} ${stampOf(files.get(path))}`
   const calls = corrected.map((one) => `${argumentsOf(one)} ${stampOf(one.next)}`)
-  const work = workInTopology(appliedFiles, formerFiles)
+  // A signed record can have the student's versions of files, which the host would delete as unedited files of the topology.
+  const work = correctedFiles(formerFiles, appliedFiles, hashOf).flatMap((one) => one.next ?? [])
   // If the step fails half-way, the host must not replace the remaining files.
   const taken = [...work, ...corrected.filter((one) => one.former !== undefined)]
   const lines = [...taken.map(takeOver), ...calls.map((call) => `correct ${call}`)]

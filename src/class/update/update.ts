@@ -26,7 +26,6 @@ import { startOf } from '../starts.ts'
 import { isRunning, machineOf, runScript } from './machine.ts'
 import { type CopyUpdate, planUpdate, type UpdateParts } from './plan.ts'
 import { readSettings, returnSettings } from './return-settings.ts'
-import { returnLeftovers } from './updated-copies.ts'
 import { restartStopped, stopMachines } from './stop-machines.ts'
 
 const maxNamed = 5
@@ -191,7 +190,6 @@ async function returnWork(
     const entity = findByName(entities, name)
     if (pending === undefined || entity === undefined || !isRunning(copy, name)) continue
     const machine = { service, violin: copy.id, entity: name }
-    if (pending.hasLeftovers) await returnLeftovers(machine)
     const start = await startOf(service, copy.id, entity)
     const { kept, given, lacking, replaced } = await returnSettings(machine, pending, start)
     missing.push(...lacking.map((text) => `${text} in ${name}`))

@@ -28,8 +28,6 @@ export interface PendingWork extends Changes {
   readonly savesFrr: boolean
   /** The update may have stopped or frozen the machine, and has not applied the version that starts it. */
   readonly isStopped?: boolean
-  /** An unfinished update has left entries of shared folders in it (class/update/updated-copies.ts). */
-  readonly hasLeftovers?: boolean
 }
 
 export interface MachineRecord {
