@@ -201,11 +201,9 @@ export class GuestFolder {
     const whole = isUnmounted ? new Map<string, string>() : (last ?? filled ?? first)
     const base = new Map([...whole].filter(([, version]) => !version.startsWith(imageVersion)))
     const ofImage = await this.#findImageEntries(listed, last, base, filled)
-    // Another owner's process of an earlier release keeps storing its base.
-    const bases = formerBases.filter((path) => hasMark || path === this.#formerBasePath)
     const others = own.filter((path) => bookkeeping.test(path) && !marks.includes(path))
     // With the mark but without its former base, the folder would count as new.
-    return { base, ofImage, origin, bookkeeping: [...marks, ...bases, ...others] }
+    return { base, ofImage, origin, bookkeeping: [...marks, ...formerBases, ...others] }
   }
 
   /** Deletes the files of VIOLIN. The folder then counts as filled. */
