@@ -9,7 +9,7 @@ export interface HistoryEntry {
   readonly until: number
 }
 
-/** Empty for a copy from an older release, whose origin is unknown. */
+/** Empty if the origin of a copy is unknown. */
 export type FileHistory = readonly HistoryEntry[]
 
 /** Maximum number of runs in a history. The oldest ones are dropped. */

@@ -24,7 +24,7 @@ const answerTimeoutMs = 1_000
 
 type Admission = z.infer<typeof admission>
 const admission = z.object({
-  /** Null: an earlier release has stored the admission without a name. */
+  /** Null: the host joined without a name. Peers of release 0.6.0 still store and send that. */
   name: z.string().refine(isName).nullable(),
   chain: z.base64().max(2 * maxChainBytes),
   at: z.number()
