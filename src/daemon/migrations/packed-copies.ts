@@ -17,7 +17,14 @@ import { encodeHeaderFields, isTreeArchive } from '#slice/copies/archive.ts'
 import { ScratchTree } from './scratch-tree.ts'
 import { type HostFolder, pathsIn, type Step, writeWhole } from './step.ts'
 
-const cpio = { list: '/busybox cpio -tv', extract: 'umask 0 && /busybox cpio -idmu' }
+/** An archive lacks the unchanged folders above its files. The time 0 marks these, so that the root keeps their modes. */
+const extract = `umask 0
+/busybox cpio -idmuv >../paths
+/busybox find . -type d -exec /busybox touch -d @0 {} +
+while IFS= read -r path; do
+  if [ -d "./$path" ]; then /busybox touch -h "./$path"; fi
+done <../paths`
+const cpio = { list: '/busybox cpio -tv', extract }
 const lastEntry = /070701[0-9A-Fa-f]{104}TRAILER!!!\0+$/
 /** The header of qcow2 (docs/interop/qcow2.txt of QEMU). The name of the image is in its first cluster. */
 const qcow2 = { magic: 'QFI\xfb', nameOffset: 8, nameLength: 16, bytes: 65_536 } as const

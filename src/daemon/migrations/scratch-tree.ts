@@ -52,7 +52,7 @@ export class ScratchTree implements AsyncDisposable {
     const problem = idsProblem()
     if (problem !== null && /^\S+ (?!0\/0 )\d+\/\d+ /m.test(await this.#run(list, open())))
       throw new ViolinError('refused', `files would lose their owners: ${problem.detail}`, problem.remedy)
-    await this.#run(`/busybox mkdir -m 700 ${treeName} && cd ${treeName} && ${extract}`, open())
+    await this.#run(`/busybox mkdir -m 700 ${treeName}; cd ${treeName}; ${extract}`, open())
   }
 
   pack(): AsyncIterable<Uint8Array> {
@@ -65,7 +65,7 @@ export class ScratchTree implements AsyncDisposable {
 
   /** Returns the output of a script. */
   async #run(script: string, input: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<string> {
-    const child = startTar(this.#inner, ['sh', '-c', script])
+    const child = startTar(this.#inner, ['sh', '-ec', script])
     // A program can end before the padding of its archive, so only its status counts.
     const [output] = await Promise.all([
       text(child.output),

@@ -19,15 +19,20 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
-import { zstdDecompressSync } from 'node:zlib'
+import { gzipSync, zstdDecompressSync } from 'node:zlib'
 import { Readable } from 'node:stream'
 import { silentLog } from '#core/base/log.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { treeFormat } from '#daemon/files/kept-formats.ts'
 import { folderVersion, readFolderVersion, stopFile } from '#daemon/local/folder-version.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
 import { foundMesh } from '#daemon/membership/founding.ts'
 import { steps } from '#daemon/migrations/migrate.ts'
+import { newcArchive } from '#images/newc.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'
+import { openCopy } from '#slice/copies/archive.ts'
+import { foreignCopyPath, installScript } from '#slice/machines/install-script.ts'
 import { readClass } from '#store/classes/class-file.ts'
 import { peekSection } from '#store/level.ts'
 import { forMachines, needs, program } from '../../support/abilities.ts'
@@ -167,6 +172,38 @@ test(
     assert.deepEqual(globSync(['converting', `identity/${stopFile.name}`], { cwd: dir }), [])
     await migrate(dir)
     assert.deepEqual(await contentOf(t, dir), await convertedContent(t))
+  }
+)
+
+test(
+  'a copy restores the modes of changed folders of the image, and leaves the others',
+  asRoot,
+  async (t) => {
+    const dir = oldFolder(t)
+    const path = find(dir, 'snapshots/*/copied.*')
+    const archive = newcArchive([
+      { kind: 'folder', path: 'srv', mode: 0o777 },
+      { kind: 'file', path: 'srv/www/page', mode: 0o644, data: Buffer.from('new') },
+      { kind: 'folder', path: 'srv/www/keys', mode: 0o700 }
+    ])
+    writeFileSync(path, gzipSync(archive))
+    await migrate(dir)
+
+    const root = join(createFolder(t), 'root')
+    for (const folder of ['bin', 'srv/www/keys'])
+      mkdirSync(join(root, folder), { recursive: true, mode: 0o750 })
+    cpSync(busyboxPath, join(root, 'busybox'))
+    const copy = openCopy(path, {
+      driver: 'netns',
+      image: { name: 'tiny' },
+      files: []
+    } as unknown as SpecEntity)
+    await treeFormat('folder').unpack({ folder: root, name: foreignCopyPath.slice(1) }, copy.stream)
+    const script = `for name in $(/busybox --list); do /busybox ln -s /busybox /bin/$name; done; PATH=/bin
+    ${installScript(copy)}
+    stat -c %a /srv /srv/www /srv/www/keys; cat /srv/www/page`
+    const output = execFileSync('chroot', [root, '/busybox', 'sh', '-ec', script], { encoding: 'utf8' })
+    assert.equal(output, '777\n750\n700\nnew')
   }
 )
 
