@@ -1,8 +1,12 @@
 /** Converts the folder of an earlier release. */
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, WallTime } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
+import { replaceFile } from '#process/durable.ts'
 import type { Store } from '#store/contract.ts'
 import { readFolderVersion, saveFolderVersion } from '../local/folder-version.ts'
 import { recordSetOf } from '../recovery/stored-state.ts'
@@ -23,22 +27,43 @@ export const steps: readonly Step[] = [
   stopOlderReleases
 ]
 
-/** Runs the steps that a folder lacks. The open store keeps other daemons away. Throws ViolinError. */
+/** Runs the steps that a folder lacks, and those that have postponed an item. The open store keeps other daemons away. Throws ViolinError. */
 export async function migrateFolder(dir: string, mesh: PublicKey, store: Store, log: Log): Promise<void> {
   const readRecords = (): MeshView => {
     const records = store.entries('records').map(({ value }) => value)
     return viewRecords(recordSetOf(mesh, records), Date.now() as WallTime)
   }
-  const folder: HostFolder = { dir, store, readRecords, log }
-  let version = await readFolderVersion(dir)
-  for (const step of steps.slice(version)) {
+  const folder = { dir, store, readRecords, log }
+  const version = await readFolderVersion(dir)
+  for (const [index, step] of steps.entries()) {
+    const mark = join(dir, `postponed-step-${index + 1}`)
     try {
-      await step.run(folder)
-      await saveFolderVersion(dir, ++version)
+      if (index >= version || existsSync(mark)) await runStep(step, folder, mark)
+      if (index >= version) await saveFolderVersion(dir, index + 1)
     } catch (error: unknown) {
-      throw conversionError(dir, step, error)
+      if (index >= version) throw conversionError(dir, step, error)
+      // The host has run without the postponed items so far.
+      log.warn('conversion postponed', { subject: step.subject, reason: errorData(error).message })
     }
   }
+}
+
+/** Leaves the file `mark` if the step has postponed an item. */
+async function runStep(step: Step, folder: Omit<HostFolder, 'postpone'>, mark: string): Promise<void> {
+  const postponed: string[] = []
+  await step.run({
+    ...folder,
+    postpone(path, { detail, remedy }) {
+      postponed.push(path)
+      folder.log.warn('conversion postponed', {
+        path,
+        reason: detail,
+        remedy: `${remedy}; then restart the daemon`
+      })
+    }
+  })
+  if (postponed.length === 0) await rm(mark, { force: true })
+  else await replaceFile(mark, `${postponed.join('\n')}\n`, 0o600)
 }
 
 function conversionError(dir: string, { subject }: Step, error: unknown): ViolinError {

@@ -8,6 +8,7 @@ import { open, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import * as z from 'zod'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { nullOn } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'
 import { renameDurably, replaceFile } from '#process/durable.ts'
@@ -42,7 +43,7 @@ async function readJson(path: string): Promise<unknown> {
   return parseJson((await readFile(path, 'utf8').catch(nullOn('ENOENT', 'ENOTDIR'))) ?? '')
 }
 
-async function convertPart({ dir, log }: HostFolder, part: string): Promise<void> {
+async function convertPart({ dir, log, postpone }: HostFolder, part: string): Promise<void> {
   const archives = archiveList.safeParse(await readJson(join(part, listName))).data ?? []
   for (const archive of archives) {
     const path = join(part, `${archive.entity}.${archive.kind}`)
@@ -51,7 +52,11 @@ async function convertPart({ dir, log }: HostFolder, part: string): Promise<void
     if (format === null) continue
     if ((await digestOf(path)).sha256 === archive.sha256) {
       log.info('converting a checkpoint', { path })
-      await repack(dir, path, format, next)
+      const problem = await repack(dir, path, format, next)
+      if (problem !== null) {
+        postpone(path, problem)
+        continue
+      }
       // Release 0.6.0 recognises the new format by `isTree`.
       Object.assign(archive, await digestOf(next), { isTree: true })
       await replaceFile(join(part, listName), JSON.stringify(archives))
@@ -63,11 +68,18 @@ async function convertPart({ dir, log }: HostFolder, part: string): Promise<void
   }
 }
 
-async function repack(dir: string, path: string, format: 'tar' | 'disk', next: string): Promise<void> {
+/** Returns null, or why this host cannot write `next`. */
+async function repack(
+  dir: string,
+  path: string,
+  format: 'tar' | 'disk',
+  next: string
+): Promise<Diagnosis | null> {
   await using tree = await ScratchTree.create(dir)
   if (format === 'disk') await tree.writeDisk((disk) => writeBlocks(path, disk))
-  else await tree.unpack(tar, () => createReadStream(path))
-  await writeWhole(next, 0o600, tree.pack())
+  const problem = format === 'tar' ? await tree.unpack(tar, () => createReadStream(path)) : null
+  if (problem === null) await writeWhole(next, 0o600, tree.pack())
+  return problem
 }
 
 /** Returns null if an archive is missing or has neither of the old formats. */

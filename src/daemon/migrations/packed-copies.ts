@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { pipeline as pipe } from 'node:stream/promises'
 import { createGunzip, createZstdCompress } from 'node:zlib'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { nullOn } from '#core/base/errors.ts'
 import { changesBase, virtualBaseOf } from '#core/files/copies.ts'
 import { newcArchive } from '#images/newc.ts'
@@ -46,23 +47,27 @@ export const packedCopies: Step = {
   }
 }
 
-async function convertCopy({ dir, log }: HostFolder, path: string): Promise<void> {
+async function convertCopy({ dir, log, postpone }: HostFolder, path: string): Promise<void> {
   const content = await inspect(path).catch(nullOn('Z_BUF_ERROR', 'Z_DATA_ERROR'))
   if (content === null) return log.warn('damaged copy not converted', { path })
   log.info('converting a copy', { path })
   const next = `${path}.new`
-  await repack(dir, path, content, next)
+  const problem = await repack(dir, path, content, next)
+  if (problem !== null) return postpone(path, problem)
   // The time of the file is that of the copy.
   const { atime, mtime } = await stat(path)
   await utimes(next, atime, mtime)
   await renameDurably(next, path)
 }
 
-async function repack(dir: string, path: string, content: Content, next: string): Promise<void> {
+/** Returns null, or why this host cannot write `next`. */
+async function repack(dir: string, path: string, content: Content, next: string): Promise<Diagnosis | null> {
   await using tree = await ScratchTree.create(dir)
   const image = imageOf(content.start)
-  if (image === null) await tree.unpack(cpio, () => unzip(path))
-  else
+  if (image === null) {
+    const problem = await tree.unpack(cpio, () => unzip(path))
+    if (problem !== null) return problem
+  } else
     await tree.writeDisk(async (overlay) => {
       await pipe(unzip(path), createWriteStream(overlay))
       await truncate(overlay, content.bytes - newcArchive([]).length)
@@ -74,6 +79,7 @@ async function repack(dir: string, path: string, content: Content, next: string)
   }
   // The user of the slice reads it.
   await writeWhole(next, 0o644, archive())
+  return null
 }
 
 /** An error of the file also reaches the reader. */

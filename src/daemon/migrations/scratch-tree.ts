@@ -3,7 +3,8 @@ import { chown, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { nullOn, ViolinError } from '#core/base/errors.ts'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
+import { nullOn } from '#core/base/errors.ts'
 import { atRest } from '#process/copy/rounds.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
 import { idsProblem } from '#process/ids/subordinate-ids.ts'
@@ -47,12 +48,16 @@ export class ScratchTree implements AsyncDisposable {
     await write(join(this.#inner, treeName))
   }
 
-  /** Makes the tree a folder with the files of an archive. Throws ViolinError. */
-  async unpack({ list, extract }: Unpacker, open: () => AsyncIterable<Uint8Array>): Promise<void> {
+  /** Makes the tree a folder with the files of an archive. Returns null, or why the files would lose their owners. Throws ViolinError. */
+  async unpack(
+    { list, extract }: Unpacker,
+    open: () => AsyncIterable<Uint8Array>
+  ): Promise<Diagnosis | null> {
     const problem = idsProblem()
     if (problem !== null && /^\S+ (?!0\/0 )\d+\/\d+ /m.test(await this.#run(list, open())))
-      throw new ViolinError('refused', `files would lose their owners: ${problem.detail}`, problem.remedy)
+      return { ...problem, detail: `its files would lose their owners: ${problem.detail}` }
     await this.#run(`/busybox mkdir -m 700 ${treeName}; cd ${treeName}; ${extract}`, open())
+    return null
   }
 
   pack(): AsyncIterable<Uint8Array> {

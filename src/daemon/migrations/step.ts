@@ -1,6 +1,7 @@
 /** The contract between the chain of migrations and its steps. */
 import { chmod, readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { nullOn } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
 import type { MeshView } from '#core/records/view.ts'
@@ -13,6 +14,8 @@ export interface HostFolder {
   /** Verifies all stored records, which takes long in a large mesh. */
   readonly readRecords: () => MeshView
   readonly log: Log
+  /** Reports an item that this host cannot convert yet. The daemon starts anyway, and its next start repeats the step. */
+  readonly postpone: (path: string, problem: Diagnosis) => void
 }
 
 export interface Step {

@@ -238,3 +238,30 @@ test('damaged archives stay as they are, and do not stop the conversion', asRoot
   assert.deepEqual(damaged.map(sha256), before)
   assert.equal(await readFolderVersion(dir), folderVersion)
 })
+
+test(
+  'without subordinate ids, a checkpoint with owners stays whole until a start that has them',
+  asRoot,
+  async (t) => {
+    const dir = oldFolder(t)
+    const nobody = 65_534
+    execFileSync('chown', ['-R', `${nobody}:${nobody}`, dirname(dir)])
+    const path = find(dir, 'checkpoints/*/*/folder.files')
+    const before = sha256(path)
+    for (const start of ['first', 'second']) {
+      const output = execFileSync(process.execPath, [child, dir], {
+        uid: nobody,
+        gid: nobody,
+        encoding: 'utf8'
+      })
+      assert.deepEqual(
+        [output, sha256(path), await readFolderVersion(dir)],
+        ['', before, folderVersion],
+        start
+      )
+    }
+    execFileSync('chown', ['-R', '0:0', dirname(dir)])
+    await migrate(dir)
+    assert.deepEqual(await contentOf(t, dir), await convertedContent(t))
+  }
+)
