@@ -202,7 +202,9 @@ test(
     const script = `for name in $(/busybox --list); do /busybox ln -s /busybox /bin/$name; done; PATH=/bin
     ${installScript(copy)}
     stat -c %a /srv /srv/www /srv/www/keys; cat /srv/www/page`
-    const output = execFileSync('chroot', [root, '/busybox', 'sh', '-ec', script], { encoding: 'utf8' })
+    const output = execFileSync(busyboxPath, ['chroot', root, '/busybox', 'sh', '-ec', script], {
+      encoding: 'utf8'
+    })
     assert.equal(output, '777\n750\n700\nnew')
   }
 )
