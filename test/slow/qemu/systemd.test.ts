@@ -120,3 +120,23 @@ hosts: { m: { lan: a, image: debian, restart: never, files: { /usr/local/bin/ser
   await exec(home, 's/m', 'poweroff')
   await until('its end', machine, ({ reason }) => reason === 'it was powered off from inside')
 })
+
+test('copied and kept files in /tmp survive the boot, even if the image mounts a tmpfs there', async () => {
+  const mount = '[Mount]\\nWhat=tmpfs\\nWhere=/tmp\\nType=tmpfs\\n'
+  const input = `name: t\nlans: { a: {} }
+hosts:
+  m:
+    lan: a
+    image: debian
+    keep: true
+    files: { /tmp/copied: "copied\\n" }
+    run: printf '${mount}' >/lib/systemd/system/tmp.mount; ln -sf ../tmp.mount /lib/systemd/system/local-fs.target.wants`
+  succeeded(await home.runViolin(['apply', '-', ...patience], { input, timeoutMs }))
+  await inside(home, 't/m', 'sh', '-c', 'cat /tmp/copied && echo kept >/tmp/kept')
+  await violin('restart', 't/m', ...patience)
+  assert.equal(
+    await inside(home, 't/m', 'sh', '-c', 'cat /tmp/copied /tmp/kept; systemctl is-system-running'),
+    'copied\nkept\nrunning'
+  )
+  await remove(home, 't')
+})

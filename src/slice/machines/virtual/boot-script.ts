@@ -23,6 +23,9 @@ const masks = [
   'systemd/system/systemd-firstboot.service',
   // It fails if the kernel has modules and the image lacks kmod.
   'systemd/system/kmod-static-nodes.service',
+  // They would empty /tmp, or hide it under a tmpfs, after VIOLIN has copied or kept files there.
+  'tmpfiles.d/tmp.conf',
+  'systemd/system/tmp.mount',
   // vNICs keep the names of the topology.
   'udev/rules.d/80-net-setup-link.rules'
 ]

@@ -28,7 +28,7 @@ case $1 in
 esac
 
 if has_systemd; then
-  "$violin_tools/mkdir" -p /run/systemd/system /run/udev/rules.d
+  "$violin_tools/mkdir" -p /run/systemd/system /run/tmpfiles.d /run/udev/rules.d
   for mask in $violin_masks; do "$violin_tools/ln" -s /dev/null "/run/$mask"; done
 fi
 echo >/run/violin/boot
