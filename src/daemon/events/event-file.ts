@@ -1,13 +1,18 @@
 /**
  * Stores events as JSON lines in the file `current` of a folder. A full file replaces `previous`. Lines
- * are written at once, so that they survive a kill of the daemon, but not synced, because no command acknowledges them.
+ * are written at once, so that they survive a kill of the daemon. They are synced in the background, so no caller waits for the disk.
  */
 import { appendFileSync, mkdirSync, renameSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import type { EventRow } from '#api/results.ts'
+import { syncPath } from '#process/durable.ts'
 import { readOrEmpty } from '#process/files/read.ts'
 import { parseJsonBytes } from '../local/wire.ts'
+
+/** Pause after a sync. All events of that time share the next sync, so a burst does not occupy the disk. */
+const syncPauseMs = 1_000
 
 export interface StoredEvent {
   readonly row: EventRow
@@ -33,6 +38,8 @@ export class EventFile {
   /** Whether the file may end inside a line, after a power cut or a failed write. */
   #isTorn = false
   #isOpen = false
+  #needsSync = false
+  #isSyncing = false
 
   /** Only the daemon that has locked the store may use the file. */
   constructor(folder: string, maxLines: number) {
@@ -63,8 +70,9 @@ export class EventFile {
     this.#flush()
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#isOpen = false
+    if (this.#isSyncing) await this.#sync()
   }
 
   #flush(): void {
@@ -75,6 +83,25 @@ export class EventFile {
     } catch {
       this.#isTorn = true
     }
+    this.#needsSync = true
+    if (!this.#isSyncing) void this.#keepSynced()
+  }
+
+  async #keepSynced(): Promise<void> {
+    this.#isSyncing = true
+    while (this.#needsSync) {
+      await this.#sync()
+      await sleep(syncPauseMs, undefined, { ref: false })
+    }
+    this.#isSyncing = false
+  }
+
+  /** Never rejects: a file may not exist yet, and a failing disk must not end the daemon. */
+  async #sync(): Promise<void> {
+    this.#needsSync = false
+    const files = ['previous', 'current'].map((name) => join(this.#folder, name))
+    for (const path of [...files, this.#folder, dirname(this.#folder)])
+      await syncPath(path).catch(() => undefined)
   }
 
   #write(line: string): void {

@@ -64,10 +64,14 @@ export class EventLog {
   }
 
   /** Writes the events of this daemon to the folder, until the result is disposed. */
-  store(): Disposable {
+  store(): AsyncDisposable {
     const files = Object.values(this.#histories).map(({ file }) => file)
     for (const file of files) file?.open()
-    return { [Symbol.dispose]: () => files.forEach((file) => file?.close()) }
+    return {
+      async [Symbol.asyncDispose]() {
+        for (const file of files) await file?.close()
+      }
+    }
   }
 
   /** Adds an event; `violin` is null for an event of the host itself. The events of the `affected` VIOLINs also list it. */

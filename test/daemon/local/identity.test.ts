@@ -19,13 +19,13 @@ function createFolder(t: TestContext): string {
 }
 
 test(
-  'identity, settings and images survive a power cut',
+  'identity, settings, images and events survive a power cut',
   needs('root', program('mount'), program('mke2fs', 'e2fsprogs'), 'loop devices'),
   async (t) => {
     const folder = createFolder(t)
     const script = `set -e; cd "$1"; mkdir mounted; /sbin/mke2fs -q -t ext4 disk 8M
     mount -o loop,commit=300,noauto_da_alloc disk mounted; "$2" "$3" disk mounted; umount mounted
-    for step in init settings image; do mount -o loop disk.$step mounted; cp -a mounted/host $step; umount mounted; done`
+    for step in init settings image events; do mount -o loop disk.$step mounted; cp -a mounted/host $step; umount mounted; done`
     const child = fileURLToPath(new URL('power-cut.ts', import.meta.url))
     await run('/usr/bin/unshare', ['-m', 'sh', '-c', script, 'sh', folder, process.execPath, child])
     assert.equal((await loadIdentity(join(folder, 'init'))).name, 'a')
@@ -35,6 +35,7 @@ test(
     const image = await images.find('mine')
     assert.ok(image !== null && (await images.manifest(image)) !== null)
     assert.equal(readFileSync(join(images.rootOf(image), '49'), 'utf8'), 'file 49')
+    assert.match(readFileSync(join(folder, 'events/events/current'), 'utf8'), /first event.*second event/s)
   }
 )
 
