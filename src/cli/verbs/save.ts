@@ -5,7 +5,7 @@ import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { frrPath, startedPath } from '#core/routing/config-paths.ts'
+import { frrPath, startedPath, steppedPath } from '#core/routing/config-paths.ts'
 import { frrDaemons } from '#core/routing/frr.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
 import { isFileContent } from '#topology/local-files.ts'
@@ -160,8 +160,9 @@ function printLab(
     )
 }
 
-/** The files of the image are older than the start, which a machine with `keep:` may not mark. */
-const listFiles = `find "$1" -xdev -type f $([ ! -e ${startedPath} ] || echo -newer ${startedPath})`
+/** The files of the image are older than the start, which a machine with `keep:` may not mark. After a clock step, new files can be older, too. */
+const listFiles = `mark=${startedPath}; [ ! -e ${steppedPath} ] || [ ${steppedPath} -nt $mark ] || mark=${steppedPath}
+find "$1" -xdev -type f $([ ! -e ${startedPath} ] || echo -newer $mark)`
 
 /** Returns a line for each folder of `files:` to which a machine has added files. */
 async function describeNewFiles(

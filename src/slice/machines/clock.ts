@@ -1,14 +1,17 @@
 /** Generates the scripts that set the time of day in a machine with its own kernel. Its timers use a clock that never jumps. */
+import { steppedPath } from '#core/routing/config-paths.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { toolsOf } from '#images/layout.ts'
 
-/** Exists in a machine whose clock was stepped by a fault. */
-const steppedPath = '/run/violin-clock-stepped'
-
 /** Returns a script that prints a line when it is ready, and then sets the clock to the seconds in its input. */
 export function stepClockScript(entity: SpecEntity): string {
-  const mark = `touch ${steppedPath} 2>/dev/null`
-  return `PATH=${toolsOf(entity)}:$PATH; ${mark}; echo; read -r seconds && date -u -s "@$seconds" >/dev/null`
+  return [
+    `PATH=${toolsOf(entity)}:$PATH`,
+    `[ -e ${steppedPath} ] || touch ${steppedPath} 2>/dev/null`,
+    'echo',
+    'read -r seconds && date -u -s "@$seconds" >/dev/null || exit',
+    `{ [ "$(stat -c %Y ${steppedPath})" -lt "$seconds" ] || touch -d "@$((seconds - 1))" ${steppedPath} || :; } 2>/dev/null`
+  ].join('; ')
 }
 
 /** Returns a script that advances a clock that has stood still. A stepped clock also goes back, as after a rollback. */

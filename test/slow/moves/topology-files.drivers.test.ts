@@ -103,6 +103,15 @@ test('a vNIC that is added and removed leaves all machines their files', async (
   assert.deepEqual(await restarts(), [])
 })
 
+test('`save` reports a file that is new after the clock was set back', async () => {
+  await owner.violin('fault', 'clock', 'net/vm', '-2h')
+  await inside(owner, 'net/vm', 'touch', '/var/www/new')
+  await owner.violin('fault', 'clock', 'net/vm', '0')
+  const { skipped } = (await owner.json('save', 'net', file)) as { skipped: string[] }
+  await inside(owner, 'net/vm', 'rm', '/var/www/new')
+  assert.deepEqual(skipped, ['/var/www/new of vm: new; fetch new files with `violin cp`'])
+})
+
 test('`save` reports new files in a folder, and `plan` the loss of a shared one', async () => {
   await inside(owner, 'net/ns', 'sh', '-c', 'sleep 1; touch /var/www/new')
   const { skipped } = (await owner.json('save', 'net', file)) as { skipped: string[] }
