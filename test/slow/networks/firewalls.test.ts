@@ -161,6 +161,19 @@ test('firewalld, after a daemon has adopted the interface', async () => {
   await assertTrafficPasses()
 })
 
+test('a further rule for the policy keeps the runtime rules of firewalld', async () => {
+  await root.sh('firewall-cmd --add-port=8099/tcp')
+  const rule = await root.sh(
+    'firewall-cmd --policy=violin --list-rich-rules | grep ipv4 | grep -v destination'
+  )
+  await root.sh(`firewall-cmd --policy=violin --remove-rich-rule='${rule}'`)
+  const status = await home.violin('status')
+  assert.match(status, /firewalld on this host drops traffic from net to the Internet/)
+  await obey(status)
+  await root.sh('firewall-cmd --query-port=8099/tcp')
+  await assertTrafficPasses()
+})
+
 test('a mapped route passes firewalld without a warning, and opens no port of its router', async () => {
   await sh(phone, `ip link delete ${wan.phone.device}`)
   await root.sh('iptables -P FORWARD ACCEPT')
@@ -187,8 +200,10 @@ test('no probe has left the host, and none leaves a trace', async () => {
   assert.doesNotMatch(await seen(), /elements/)
   await sh(home, `bash -c 'echo abc >/dev/udp/${site.host}/9'`)
   assert.match(await seen(), /elements/)
+  await root.sh('firewall-cmd --add-port=8098/tcp')
   await root.sh(/close it: (.*)/.exec(await reports(home, ['network', 'leave', 'net']))?.[1] ?? 'false')
   assert.doesNotMatch(await sh(home, 'nft list ruleset'), /policy_violin/)
+  await root.sh('firewall-cmd --query-port=8098/tcp')
   assert.deepEqual(commandsIn(await home.violin('status')), [])
   assert.doesNotMatch(await sh(home, 'nft list tables; ip -brief link'), /violin|vj/)
 })

@@ -77,7 +77,9 @@ function familyOf(network = ''): 'ip' | 'ip6' {
 
 /** Returns a warning if foreign tables have the policy that {@link withFirewalld} suggests. Without a door, nothing checks its sources. */
 export function leftoverWarnings(tables: string): string[] {
-  const command = 'firewall-cmd --permanent --delete-policy=violin; firewall-cmd --reload'
+  // Without an ingress zone the policy is inactive. A reload would discard the user's runtime rules.
+  const command =
+    'firewall-cmd --permanent --delete-policy=violin; firewall-cmd --policy=violin --remove-ingress-zone=ANY'
   return tables.includes('chain filter_FWD_policy_violin ')
     ? [`firewalld still forwards packets that claim the address of a member; close it: ${command}`]
     : []
@@ -154,15 +156,17 @@ function withFirewalld(passage: Passage, chains: readonly string[]): string[] {
     ]
   if (isJetway(passage)) return lasting(`--zone=trusted --add-interface=${jetwayPrefix}+`)
   const destination = passage.to.network === undefined ? '' : ` destination address=${passage.to.network}`
+  const rules = bothFamilies(passage).map(({ from }) => richRule(from, destination))
   return [
     'firewall-cmd -q --permanent --new-policy=violin',
     // It accepts only one kind of change at a time.
-    ...[
-      '--add-ingress-zone=ANY',
-      '--add-egress-zone=ANY',
-      ...bothFamilies(passage).map(({ from }) => richRule(from, destination))
-    ].map((change) => `firewall-cmd -q --permanent --policy=violin ${change}`),
-    'firewall-cmd --reload'
+    ...['--add-ingress-zone=ANY', '--add-egress-zone=ANY', ...rules].map(
+      (change) => `firewall-cmd -q --permanent --policy=violin ${change}`
+    ),
+    // A reload discards the user's runtime rules, but nothing else activates a new policy.
+    ...(chains.includes('filter_FWD_policy_violin')
+      ? rules.map((rule) => `firewall-cmd -q --policy=violin ${rule}`)
+      : ['firewall-cmd --reload'])
   ]
 }
 
