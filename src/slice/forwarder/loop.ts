@@ -139,7 +139,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#flows = new CachedFlows({ memory, watcher: this, lans: this.#lans, probes: this.#probes, env })
     this.#floods = new FloodQueue(this.#buffers, () => env.now(), this.#flood.bind(this))
     this.#pings = new WorkerPings(this.#buffers, this.#ports, env, this.#fromPort.bind(this))
-    this.#carriers = new Carriers(this.#ports, (host, item) => this.#sendControl(host, item))
+    this.#carriers = new Carriers(this.#ports, this.#sendControl.bind(this), this.#silenceMsOf.bind(this))
     this.#captures = new WorkerCaptures(this.#buffers.memory.bytes, (id) =>
       env.report({ kind: 'captured', id })
     )
@@ -395,6 +395,11 @@ export class ForwarderLoop implements DescriptorWatcher {
   #sendControl(host: HostKey, { type, lan, body }: ControlItem): void {
     const trunk = host === this.#start.self ? null : this.#trunks.toPeer(host)
     if (trunk?.up === true) trunk.control.queue(type, lan, body)
+  }
+
+  #silenceMsOf(lan: LanKey, host: HostKey): number {
+    const { index, lastContactMs } = this.#trunks.toPeer(host)
+    return this.#lans.get(lan)?.fabric.farEnd?.trunk === index ? this.#trunks.unstalledMs - lastContactMs : 0
   }
 
   #status({ id, watchesStalls }: Extract<Command, { kind: 'status' }>): void {

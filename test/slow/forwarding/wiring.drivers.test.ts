@@ -1,6 +1,8 @@
 /** Tests what labs expect of interfaces and wires, with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { cableNoticeMs } from '#slice/forwarder/ports/carriers.ts'
 import { vmDriver } from '../../support/drivers.ts'
 import { apply, inside, meshOf, refused, remove, show, until } from '../../support/world.ts'
 
@@ -145,6 +147,25 @@ links:
   await home.violin('link', 'down', 'pair/a:eth0', '--carrier')
   await sees('b', '0')
   refused(await home.runViolin(['nic', 'add', 'pair/c', '--lan', 'far']), /the cable far already has 2 ends/)
+})
+
+test('a carrier stays off while the hosts of its cable have no contact', async (t) => {
+  const hosts = 'hosts: { a: { on: p1 }, b: { on: p2 } }'
+  await apply(home, `name: apart\ndriver: netns\n${hosts}\nlinks: { far: { ends: [a:eth0, b:eth0] } }\n`)
+  t.after(() => remove(home, 'apart'))
+  const carrier = (): Promise<string> => inside(home, 'apart/a', 'cat', '/sys/class/net/eth0/carrier')
+  // The interface comes up during the cut, so the notice of that is lost.
+  const outage = 'ip link set eth0 down; (sleep 6; ip link set eth0 up) >/dev/null 2>&1 &'
+  await inside(home, 'apart/b', 'sh', '-c', outage)
+  await until('the loss of the carrier', carrier, (state) => state === '0')
+  lab.host('p2').disconnect()
+  try {
+    await sleep(cableNoticeMs + 2_000)
+    assert.equal(await carrier(), '0')
+  } finally {
+    lab.host('p2').reconnect()
+  }
+  await until('the carrier', carrier, (state) => state === '1')
 })
 
 test('a namespace has 64 vNICs and a virtual machine its most, and each carries frames between hosts', async () => {

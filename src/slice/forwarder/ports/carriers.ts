@@ -1,6 +1,7 @@
 /**
  * The carriers of a worker's cables: a port loses its carrier while the other one is down. A host notifies the other
- * hosts of the cable while its end is down. These notices expire, so a lost datagram or host leaves no carrier off.
+ * hosts of the cable while its end is down. These notices expire, so a lost datagram leaves no carrier off. They do not
+ * expire while the host of the other end is silent, because it cannot repeat them.
  */
 import type { HostKey, LanKey } from '#core/base/ids.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
@@ -12,6 +13,11 @@ export const cableCheckMs = 50
 /** Interval at which a host repeats that its end is down, and the time for which that is valid. */
 const repeatMs = 1_000
 export const cableNoticeMs = 5_000
+/** Time without any datagram after which a host is silent. An idle trunk has a probe every second. */
+const silentAfterMs = cableNoticeMs / 2
+
+/** Returns the time since the last datagram of a host; 0: it does not have the other end of the cable. */
+type SilenceOf = (lan: LanKey, host: HostKey) => number
 
 interface Cable {
   readonly hosts: ReadonlySet<HostKey>
@@ -26,11 +32,17 @@ export class Carriers {
   deadlineMs = Infinity
   readonly #ports: Iterable<PortEntry>
   readonly #send: (host: HostKey, item: ControlItem) => void
+  readonly #silenceMsOf: SilenceOf
   readonly #byKey = new Map<LanKey, Cable>()
 
-  constructor(ports: Iterable<PortEntry>, send: (host: HostKey, item: ControlItem) => void) {
+  constructor(
+    ports: Iterable<PortEntry>,
+    send: (host: HostKey, item: ControlItem) => void,
+    silenceMsOf: SilenceOf
+  ) {
     this.#ports = ports
     this.#send = send
+    this.#silenceMsOf = silenceMsOf
   }
 
   configure({ lan, isCable, members }: Extract<Command, { kind: 'lan' }>): void {
@@ -65,7 +77,10 @@ export class Carriers {
     for (const [lan, cable] of this.#byKey) {
       const ends = portsOf.get(lan) ?? []
       const down = ends.filter(isDown)
-      for (const [host, untilMs] of cable.downUntil) if (untilMs <= nowMs) cable.downUntil.delete(host)
+      for (const [host, untilMs] of cable.downUntil) {
+        if (this.#silenceMsOf(lan, host) > silentAfterMs) cable.downUntil.set(host, nowMs + cableNoticeMs)
+        else if (untilMs <= nowMs) cable.downUntil.delete(host)
+      }
       for (const end of ends)
         setOtherEnd(end, cable.downUntil.size > 0 || down.some((other) => other !== end))
       const hasDownEnd = down.length > 0

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostKey, LanKey } from '#core/base/ids.ts'
+import { controlType } from '#frame/trunk/control.ts'
 import { cableCheckMs, cableNoticeMs, Carriers } from '#slice/forwarder/ports/carriers.ts'
 import type { PortEntry } from '#slice/forwarder/ports/ports.ts'
 
@@ -17,10 +18,18 @@ test('the carrier stays off while notices of a member arrive, and returns when t
   const far = newEnd()
   let nowMs = 0
   let from = here
-  const receiver = new Carriers([far], () => assert.fail('its end is up'))
-  const sender = new Carriers([near], (to, item) => {
-    if (to === there) receiver.receive(from, item, nowMs)
-  })
+  const receiver = new Carriers(
+    [far],
+    () => assert.fail('its end is up'),
+    () => 0
+  )
+  const sender = new Carriers(
+    [near],
+    (to, item) => {
+      if (to === there) receiver.receive(from, item, nowMs)
+    },
+    () => 0
+  )
   const command = { kind: 'lan', lan, candidates: [], members: [here, there], isCable: true } as const
   const run = (ms: number): boolean => {
     for (const endMs = nowMs + ms; nowMs < endMs; nowMs += cableCheckMs)
@@ -40,4 +49,30 @@ test('the carrier stays off while notices of a member arrive, and returns when t
   assert.equal(run(cableNoticeMs), false)
   receiver.configure({ ...command, isCable: false })
   assert.deepEqual([run(cableCheckMs), receiver.deadlineMs], [true, Infinity])
+})
+
+test('the carrier stays off while the host of the other end is silent', () => {
+  const end = newEnd()
+  let nowMs = 0
+  let silenceMs = 0
+  const carriers = new Carriers(
+    [end],
+    () => assert.fail('its end is up'),
+    () => silenceMs
+  )
+  const run = (ms: number, isInContact: boolean): boolean => {
+    for (const endMs = nowMs + ms; nowMs < endMs; nowMs += cableCheckMs) {
+      silenceMs = isInContact ? 0 : silenceMs + cableCheckMs
+      carriers.check(nowMs)
+    }
+    return end.hasCarrier
+  }
+  carriers.configure({ kind: 'lan', lan, candidates: [], members: [here, there], isCable: true })
+  assert.equal(run(3 * cableNoticeMs, false), true)
+  carriers.receive(there, { type: controlType.cableEnd, lan, body: Uint8Array.of(0) }, nowMs)
+  silenceMs = 0
+  assert.equal(run(3 * cableNoticeMs, false), false)
+  assert.equal(run(cableNoticeMs / 2, true), false)
+  // The host is back, and does not repeat its notice.
+  assert.equal(run(cableNoticeMs, true), true)
 })
