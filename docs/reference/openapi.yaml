@@ -2192,6 +2192,9 @@ paths:
                   maxLength: 256
                 filesOf:
                   $ref: "#/components/schemas/Topology"
+                discard:
+                  type: boolean
+                  const: true
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -4692,6 +4695,9 @@ paths:
               properties:
                 off:
                   type: boolean
+                discard:
+                  type: boolean
+                  const: true
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -5075,6 +5081,7 @@ components:
                 - timeout
                 - store-damaged
                 - disk-full
+                - trash-full
                 - too-large
                 - refused
                 - internal

@@ -299,6 +299,8 @@ export interface Service extends ClassService, DeviceService, TrashService {
     readonly to: string
     /** If it is stopped, or the host with its bound folders is lost, it gets its files from this topology. */
     readonly filesOf?: Topology
+    /** Permits the deletion of shared folders that do not fit into the trash. */
+    readonly discard?: true
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
   /** Opens or closes a jetway. */
@@ -491,7 +493,12 @@ export interface Service extends ClassService, DeviceService, TrashService {
   /** Removes an unused image, by name, hash or prefix of the hash. */
   removeImage(request: { readonly image: string }): Promise<RemovedImage>
   /** Moves all machines to other hosts and accepts no new ones; `off` accepts machines again. */
-  drain(request: { readonly off: boolean; readonly timeoutMs: number }): AsyncIterable<Progress>
+  drain(request: {
+    readonly off: boolean
+    /** Permits the deletion of shared folders that do not fit into the trash. */
+    readonly discard?: true
+    readonly timeoutMs: number
+  }): AsyncIterable<Progress>
   /** Moves all machines to other hosts, then leaves the mesh; `stop` stops machines that cannot move. */
   leave(request: {
     readonly stop: boolean

@@ -322,6 +322,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     entity: name,
     to: name,
     filesOf: topology.exactOptional(),
+    discard: z.literal(true).exactOptional(),
     timeoutMs
   } satisfies Shape<Request<'move'>>),
   addNic: z.strictObject({
@@ -477,7 +478,11 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     timeoutMs
   } satisfies Shape<Request<'pathFault'>>),
   heal: z.strictObject({ violin: name, timeoutMs } satisfies Shape<Request<'heal'>>),
-  drain: z.strictObject({ off: z.boolean(), timeoutMs } satisfies Shape<Request<'drain'>>),
+  drain: z.strictObject({
+    off: z.boolean(),
+    discard: z.literal(true).exactOptional(),
+    timeoutMs
+  } satisfies Shape<Request<'drain'>>),
   logs: z.strictObject({
     violin: name,
     machine: name.exactOptional(),

@@ -71,3 +71,18 @@ export async function confirm(question: string, yes: boolean): Promise<void> {
   if ((await ask(question)) !== true)
     throw new ViolinError('refused', 'not confirmed', 'answer y, or use --yes')
 }
+
+/** Runs a move. If it would delete files that do not fit into the trash, asks, and repeats it with that permission. */
+export async function confirmingDiscard(
+  yes: boolean,
+  move: (permission: { readonly discard?: true }) => Promise<void>
+): Promise<void> {
+  try {
+    await move(yes ? { discard: true } : {})
+  } catch (error: unknown) {
+    const { code, message } = errorData(error)
+    if (code !== 'trash-full' || !process.stdin.isTTY) throw error
+    await confirm(`${message}. Continue?`, false)
+    await move({ discard: true })
+  }
+}

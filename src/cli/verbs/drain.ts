@@ -1,11 +1,12 @@
 import { buildCommand, type Command } from '@stricli/core'
-import type { Context } from '../base/context.ts'
+import { confirmingDiscard, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, switchFlag, yesFlag } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag {
   readonly off?: boolean
+  readonly yes?: boolean
   readonly timeout: number
 }
 
@@ -18,15 +19,18 @@ export const drain: Command<Context> = buildCommand<Flags, [], Context>({
   parameters: {
     flags: {
       off: switchFlag('Accept machines again'),
+      ...yesFlag,
       timeout: durationFlag('Longest time to wait', '120s'),
       ...jsonFlag
     }
   },
-  async func({ off = false, timeout, json = false }) {
-    await showProgress(
-      await lifecycleOf(this).drain({ off, timeoutMs: timeout }),
-      json,
-      off ? 'ending the drain' : 'moving machines to other hosts'
+  async func({ off = false, yes = false, timeout, json = false }) {
+    await confirmingDiscard(yes, async (permission) =>
+      showProgress(
+        await lifecycleOf(this).drain({ off, timeoutMs: timeout, ...permission }),
+        json,
+        off ? 'ending the drain' : 'moving machines to other hosts'
+      )
     )
   }
 })

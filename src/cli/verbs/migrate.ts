@@ -1,14 +1,15 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { confirmingDiscard, type Context } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, hostFlag, warningLines } from '../base/flags.ts'
+import { durationFlag, type JsonFlag, jsonFlag, hostFlag, warningLines, yesFlag } from '../base/flags.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
 interface Flags extends JsonFlag {
   readonly to?: string
+  readonly yes?: boolean
   readonly timeout: number
 }
 
@@ -21,6 +22,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
   parameters: {
     flags: {
       to: hostFlag('The new host (a vSwitch: default next candidate)'),
+      ...yesFlag,
       timeout: durationFlag('Longest time to wait for a machine', '120s'),
       ...jsonFlag
     },
@@ -29,13 +31,21 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
       parameters: [{ parse: String, placeholder: 'NAME/WHAT', brief: 'A machine or a vLAN of a VIOLIN' }]
     }
   },
-  async func({ to, timeout, json }, target) {
+  async func({ to, yes = false, timeout, json }, target) {
     const { violin, entity: what } = await resolvePart(this.service, target, 'machine or vLAN')
     const { entities } = await this.service.show({ name: violin, here: true })
     if (entities.some(({ name }) => name === what)) {
       if (to === undefined) throw new ViolinError('usage', `${target} needs a target host`, 'add --to HOST')
-      const moving = await lifecycleOf(this).move({ violin, entity: what, to, timeoutMs: timeout })
-      return showProgress(moving, json === true, `moving ${target} to ${to}`)
+      return confirmingDiscard(yes, async (permission) => {
+        const moving = await lifecycleOf(this).move({
+          violin,
+          entity: what,
+          to,
+          timeoutMs: timeout,
+          ...permission
+        })
+        await showProgress(moving, json === true, `moving ${target} to ${to}`)
+      })
     }
     const moved = await this.service.migrate({ violin, lan: what, ...(to === undefined ? {} : { to }) })
     const { warning } = moved.diagnoses ?? {}

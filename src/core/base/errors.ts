@@ -40,6 +40,7 @@ export const errorCodes = {
   timeout: 1,
   'store-damaged': 1,
   'disk-full': 1,
+  'trash-full': 1,
   'too-large': 1,
   refused: 1,
   internal: 1

@@ -13,6 +13,13 @@ export const trashDays: number = trashMs / 86_400_000
 /** Part of each warning of files that the trash cannot keep. */
 export const evictionNotice = 'will be deleted for good'
 
+/** Throws ViolinError `trash-full` if a move would delete the only copy of files. `losses`: the warnings of that. */
+export function assertNoLoss(losses: readonly string[], verb: 'migrate' | 'drain'): void {
+  if (losses.length === 0) return
+  const remedy = `copy the files with \`violin cp\` or make room; to delete them, use \`violin ${verb} --yes\``
+  throw new ViolinError('trash-full', losses.join('; '), remedy)
+}
+
 /** The settings of a machine on which its kept files depend. */
 export interface FilesFormat {
   readonly driver: string

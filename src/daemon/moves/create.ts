@@ -51,8 +51,8 @@ export function createMoving(needs: Needs): Moving {
     api: {
       move: (request) => trash.reporting(request.violin, moves.moveEntity(request)),
       migrate: ({ violin, lan, to }) => moves.placeVswitch(violin, lan, to),
-      drain: ({ off, timeoutMs }) =>
-        off ? departure.undrain() : trash.reportingHere(departure.drain(timeoutMs)),
+      drain: ({ off, timeoutMs, discard }) =>
+        off ? departure.undrain() : trash.reportingHere(departure.drain(timeoutMs, discard)),
       checkpoint: (request) => trash.reporting(request.violin, checkpoints.save(request)),
       checkpoints: ({ violin }) => Promise.resolve(checkpoints.list(violin)),
       deleteCheckpoint: (request) => trash.reporting(request.violin, checkpoints.delete(request)),

@@ -7,6 +7,7 @@ import { ViolinError, errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { assertNoLoss } from '#core/files/trash.ts'
 import { sharedMoveWarnings } from '#core/run/shared-folders.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
@@ -61,12 +62,13 @@ export class Departure {
   }
 
   /**
-   * Moves this host's entities and vSwitches to other hosts; ends when all that can move have moved. Throws `timeout`.
+   * Moves this host's entities and vSwitches to other hosts; ends when all that can move have moved. Throws `timeout`, and
+   * `trash-full` unless `discard`.
    */
-  async *drain(timeoutMs: number): AsyncGenerator<Progress, void, void> {
+  async *drain(timeoutMs: number, discard: boolean = false): AsyncGenerator<Progress, void, void> {
     this.#assertNoOlderSpare()
     yield* this.#warnOfSharedFolders()
-    yield* this.#warnOfFullTrash()
+    yield* this.#checkTrash(discard)
     this.draining = true
     await this.#publishState()
     yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new machines` }
@@ -143,18 +145,23 @@ export class Departure {
     }
   }
 
-  async *#warnOfFullTrash(): AsyncGenerator<Progress, void, void> {
+  async *#checkTrash(discard: boolean): AsyncGenerator<Progress, void, void> {
     const { records, reconciler, dryRuns, host } = this.#parts
+    const warnings: string[] = []
+    const losses: string[] = []
     for (const violin of records.view.violins.values()) {
       const { moving = [], staying = [] } = Object.groupBy(reconciler.entitiesToRun(violin.id), (name) =>
         this.#objectionToMove(violin.id, name) === null ? 'moving' : 'staying'
       )
       if (moving.length === 0) continue
-      const warnings = await dryRuns.ofRemoval(violin, (spec) =>
+      const { deleted, lost } = await dryRuns.ofRemoval(violin, (spec) =>
         givenUpByDrain(spec, host.identity.id, moving, staying)
       )
-      for (const text of warnings) yield { kind: 'warning', text }
+      warnings.push(...deleted)
+      losses.push(...lost)
     }
+    if (!discard) assertNoLoss(losses, 'drain')
+    for (const text of warnings) yield { kind: 'warning', text }
   }
 
   #entityOf(violin: ViolinId, name: string): SpecEntity | undefined {

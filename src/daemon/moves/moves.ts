@@ -15,6 +15,7 @@ import {
 } from '#core/layout/placement/placement.ts'
 import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
 import { expectedKeeper } from '#core/files/kept-files.ts'
+import { assertNoLoss } from '#core/files/trash.ts'
 import { waitsForItsFolders } from '#core/files/mirrored-folders.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import { sharedMoveWarnings } from '#core/run/shared-folders.ts'
@@ -67,7 +68,8 @@ export class Moves {
     const deadline = AbortSignal.timeout(timeoutMs)
     const before = violins.findOwned(name)
     const { target, members } = await this.#findTarget(to)
-    const { deleted, displaced } = await this.#tryMove(before, entityName, target)
+    const { deleted, lost: losses, displaced } = await this.#tryMove(before, entityName, target)
+    if (request.discard !== true) assertNoLoss(losses, 'migrate')
     for (const text of deleted) yield { kind: 'warning', text }
     const keeper = this.#otherHostWithFolders(before, entityName, target.id)
     const lost = keeper !== null && this.#parts.isLost(keeper) ? keeper : null

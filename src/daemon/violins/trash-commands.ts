@@ -82,7 +82,7 @@ export class TrashCommands {
 
   async forecast({ violin: name, only }: Request<'forecastTrash'>): ReturnType<Service['forecastTrash']> {
     const { violins, dryRuns } = this.#parts
-    const warnings = await dryRuns.ofRemoval(violins.findOwned(name), (spec) => {
+    const { deleted: warnings } = await dryRuns.ofRemoval(violins.findOwned(name), (spec) => {
       const givenUp = storedFilesOf(spec).filter(
         (files) =>
           only === undefined || (files.kind === only.kind && files.name === (only.name ?? files.name))

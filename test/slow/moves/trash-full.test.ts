@@ -8,7 +8,7 @@ import { after, test } from 'node:test'
 import { Lab } from '#test-mesh/lab.ts'
 import { Disks } from '../models/disks.ts'
 import { vmDriver } from '../../support/drivers.ts'
-import { apply, clientOf, inside, nearMs, succeeded, until } from '../../support/world.ts'
+import { apply, clientOf, inside, nearMs, refused, succeeded, until } from '../../support/world.ts'
 
 const disks = new Disks()
 const lab = await Lab.create(['p1', 'p2'].map((name) => ({ name, delayMs: nearMs })))
@@ -86,6 +86,30 @@ test('`migrate` and `drain` announce the former copy of a bound folder before th
   await run('drain --off')
   await run('down lab --yes --no-trash')
   await run('trash empty --yes')
+  leaveFree(1_000)
+})
+
+test('`migrate` and `drain` need a yes to delete the only copy of a shared folder', async () => {
+  // Without a vLAN, the former host has no slice, for which it would keep the folder.
+  const input =
+    'name: one\ndriver: netns\nlans: { l: { vswitch: [p2] } }\nhosts: { a: { nics: [], shared: { /data: "" } } }\n'
+  await run('apply -', input)
+  await run('migrate one/a --to p1')
+  await inside(home, 'one/a', 'fallocate', '-l', '70000000', '/data/large')
+  leaveFree(nearlyFullMiB, [home])
+  for (const line of ['migrate one/a --to p2', 'drain']) {
+    refused(await home.runViolin(line.split(' ')), /\/data of one will be deleted for good.*--yes/s)
+    await inside(home, 'one/a', 'test', '-s', '/data/large')
+  }
+  const typed = ['script', '-qec', home.violinArgv('migrate', 'one/a', '--to', 'p2').join(' '), '/dev/null']
+  assert.match(succeeded(await home.run(typed, { input: 'y\n' })).stdout, /Continue\?.*a runs on p2/s)
+  leaveFree(1_000)
+  await run('migrate one/a --to p1')
+  await inside(home, 'one/a', 'fallocate', '-l', '70000000', '/data/large')
+  leaveFree(nearlyFullMiB, [home])
+  assert.match(await run('drain --yes'), /\/data of one will be deleted for good.*moved one\/a/)
+  await run('drain --off')
+  await run('down one --yes --no-trash')
   leaveFree(1_000)
 })
 

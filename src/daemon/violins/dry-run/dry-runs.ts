@@ -33,7 +33,8 @@ import {
   type FilesByHost,
   machinesOf,
   trashQuestions,
-  uncertainFiles
+  uncertainFiles,
+  withoutFormerCopies
 } from './trash.ts'
 
 /** Time for an answer, in addition to that of its slowest part. */
@@ -60,6 +61,13 @@ export interface Forecast {
   readonly warnings: readonly string[]
   /** The planned changes, which promise the trash only where it has room. */
   readonly changes: readonly Change[]
+}
+
+/** The warnings of files that the trash cannot keep. */
+interface Deletions {
+  readonly deleted: readonly string[]
+  /** Only those of files that have no other copy. */
+  readonly lost: readonly string[]
 }
 
 /** Gets the present specification with the files of its entities. */
@@ -103,7 +111,7 @@ export class DryRuns {
       warnings: [
         ...gapWarnings(kernelUsers, answers, this.#nameOf),
         ...settingWarnings(answers, this.#nameOf),
-        ...(existing === null ? [] : this.#deleted(existing, givenUp, answers))
+        ...(existing === null ? [] : this.#deletions(existing, givenUp, answers).deleted)
       ],
       changes: withoutTrash(changes, deleted, uncertain)
     }
@@ -121,7 +129,7 @@ export class DryRuns {
     violin: ViolinView,
     names: readonly string[],
     move?: { readonly to: HostId; readonly findGivenUp: FindGivenUp }
-  ): Promise<{ displaced: string[]; deleted: string[] }> {
+  ): Promise<Deletions & { displaced: string[] }> {
     const entities = violin.spec?.entities ?? []
     const expected = new Set(expectedEntities({ entities }))
     const starts = ({ name }: SpecEntity): boolean => names.includes(name)
@@ -134,13 +142,13 @@ export class DryRuns {
     const planned = new Map([...byHost].filter(([host]) => hosts.includes(host)))
     const givenUp = move === undefined ? new Map() : this.#givenUp(violin, move.findGivenUp)
     const answers = await this.#ask(violin, entityQuestions(planned), trashQuestions(givenUp))
-    return { displaced: this.#displaced(hosts, answers), deleted: this.#deleted(violin, givenUp, answers) }
+    return { displaced: this.#displaced(hosts, answers), ...this.#deletions(violin, givenUp, answers) }
   }
 
   /** Returns the warnings for a change that only gives up files. */
-  async ofRemoval(violin: ViolinView, findGivenUp: FindGivenUp): Promise<string[]> {
+  async ofRemoval(violin: ViolinView, findGivenUp: FindGivenUp): Promise<Deletions> {
     const givenUp = this.#givenUp(violin, findGivenUp)
-    return this.#deleted(violin, givenUp, await this.#ask(violin, trashQuestions(givenUp)))
+    return this.#deletions(violin, givenUp, await this.#ask(violin, trashQuestions(givenUp)))
   }
 
   /** Returns warnings. Throws ViolinError `refused` if a reachable host would stop its part because of a further owner. */
@@ -208,12 +216,16 @@ export class DryRuns {
     ]
   }
 
-  #deleted(violin: ViolinView, givenUp: FilesByHost, answers: Answers): string[] {
+  #deletions(violin: ViolinView, givenUp: FilesByHost, answers: Answers): Deletions {
     const silent = [...uncertainFiles(violin, givenUp, answers).keys()]
-    return [
-      ...deletionWarnings(violin, deletedFiles(givenUp, answers), answers, this.#nameOf),
-      ...silent.map((host) => this.#unanswered(host, `whether files of ${violin.name} ${evictionNotice}`))
-    ]
+    const files = deletedFiles(givenUp, answers)
+    return {
+      deleted: [
+        ...deletionWarnings(violin, files, answers, this.#nameOf),
+        ...silent.map((host) => this.#unanswered(host, `whether files of ${violin.name} ${evictionNotice}`))
+      ],
+      lost: deletionWarnings(violin, withoutFormerCopies(files), answers, this.#nameOf)
+    }
   }
 
   #unanswered(host: HostId, subject: string): string {

@@ -26,6 +26,10 @@ export function deletedFiles(givenUp: FilesByHost, answers: Answers): FilesByHos
   return selectFiles(givenUp, ({ entry }, host) => answers.get(host)?.trash?.entries.includes(entry) === true)
 }
 
+export function withoutFormerCopies(files: FilesByHost): FilesByHost {
+  return selectFiles(files, ({ isFormerCopy }) => isFormerCopy !== true)
+}
+
 /** Returns the files that hosts without an answer may have. */
 export function uncertainFiles(
   { spec, runs }: ViolinView,
