@@ -4,9 +4,10 @@ export type Variable = readonly [name: string, value: string]
 
 /** Shorter values, such as `1` or `true`, occur in any text by chance. */
 const minSecretLength = 5
-/** The value of such a variable is a secret however short it is, unless it is a switch. */
+/** The value of such a variable is a secret from this length on, unless it is a switch. */
+const minCredentialLength = 3
 const credentialName = /(?:PASS(?:WORD|WD|PHRASE)?|PWD|SECRET|TOKEN|KEY|PIN)$/i
-const switchValue = /^(?:[01]?|yes|no|on|off|true|false)$/i
+const switchValue = /^(?:yes|off|true|false)?$/i
 
 /** Returns the values that a text must not contain, also as JSON spells them. A value precedes those that it contains. */
 export function secretsAmong(variables: Iterable<Variable>): string[] {
@@ -17,24 +18,21 @@ export function secretsAmong(variables: Iterable<Variable>): string[] {
 
 function secretsIn([name, value]: Variable): string[] {
   if (switchValue.test(value.trim())) return []
-  if (value.length < minSecretLength) return credentialName.test(name) ? [value] : []
+  if (value.length < (credentialName.test(name) ? minCredentialLength : minSecretLength)) return []
   // A message can quote single lines of a key.
   const lines = value.split(/\r?\n/).map((line) => line.trim())
   return [value, ...lines.filter((line) => line.length >= minSecretLength)]
 }
 
 /** Returns whether one of the secrets contains the value of a variable, as a URL contains a password. */
-export function isPartOfSecret(variable: Variable, secrets: readonly string[]): boolean {
-  return secretsIn(variable).some((part) => secrets.some((secret) => secret.includes(part)))
+export function isPartOfSecret([name, value]: Variable, secrets: readonly string[]): boolean {
+  if (secrets.includes(value)) return true
+  return secretsIn([name, value]).some((part) => secrets.some((secret) => secret.includes(part)))
 }
 
-/** Replaces every occurrence of a secret. A short secret counts only as a whole word. */
+/** Replaces every occurrence of a secret. */
 export function redactSecrets(text: string, secrets: readonly string[]): string {
-  return secrets.reduce((rest, secret) => {
-    const isShort = secret.length < minSecretLength
-    const pattern = isShort ? new RegExp(`(?<!\\w)${RegExp.escape(secret)}(?!\\w)`, 'g') : secret
-    return rest.replaceAll(pattern, '[secret]')
-  }, text)
+  return secrets.reduce((rest, secret) => rest.replaceAll(secret, '[secret]'), text)
 }
 
 /** Redacts the output that a machine's failure or warning quotes after a colon. Other hosts interpret the words before it. */

@@ -50,14 +50,18 @@ test('results omit env files and earlier results, list them, and keep private fi
 })
 
 test('results repeat the values of --set, except one that reaches the `env:` of a machine', async () => {
-  const words = 'env: { URL: "db://app:${PASSWORD}@db" }, memory: "${MEMORY}"'
+  const words = 'env: { URL: "db://app:${PASSWORD}@db", DB_PIN: "${p}" }, memory: "${MEMORY}"'
   const cwd = writeFiles(join(bench.dir, 'settings'), {
-    'app.violin.yaml': `vars: { PASSWORD: none, MEMORY: 64M }\n${topology('set', words)}`,
+    'app.violin.yaml': `vars: { PASSWORD: none, p: none, MEMORY: 64M }\n${topology('set', words)}`,
     'trial.yaml': '{ name: trial, topology: app.violin.yaml, steps: [{ exec: a, run: "true" }] }'
   })
-  await bench.violin(['run', 'trial.yaml', '--set', 'PASSWORD=hunter2', '--set', 'MEMORY=128M'], { cwd })
+  const flags = ['PASSWORD=hunter2', 'p=zq7x', 'MEMORY=128M'].flatMap((setting) => ['--set', setting])
+  await bench.violin(['run', 'trial.yaml', ...flags], { cwd })
   const { again } = JSON.parse(readFileSync(join(cwd, 'trial.results/environment.json'), 'utf8'))
-  assert.equal(again, `violin run experiment/trial.yaml --set "PASSWORD=$PASSWORD" --set 'MEMORY=128M'`)
+  assert.equal(
+    again,
+    `violin run experiment/trial.yaml --set "PASSWORD=$PASSWORD" --set "p=$p" --set 'MEMORY=128M'`
+  )
 })
 
 test('an error about `env:` quotes no part of a value', async () => {
