@@ -4,8 +4,6 @@ import type { Runs } from '../spec/check.ts'
 import { hasMatch } from './pattern.ts'
 import { fail, pass, type Verdict } from './report.ts'
 
-/** Most output of a command, bytes. A check fails with more, because a part proves nothing. */
-export const maxOutputBytes: number = 256 * 1024
 /** Longest quotation of output, characters. */
 const maxExcerpt = 100
 

@@ -2,8 +2,9 @@
 import { addAbortSignal, type Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { encodeSessionFrame, readSession, type SessionFrame, sessionFrameType } from '#core/base/session.ts'
-import { maxOutputBytes } from '#core/checks/output.ts'
 
+/** Most output of a program, bytes. A check fails with more, because a part proves nothing. */
+export const maxOutputBytes: number = 256 * 1024
 /** Most of standard error that is kept, bytes. */
 const maxErrorBytes = 1_024
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { maxOutputBytes } from '#core/checks/output.ts'
+import { maxOutputBytes } from '#process/sessions/program-result.ts'
 import { queryOf } from '#core/checks/queries.ts'
 import type { HasRoute, Runs } from '#core/spec/check.ts'
 
