@@ -36,6 +36,7 @@ import { foreignCopyPath, installScript } from '#slice/machines/install-script.t
 import { readClass } from '#store/classes/class-file.ts'
 import { peekSection } from '#store/level.ts'
 import { forMachines, needs, program } from '../../support/abilities.ts'
+import { asOrdinaryUser, ordinaryUser } from '../../support/limited-rights.ts'
 import { unpackFolders } from './folders.ts'
 import { migrate } from './migrated.ts'
 
@@ -243,19 +244,15 @@ test('damaged archives stay as they are, and do not stop the conversion', asRoot
 
 test(
   'without subordinate ids, a checkpoint with owners stays whole until a start that has them',
-  asRoot,
+  needs('root', ...forMachines, program('mount'), program('ip')),
   async (t) => {
     const dir = oldFolder(t)
-    const nobody = 65_534
-    execFileSync('chown', ['-R', `${nobody}:${nobody}`, dirname(dir)])
+    execFileSync('chown', ['-R', `${ordinaryUser}:${ordinaryUser}`, dirname(dir)])
     const path = find(dir, 'checkpoints/*/*/folder.files')
     const before = sha256(path)
     for (const start of ['first', 'second']) {
-      const output = execFileSync(process.execPath, [child, dir], {
-        uid: nobody,
-        gid: nobody,
-        encoding: 'utf8'
-      })
+      const [command = '', ...args] = [...asOrdinaryUser, process.execPath, child, dir]
+      const output = execFileSync(command, args, { encoding: 'utf8' })
       assert.deepEqual(
         [output, sha256(path), await readFolderVersion(dir)],
         ['', before, folderVersion],
