@@ -106,6 +106,8 @@ test('`migrate` and `drain` need a yes to delete the only copy of a shared folde
   leaveFree(1_000)
   await run('migrate one/a --to p1')
   await inside(home, 'one/a', 'fallocate', '-l', '70000000', '/data/large')
+  // The former folder can have reached the trash after the disk got room, and would now yield its space.
+  await run('trash empty --yes')
   leaveFree(nearlyFullMiB, [home])
   assert.match(await run('drain --yes'), /\/data of one will be deleted for good.*moved one\/a/)
   await run('drain --off')
