@@ -18,7 +18,7 @@ test('the jail of a slice has every package that its sources import', async () =
     packages: 'external'
   })
   const imports = Object.values(metafile.outputs).flatMap((output) => output.imports.map(({ path }) => path))
-  const packages = new Set(imports.filter((path) => !isBuiltin(path)).map((path) => path.split('/')[0]))
+  const packages = new Set(imports.filter((path) => !isBuiltin(path)).map((path) => path.replace(/\/.*/, '')))
   assert.deepEqual(
     [...packages].filter((name) => !modules.has(name)),
     []
