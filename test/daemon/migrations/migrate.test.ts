@@ -251,7 +251,7 @@ test(
     const path = find(dir, 'checkpoints/*/*/folder.files')
     const before = sha256(path)
     for (const start of ['first', 'second']) {
-      const [command = '', ...args] = [...asOrdinaryUser, process.execPath, child, dir]
+      const [command, ...args] = [...asOrdinaryUser, process.execPath, child, dir]
       const output = execFileSync(command, args, { encoding: 'utf8' })
       assert.deepEqual(
         [output, sha256(path), await readFolderVersion(dir)],
