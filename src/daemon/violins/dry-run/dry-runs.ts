@@ -9,6 +9,7 @@ import { type Change, startedBy, withoutTrash } from '#core/plan/plan.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import { needsMemoryGroup, unlimitedMemoryWarnings } from '#core/run/unlimited-memory.ts'
 import { isNamespace } from '#core/spec/drivers.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { requestTimeout } from '#mesh/limits/request-timeout.ts'
@@ -100,9 +101,12 @@ export class DryRuns {
       entityQuestions(planned),
       trashQuestions(givenUp),
       new Map(kernelUsers.map(({ id }) => [id, { kernelGaps: true }])),
-      new Map(namespaces.map((entity) => [hostOf(entity), { kernelSettings: true }]))
+      new Map(namespaces.map((entity) => [hostOf(entity), { kernelSettings: true }])),
+      memoryQuestions(planned)
     )
-    const last = await followRefusals(planned, answers, (questions) => this.#ask(existing, questions))
+    const last = await followRefusals(planned, answers, (questions, byHost) =>
+      this.#ask(existing, questions, memoryQuestions(byHost))
+    )
     const deleted = machinesOf(deletedFiles(givenUp, answers))
     const uncertain = existing === null ? [] : machinesOf(uncertainFiles(existing, givenUp, answers))
     return {
@@ -111,6 +115,13 @@ export class DryRuns {
       warnings: [
         ...gapWarnings(kernelUsers, answers, this.#nameOf),
         ...settingWarnings(answers, this.#nameOf),
+        ...[...last.byHost].flatMap(([host, entities]) =>
+          unlimitedMemoryWarnings(
+            this.#nameOf(host),
+            last.answers.get(host)?.memoryLimits?.gap ?? null,
+            entities
+          )
+        ),
         ...(existing === null ? [] : this.#deletions(existing, givenUp, answers).deleted)
       ],
       changes: withoutTrash(changes, deleted, uncertain)
@@ -244,6 +255,10 @@ export class DryRuns {
 /** Returns a function that finds the host that runs an entity, or will start it. */
 function hostsOf(violin: ViolinView | null): (entity: SpecEntity) => HostId {
   return (entity) => expectedRunner(violin?.runs ?? new Map(), entity) as HostId
+}
+
+function memoryQuestions(byHost: ReadonlyMap<HostId, readonly SpecEntity[]>): Questions {
+  return new Map(hostsWith(byHost, needsMemoryGroup).map((host) => [host, { memoryLimits: true }]))
 }
 
 function hostsWith(

@@ -32,7 +32,7 @@ export function entityQuestions(byHost: ReadonlyMap<HostId, readonly SpecEntity[
 export async function followRefusals(
   start: ReadonlyMap<HostId, readonly SpecEntity[]>,
   firstAnswers: Answers,
-  ask: (questions: Questions) => Promise<Answers>
+  ask: (questions: Questions, byHost: typeof start) => Promise<Answers>
 ): Promise<{ refusal: Refusal | null; byHost: typeof start; answers: Answers }> {
   /** For each entity the hosts that have not refused it, in the order in which they would start it. */
   const remaining = new Map(
@@ -52,7 +52,7 @@ export async function followRefusals(
     }
     if (refusals.length === 0 || round === hostsPerEntity) return { refusal: null, byHost, answers }
     byHost = Map.groupBy(remaining.keys(), (entity) => remaining.get(entity)?.[0] as HostId)
-    answers = await ask(entityQuestions(byHost))
+    answers = await ask(entityQuestions(byHost), byHost)
   }
 }
 

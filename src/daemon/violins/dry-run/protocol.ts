@@ -7,6 +7,7 @@ import { isHostId } from '#core/admission/host-id.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { KernelGaps } from '#core/run/kernel-needs.ts'
 import type { RefusedValues } from '#core/run/kernel-settings/refusals.ts'
+import { type MemoryLimitGap, memoryLimitGaps } from '#core/run/unlimited-memory.ts'
 import { drivers } from '#core/spec/drivers.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { type Jetway, jetwayModes, type SpecEntity } from '#core/spec/spec.ts'
@@ -30,6 +31,7 @@ export interface Question {
   readonly owner?: HostId
   readonly kernelGaps?: true
   readonly kernelSettings?: true
+  readonly memoryLimits?: true
 }
 
 export interface Answer {
@@ -44,6 +46,8 @@ export interface Answer {
   readonly kernelGaps?: KernelGaps
   /** The settings that the kernel refuses to `netns` machines. */
   readonly kernelSettings?: RefusedValues
+  /** Why the kernel would not limit the memory of `netns` machines; null: it would. */
+  readonly memoryLimits?: { readonly gap: MemoryLimitGap | null }
 }
 
 export type Part = keyof Answer
@@ -58,7 +62,8 @@ export const partTimeoutsMs: Readonly<Record<Part, number>> = {
   trash: 5_000,
   owner: 3_500,
   kernelGaps: 10_000,
-  kernelSettings: 2_000
+  kernelSettings: 2_000,
+  memoryLimits: 2_000
 }
 
 export function fitsQuestion(files: readonly FileEntry[]): boolean {
@@ -82,7 +87,8 @@ const question: z.ZodType<Question> = z.strictObject({
   trash: z.array(file).refine(fitsQuestion).exactOptional(),
   owner: z.custom<HostId>((id) => typeof id === 'string' && isHostId(id)).exactOptional(),
   kernelGaps: z.literal(true).exactOptional(),
-  kernelSettings: z.literal(true).exactOptional()
+  kernelSettings: z.literal(true).exactOptional(),
+  memoryLimits: z.literal(true).exactOptional()
 })
 
 const answer: z.ZodType<Answer> = z.strictObject({
@@ -95,6 +101,7 @@ const answer: z.ZodType<Answer> = z.strictObject({
   trash: z.strictObject({ entries: z.array(entryName), isOverBudget: z.boolean() }).exactOptional(),
   owner: z.strictObject({ refusal: text.nullable() }).exactOptional(),
   kernelGaps: z.strictObject({ netns: features, uml: features, hasBuiltKernel: z.boolean() }).exactOptional(),
+  memoryLimits: z.strictObject({ gap: z.enum(memoryLimitGaps).nullable() }).exactOptional(),
   // A value becomes part of a command that the user may copy.
   kernelSettings: z.record(z.string().max(128), z.string().regex(/^[\w -]{0,256}$/)).exactOptional()
 })

@@ -9,6 +9,7 @@ import { hostAsOwner, ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { KernelGaps } from '#core/run/kernel-needs.ts'
 import type { RefusedValues } from '#core/run/kernel-settings/refusals.ts'
+import { findMemoryLimitGap } from '#core/run/unlimited-memory.ts'
 import { kernelImageName } from '#core/spec/image.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -23,6 +24,7 @@ import type { HostParts } from '../../peers/host-parts.ts'
 import { probeKernel, probeSettings } from '../../peers/kernel-probe.ts'
 import type { Loads } from '../../peers/loads.ts'
 import type { Reconciler } from '../../runtime/reconciler.ts'
+import { groupSupport } from '../../slices/control-groups.ts'
 import type { Violins } from '../../status/violins.ts'
 import {
   type Answer,
@@ -46,6 +48,7 @@ export class DryRunServer {
   readonly #self: HostId
   readonly #probeKernel = reusing(5_000, () => probeKernel().catch(() => []))
   readonly #probeSettings = reusing(1_000, () => probeSettings().catch(() => ({})))
+  readonly #probeGroups = reusing(5_000, async () => ({ gap: findMemoryLimitGap(groupSupport()) }))
 
   constructor(parts: ServerParts) {
     this.#parts = parts
@@ -61,17 +64,19 @@ export class DryRunServer {
         from === this.#self ? [] : [once(answerTimeout(partTimeoutsMs[part]), 'abort').then(() => undefined)]
       return Promise.race([work.catch(() => undefined), ...late])
     }
-    const [trash, kernelGaps, kernelSettings] = await Promise.all([
+    const [trash, kernelGaps, kernelSettings, memoryLimits] = await Promise.all([
       question.trash && inTime('trash', this.#evictions(violin, question.trash, from)),
       question.kernelGaps && inTime('kernelGaps', this.#kernelGaps()),
-      question.kernelSettings && inTime('kernelSettings', this.#refusedSettings())
+      question.kernelSettings && inTime('kernelSettings', this.#refusedSettings()),
+      question.memoryLimits && inTime('memoryLimits', this.#probeGroups())
     ])
     return {
       ...(question.entities && { entities: this.#admit(this.#claimOf(violin, question.entities, from)) }),
       ...(question.owner && { owner: { refusal: this.#ownerRefusal(violin, question.owner, from) } }),
       ...(trash && { trash }),
       ...(kernelGaps && { kernelGaps }),
-      ...(kernelSettings && { kernelSettings })
+      ...(kernelSettings && { kernelSettings }),
+      ...(memoryLimits && { memoryLimits })
     }
   }
 
