@@ -7586,8 +7586,11 @@ components:
                 - tcg
             - type: "null"
         hasUsers:
-          description: It can run `netns` machines with `users:`.
+          description: It can run `netns` machines with `users:` for the host that answers.
           type: boolean
+        hasOnlyOwnNetns:
+          description: It runs `netns` machines only in VIOLINs of which it is the only owner.
+          const: true
         draining:
           description: The host accepts no new machines and moves its own to other hosts (`violin drain`).
           type: boolean

@@ -57,8 +57,10 @@ export interface HostRow {
   readonly architecture: string | null
   /** How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU. */
   readonly acceleration: 'kvm' | 'tcg' | null
-  /** It can run `netns` machines with `users:`. */
+  /** It can run `netns` machines with `users:` for the host that answers. */
   readonly hasUsers: boolean
+  /** It runs `netns` machines only in VIOLINs of which it is the only owner. */
+  readonly hasOnlyOwnNetns?: true
   /** The host accepts no new machines and moves its own to other hosts (`violin drain`). */
   readonly draining: boolean
   /**

@@ -30,11 +30,11 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     ])
     print(table(['name', 'state', 'rtt', 'load', 'entities', 'memory', 'version'], cells))
     if (!wide) return
-    const machines = rows.map(({ name, architecture, acceleration, hasUsers }) => [
+    const machines = rows.map(({ name, architecture, acceleration, hasUsers, hasOnlyOwnNetns }) => [
       name,
       architecture,
       acceleration === 'tcg' ? 'emulated' : acceleration,
-      hasUsers ? 'yes' : 'no'
+      hasOnlyOwnNetns ? 'own VIOLINs' : hasUsers ? 'yes' : 'no'
     ])
     print(styled(line(), table(['name', 'architecture', 'qemu', 'netns users'], machines)))
     const more = rows.map(({ name, membershipEndsAt, id }) => [

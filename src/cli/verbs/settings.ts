@@ -38,7 +38,7 @@ const show: Command<Context> = buildCommand<JsonFlag, [], Context>({
     else {
       const rows = Object.entries(settings.values).map(([name, value]) => [
         name,
-        valueText(value),
+        settingText(name, value),
         settings.stated.includes(name) ? 'file' : 'default'
       ])
       print(table(['setting', 'value', 'from'], rows))
@@ -120,7 +120,7 @@ async function change(
   const effect = await applyChange(context, name)
   if (json) return printJson({ ...changed, effect, stops })
   if (stops.length > 0) reportLine(`warning: the daemon ${losses}`)
-  printLine(`${name} is ${valueText(changed.values[name])}`)
+  printLine(`${name} is ${settingText(name, changed.values[name])}`)
   printLine(effect)
 }
 
@@ -163,6 +163,10 @@ async function applyChange(context: Context, name: string): Promise<string> {
 
 function assertValid({ error }: HostSettings): void {
   if (error !== null) throw errorFrom(error)
+}
+
+function settingText(name: string, value: unknown): string {
+  return name === 'netns' && value === null ? 'null (only your own VIOLINs)' : valueText(value)
 }
 
 function valueText(value: unknown): string {

@@ -7,6 +7,7 @@ import { kernelImageName, type ImageRef, tinyImage } from '../spec/image.ts'
 import { maxHostNics, maxHostRoutes } from '../spec/limits.ts'
 import type { Jetway, SpecEntity } from '../spec/spec.ts'
 import { isAttached, isDevice } from './doors.ts'
+import { type NetnsPermission, netnsRefusal } from './own-namespaces.ts'
 import { type JailNeeds, needOfJail } from './without-jail.ts'
 
 /** Limits that the operator sets for this host and for individual owners. */
@@ -28,7 +29,7 @@ export interface Limits {
   /** Owners whose VIOLINs cannot run, even if `allow` names them. */
   readonly refuse: readonly (PublicKey | HostId)[]
   /** Whether machines can share the kernel of this host. */
-  readonly netns: boolean
+  readonly netns: NetnsPermission
   /** Whether machines can read the /usr of this host. */
   readonly shareUsr: boolean
   /** Whether machines can run without a jail if this host cannot create one. */
@@ -164,12 +165,13 @@ function describeOwner({ others = [] }: Owners): string {
   return others.length === 0 ? 'its owner' : 'one of its owners'
 }
 
-/** Returns why further owners would stop a VIOLIN here, or close or narrow one of its jetways; null: they would not. */
+/** Returns why further owners would stop a VIOLIN or its `netns` machines here, or close or narrow a jetway; null: they would not. */
 export function newOwnerRefusal(
   claim: Owners,
   added: readonly Owner[],
   jetways: readonly Jetway[],
-  limits: Limits
+  limits: Limits,
+  hasNamespaces: boolean = false
 ): string | null {
   if (ownerRefusal(claim, limits) !== null) return null
   const next = { ...claim, others: [...(claim.others ?? []), ...added] }
@@ -179,7 +181,9 @@ export function newOwnerRefusal(
   const reasons = jetways
     .filter((jetway) => jetwayRefusal(claim, jetway, limits) === null)
     .map((jetway) => jetwayRefusal(next, jetway, limits) ?? (jetway.mode === 'nat' ? narrowed : null))
-  return ownerRefusal(next, limits) ?? reasons.find((reason) => reason !== null) ?? null
+  const runsNamespaces = hasNamespaces && netnsRefusal(claim, limits.netns) === null
+  const netnsReason = runsNamespaces ? netnsRefusal(next, limits.netns) : null
+  return ownerRefusal(next, limits) ?? netnsReason ?? reasons.find((reason) => reason !== null) ?? null
 }
 
 /** Returns whether a list names the owner host of a VIOLIN, or all of its owner keys. */
@@ -248,7 +252,7 @@ export function refusals(
       const reason =
         (isOperatorsDoor(entity) ? doorRefusal(claim, limits) : ownerReason) ??
         jailRefusal(claim, entity) ??
-        machineRefusal(entity, limits) ??
+        machineRefusal(claim, entity, limits) ??
         jetwayReason ??
         reserveCapacity(used, claim, entity, limits)
       if (reason !== null) reasons.set(entity.name, reason)
@@ -301,8 +305,9 @@ function jailRefusal({ unjailedOn }: Owners, entity: EntitySize): string | null 
   return need === null ? null : `${need} needs a jail, and the VIOLIN has none on this host`
 }
 
-function machineRefusal({ driver, usr }: EntitySize, limits: Limits): string | null {
-  if (driver === 'netns' && !limits.netns) return 'the operator of this host allows no `netns` machines'
+function machineRefusal(owners: Owners, { driver, usr }: EntitySize, limits: Limits): string | null {
+  const netnsReason = driver === 'netns' ? netnsRefusal(owners, limits.netns) : null
+  if (netnsReason !== null) return netnsReason
   return usr === 'host' && !limits.shareUsr ? 'the operator of this host does not share its /usr' : null
 }
 

@@ -11,6 +11,7 @@ export type JailGap = 'bwrap' | 'namespaces'
 export type DriverGap =
   | 'root'
   | 'off'
+  | 'own-only'
   | 'tun'
   | 'tun-closed'
   | 'processor'
@@ -23,6 +24,7 @@ export type DriverGap =
 export const driverGaps: readonly DriverGap[] = [
   'root',
   'off',
+  'own-only',
   'tun',
   'tun-closed',
   'processor',
@@ -45,7 +47,11 @@ const installAgain = 'install VIOLIN again (in a checkout: npm run setup), and r
 const texts: Readonly<Record<Exclude<DriverGap, ProgramGap>, GapText>> = {
   root: { cause: 'its daemon does not run as root', remedy: 'run the daemon as root' },
   off: {
-    cause: 'its setting `netns` is false, which is the default without root',
+    cause: 'its setting `netns` is false, which is the default without root and without subordinate ids',
+    remedy: 'violin settings set netns true'
+  },
+  'own-only': {
+    cause: 'VIOLINs with another owner need its setting `netns`',
     remedy: 'violin settings set netns true'
   },
   tun: {

@@ -23,7 +23,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import { usableRoutes } from '../doors/attached.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { EventLog } from '../events/event-log.ts'
-import { assertHasDriver } from '../peers/drivers.ts'
+import { assertHasDriver, assertLendsDriver } from '../peers/drivers.ts'
 import type { Host } from '../peers/host.ts'
 import type { AddedEntity, Offers } from './offers.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -234,7 +234,7 @@ export class Attachments {
         `${violin.name} is your own VIOLIN`,
         `add ${vhost} to its topology file and run \`violin up FILE\``
       )
-    assertHasDriver(host, driver)
+    assertLendsDriver(host, driver)
     const version = await this.#parts.offers.addGuest(violin, { ...guestOf(request), name: vhost, driver })
     yield { kind: 'step', text: `version ${version} is stored` }
     const signal = AbortSignal.timeout(vhostTimeoutMs)

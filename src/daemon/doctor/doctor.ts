@@ -1,8 +1,9 @@
 /** Checks whether this machine can run VIOLINs, by trying it. Temporary changes to the machine are undone at the end. */
 import type { Check } from '#api/results.ts'
+import type { NetnsPermission } from '#core/layout/own-namespaces.ts'
 import { canFetchQemuKernel, fetchQemuKernel, hasQemuKernel } from '#images/qemu-kernel.ts'
 import { findAcceleration } from '#process/qemu.ts'
-import { failedBy, limited } from './check.ts'
+import { failedBy, limited, passed } from './check.ts'
 import {
   checkClock,
   checkDoors,
@@ -17,7 +18,7 @@ import { checkFolder } from './folder.ts'
 import { checkGuestSystem } from './guest-system.ts'
 import { checkNeighbourTables } from './neighbour-tables.ts'
 import { runTrial } from './trial.ts'
-import { allowsNetnsByDefault } from '../local/settings.ts'
+import { findDefaultNetns } from '../local/settings.ts'
 import { findMissingDrivers, runsWithoutJail, withSettings } from '../peers/drivers.ts'
 
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
@@ -35,7 +36,7 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   // The user of the slice must read the copies of images.
   process.umask(0o022)
   const { checks, settings } = await checkFolder(dir)
-  const permitted = settings?.limits ?? { netns: allowsNetnsByDefault, withoutJail: false }
+  const permitted = settings?.limits ?? { netns: findDefaultNetns(), withoutJail: false }
   const missing = withSettings(findMissingDrivers(), permitted)
   const isUnjailed = runsWithoutJail(permitted)
   const download = isFull && !missing.has('qemu') ? await provideQemuKernel(signal) : []
@@ -70,10 +71,17 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
     ...checkPrograms(isUnjailed),
     ...checkGuestSystem(),
     ...download,
-    ...trial,
+    ...trial.map((check) => withNetnsOwners(check, permitted.netns)),
     ...doors,
     ...optional
   ])
+}
+
+/** Adds to the passed check of the driver `netns` whose machines can use it. */
+function withNetnsOwners(check: Check, permission: NetnsPermission): Check {
+  if (permission !== 'own' || check.name !== 'netns driver' || !check.ok || check.limited === true)
+    return check
+  return passed(check.name, `${check.detail}; other owners need the setting \`netns\``)
 }
 
 /** Replaces each passed check whose prerequisite has not passed. */

@@ -132,7 +132,7 @@ const fields = {
   }),
   netns: z.boolean().exactOptional().meta({
     description:
-      'Whether this host runs `netns` machines, which share its kernel; default: true if the daemon runs as root. False also stops those that run now'
+      'Whether this host runs `netns` machines, which share its kernel. False also stops those that run now. Default: true for root. An ordinary user with subordinate ids runs them only in VIOLINs without another owner, which `violin settings` shows as null; other users run none'
   }),
   shareUsr: z.boolean().exactOptional().meta({
     description:

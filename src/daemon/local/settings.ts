@@ -10,10 +10,12 @@ import { parseDurationMs } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { adaptAfter } from '#core/layout/placement/adapt.ts'
 import { type JetwayPermission, type Limits, defaultKeptMiB, defaultLimits } from '#core/layout/limits.ts'
+import { defaultNetns, type NetnsPermission } from '#core/layout/own-namespaces.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { describeJsonMistake } from '#core/base/json.ts'
 import { type GroupLimits, sliceOverheadMiB } from '#core/run/control-groups.ts'
 import { replaceFile } from '#process/durable.ts'
+import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { isLabHost } from '#process/labs-folder.ts'
 import { checkSettings, type OwnerRef, type SettingsFile } from './settings-file.ts'
 
@@ -23,8 +25,10 @@ export const settingsCopyName = 'settings.last-valid.json'
 /** Marks that a command has set `allow` to null. The file cannot show that, because the Debian package writes `"allow": null`. */
 export const allowMarkName = 'settings.allow-chosen'
 
-/** Without root, the kernel does not limit the memory and the processes of such machines. */
-export const allowsNetnsByDefault: boolean = process.getuid?.() === 0
+/** Returns whose `netns` machines this process runs without the setting. */
+export function findDefaultNetns(): NetnsPermission {
+  return defaultNetns({ isRoot: process.getuid?.() === 0, hasSubordinateIds: hasSubordinateIds() })
+}
 
 /** Used if the file is missing. */
 const emptySettings = '{}\n'
@@ -38,6 +42,7 @@ export class Settings {
   #text = emptySettings
   #file: SettingsFile = {}
   #limits: Limits
+  #defaultNetns = findDefaultNetns()
   #isReadOnly = false
   readonly #listeners = new Set<() => void>()
   /** Content of the copy; null: unknown. */
@@ -85,13 +90,14 @@ export class Settings {
     return this.#file
   }
 
-  /** Returns all settings in force, with their defaults; null: none, or no limit. */
+  /** Returns all settings in force, with their defaults; null: none, or no limit. For `netns`: only this host's own VIOLINs. */
   get values(): Readonly<Record<keyof SettingsFile, unknown>> {
     const { limits, keptMiB, insecureRegistries, relay, mapPorts, moveMemory, metrics } = this
     const { hostsFile = '/etc/hosts' } = this
     const { cpus = null, adaptAfter: time = `${adaptAfter.usualMs / 60_000}m` } = this.#file
     return {
       ...limits,
+      netns: limits.netns === 'own' ? null : limits.netns,
       cpus,
       keptMiB,
       ownerDiskMiB: this.ownerDiskMiB,
@@ -214,10 +220,20 @@ export class Settings {
     const text = bytes === null ? emptySettings : this.#decode(bytes)
     const file = this.#parse(text)
     this.error = null
-    const isChanged = text !== this.#text
+    const isChanged = this.#findNewIds(file) || text !== this.#text
     if (isChanged) this.#use(text, file)
     if (!this.#isReadOnly && this.#savedCopy !== text) await this.#saveCopy(text)
     return isChanged
+  }
+
+  /**
+   * Returns whether the user has got subordinate ids that change the default of `netns`. The default is never withdrawn,
+   * because an upgrade of packages removes newuidmap for a moment.
+   */
+  #findNewIds(file: SettingsFile): boolean {
+    if (file.netns !== undefined || this.#defaultNetns !== false) return false
+    this.#defaultNetns = findDefaultNetns()
+    return this.#defaultNetns !== false
   }
 
   #use(text: string, file: SettingsFile): void {
@@ -370,7 +386,7 @@ export class Settings {
       publicImages: publicImages ?? standard.publicImages,
       allow: allow ?? null,
       refuse: refuse ?? [],
-      netns: file.netns ?? allowsNetnsByDefault,
+      netns: file.netns ?? this.#defaultNetns,
       shareUsr: file.shareUsr ?? false,
       withoutJail: file.withoutJail ?? false,
       jetways: (jetways ?? []).map((one) => ({

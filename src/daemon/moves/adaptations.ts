@@ -24,7 +24,7 @@ import type { Violins } from '../status/violins.ts'
 
 export interface AdaptationsParts extends HostParts<'records' | 'peers' | 'eventLog'> {
   readonly self: HostId
-  readonly loads: Pick<Loads, 'placementHosts'>
+  readonly loads: Pick<Loads, 'placementHosts' | 'forViolin'>
   readonly violins: Pick<Violins, 'trunksOf'>
   readonly images: Pick<Images, 'needsOf'>
   readonly changes: ViolinEditor
@@ -67,7 +67,7 @@ export class Adaptations {
     const named = namedHosts(spec)
     if (spec.placement === 'fixed' || named.length < 2) return
     const [members, trunks] = await Promise.all([loads.placementHosts(named), violins.trunksOf(violin)])
-    const hosts = new Map(members.map((host) => [host.id, host]))
+    const hosts = new Map(loads.forViolin(violin, members).map((host) => [host.id, host]))
     const needs = await this.#parts.images.needsOf(spec.entities.map(({ name, image }) => [name, image.hash]))
     const roundTrip = roundTripsBetween(members, measuredRoundTrips(trunks)) ?? (() => 0)
     const runs = records.view.runs.get(violin.id) ?? new Map()

@@ -67,7 +67,7 @@ export class Moves {
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
     const before = violins.findOwned(name)
-    const { target, members } = await this.#findTarget(to)
+    const { target, members } = await this.#findTarget(to, before)
     const { deleted, lost: losses, displaced } = await this.#tryMove(before, entityName, target)
     if (request.discard !== true) assertNoLoss(losses, 'migrate')
     for (const text of deleted) yield { kind: 'warning', text }
@@ -221,10 +221,13 @@ export class Moves {
     return hosts.map((host) => this.#parts.peers.nameOf(host)).join(', ')
   }
 
-  async #findTarget(nameOrId: string): Promise<{ target: PlacementHost; members: readonly PlacementHost[] }> {
+  async #findTarget(
+    nameOrId: string,
+    violin: ViolinView | null = null
+  ): Promise<{ target: PlacementHost; members: readonly PlacementHost[] }> {
     const { peers, loads } = this.#parts
     await peers.connectNamed([nameOrId])
-    const members = await loads.placementHosts()
+    const members = loads.forViolin(violin, await loads.placementHosts())
     return { target: findHost(nameOrId, members), members }
   }
 

@@ -58,7 +58,7 @@ export function runsWithoutJail({ withoutJail }: Pick<Limits, 'withoutJail'>): b
 export function withSettings(missing: MissingDrivers, settings: DriverSettings): MissingDrivers {
   const result = new Map(missing)
   // The advice to permit `netns` would not help a host without jails.
-  if (!settings.netns && !isJailGap(missing.get('netns'))) result.set('netns', 'off')
+  if (settings.netns === false && !isJailGap(missing.get('netns'))) result.set('netns', 'off')
   const umlGap = missing.get('uml')
   if (settings.withoutJail && isJailGap(umlGap)) {
     result.delete('uml')
@@ -67,9 +67,22 @@ export function withSettings(missing: MissingDrivers, settings: DriverSettings):
   return result
 }
 
+/** Returns the drivers that VIOLINs with another owner cannot use on this host. */
+export function missingForOthers(missing: MissingDrivers, { netns }: Pick<Limits, 'netns'>): MissingDrivers {
+  return netns === 'own' && !missing.has('netns') ? new Map(missing).set('netns', 'own-only') : missing
+}
+
 /** Throws ViolinError `needs-root` or `no-placement` if this host lacks a driver. */
 export function assertHasDriver(host: { missingDrivers(): MissingDrivers }, driver: DriverName): void {
-  const gap = host.missingDrivers().get(driver)
+  assertNoGap(driver, host.missingDrivers().get(driver))
+}
+
+/** As {@link assertHasDriver}, for a machine in the VIOLIN of another owner. */
+export function assertLendsDriver(host: { missingForOthers(): MissingDrivers }, driver: DriverName): void {
+  assertNoGap(driver, host.missingForOthers().get(driver))
+}
+
+function assertNoGap(driver: DriverName, gap: DriverGap | undefined): void {
   if (gap === undefined) return
   const code = gap === 'root' && driver === 'tap' ? 'needs-root' : 'no-placement'
   throw new ViolinError(code, `this host ${describeLack(driver, gap)}`, localRemedy(gap))

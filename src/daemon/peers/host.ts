@@ -22,6 +22,7 @@ import {
   driverProtocols,
   findMissingDrivers,
   type MissingDrivers,
+  missingForOthers,
   runsWithoutJail,
   stillMissing,
   withSettings
@@ -57,6 +58,8 @@ export interface Host {
   hasBackup(): boolean
   /** Returns the drivers that this host lacks now. */
   missingDrivers(): MissingDrivers
+  /** Returns the drivers that it lacks or keeps for its own VIOLINs. Its record announces these as missing. */
+  missingForOthers(): MissingDrivers
   sharesUsr(): boolean
   /** Returns whether slices that start now get no jail. */
   runsWithoutJail(): boolean
@@ -93,6 +96,7 @@ export async function loadHost(
     lastBackup: () => loadLastBackup(dir),
     hasBackup: () => hasLastBackup(dir),
     missingDrivers: () => withSettings((missing = stillMissing(missing)), limits()),
+    missingForOthers: (): MissingDrivers => missingForOthers(host.missingDrivers(), limits()),
     runsWithoutJail: () => runsWithoutJail(limits()),
     sharesUsr: () => limits().shareUsr,
     acceleration: findAcceleration,
@@ -136,7 +140,7 @@ export interface HostState {
 /** Returns the body of this host's record. */
 export function hostBody({ identity, ...host }: Host, records: Records, state: HostState): HostBody {
   const [own, ...further] = host.ownerKeys
-  const missing = host.missingDrivers()
+  const missing = host.missingForOthers()
   const announce = ({ signer }: OwnerKey): LocalOwnerKey => ({
     key: signer.publicKey,
     proof: signer.sign(ownerProofBytes(identity.mesh, identity.host.publicKey))

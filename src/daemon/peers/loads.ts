@@ -3,11 +3,13 @@ import * as z from 'zod'
 import { expectedRunner } from '#core/run/claims.ts'
 import { type ResourceClaim, type Limits, freeMemoryMiB, ownerRefusal } from '#core/layout/limits.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { isSoleOwner } from '#core/layout/own-namespaces.ts'
+import { withoutOwnNetns } from '#core/layout/placement/own-netns.ts'
 import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import { announcedOwners, type HostBody } from '#core/records/format/bodies.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
-import type { Member } from '#core/records/view.ts'
+import type { Member, ViolinView } from '#core/records/view.ts'
 import { drivers } from '#core/spec/drivers.ts'
 import { olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
@@ -115,6 +117,15 @@ export class Loads {
         coordinate: coordinates[i] ?? null
       }
     })
+  }
+
+  /** Returns the result of {@link placementHosts} with the drivers that one VIOLIN can use; null: a new one. */
+  forViolin(violin: ViolinView | null, hosts: readonly PlacementHost[]): readonly PlacementHost[] {
+    const self = this.#host.identity.id
+    // The signer of the next version owns a VIOLIN that is not shared.
+    if (violin?.sharing == null || this.#limits().netns !== 'own') return hosts
+    if (isSoleOwner(ownersOf(violin, this.#records.view, self))) return hosts
+    return hosts.map((host) => (host.id === self ? withoutOwnNetns(host) : host))
   }
 
   #unchosenKind(member: Member): Unchosen | undefined {

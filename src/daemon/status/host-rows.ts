@@ -3,9 +3,12 @@ import type { HostRow } from '#api/results.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
+import type { HostBody } from '#core/records/format/bodies.ts'
+import { hasCapability } from '#core/spec/capabilities.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import type { AdmittedHost, AdmittedHosts } from '../peers/admitted-hosts.ts'
-import { accelerationOf } from '../peers/drivers.ts'
+import { accelerationOf, missingDriversOf } from '../peers/drivers.ts'
 import { type Host, hostBody, type HostState, localMembership } from '../peers/host.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -66,7 +69,7 @@ export async function hosts(parts: HostRowParts, maxLoads: number = Infinity): P
       version: body.software,
       architecture: imageSupportOf(body).architecture,
       acceleration: accelerationOf(body),
-      hasUsers: records.hasCapability(id, 'subordinateIds'),
+      ...netnsOf(body, isSelf ? host : null),
       draining: body.draining && !body.left,
       clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
       role: chain.role,
@@ -80,6 +83,16 @@ export async function hosts(parts: HostRowParts, maxLoads: number = Infinity): P
   return [...rows, ...admitted.filter(({ id }) => !ids.includes(id)).map(admittedRow)].toSorted(
     (a, b) => Number(b.self) - Number(a.self) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
   )
+}
+
+/** `local`: the host if it is this one, whose record omits what only its own VIOLINs can use. */
+function netnsOf(body: HostBody, local: Host | null): Pick<HostRow, 'hasUsers' | 'hasOnlyOwnNetns'> {
+  const missing = local?.missingForOthers() ?? missingDriversOf(body)
+  if (missing.get('netns') === 'own-only')
+    return { hasUsers: local !== null && hasSubordinateIds(), hasOnlyOwnNetns: true }
+  const hasUsers =
+    local === null ? hasCapability(body, 'subordinateIds') : !missing.has('netns') && hasSubordinateIds()
+  return { hasUsers }
 }
 
 /** Returns the IP address or DNS name in each multiaddr, once. */

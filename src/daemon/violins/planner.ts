@@ -205,7 +205,7 @@ export class Planner {
     existing: ViolinView | null,
     update: boolean
   ): Promise<Planned> {
-    const hosts = await this.#placementHosts(topology)
+    const hosts = this.#parts.loads.forViolin(existing, await this.#placementHosts(topology))
     const running = existing && this.#parts.images.topologyFiles.specOf(existing)
     const formerSpec = running && withoutWaiting(running)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)

@@ -73,7 +73,7 @@ async function assertOwned(): Promise<void> {
   assert.equal(await sh('net/kept', script), '1000:1000 600\n1000\n1')
 }
 
-test('the host of an ordinary user runs `netns` machines only with its setting', async () => {
+test('the host of an ordinary user without ids runs `netns` machines only with its setting', async () => {
   await home.violin('init', '--name', 'home')
   await home.startDaemon()
   succeeded(await asUser('join', await lab.invite(1), '--name', 'guest'))
@@ -143,6 +143,8 @@ test('a setting that forbids the driver stops its machines', async () => {
 
 test('the users of a machine have subordinate ids, and its slice has no capabilities', async () => {
   writeFileSync(subuid, `other:100000:65536\n${uid}:200000:10\n${account}:${firstUser}:65536\n`)
+  succeeded(await asUser('settings', 'unset', 'netns'))
+  await guestRow('the new default', ({ hasOnlyOwnNetns }) => hasOnlyOwnNetns === true)
   succeeded(await asUser('settings', 'set', 'netns', 'true'))
   await guestRow('the ids', ({ hasUsers }) => hasUsers === true)
   await apply(home, kept('guest'))

@@ -3,7 +3,8 @@ import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { isMachine, type MachineDriver } from '#core/spec/drivers.ts'
+import { serviceDriver } from '#core/layout/service-driver.ts'
+import type { MachineDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, looksLikeReference } from '#core/spec/image-reference.ts'
 import type { Topology } from '#core/spec/spec.ts'
@@ -110,7 +111,6 @@ function withAddedFiles(beside: Required<Omit<FileAccess, 'onFiles'>>, { storage
   }
 }
 
-/** A machine keeps its driver, because its kept files need that. A new one is a namespace where its host has users for it. */
 async function placementOf(
   service: Service,
   name: string,
@@ -121,15 +121,21 @@ async function placementOf(
   if (running === null) reportFileNote(differences)
   if (running === null && chosen === undefined && self?.hasUsers !== true)
     reportFileNote('services are virtual machines here; namespaces start faster: docs/guides/without-root.md')
+  const isShared =
+    running !== null && self?.hasOnlyOwnNetns === true && (await hasOtherOwner(service, name, self.id))
   const driverOf: ConvertOptions['driverOf'] = (machine, on) => {
     const former = findByName(running?.entities ?? [], machine)
     const candidates = hosts.filter((host) =>
       on === undefined ? host.state === 'alive' : host.name === on || host.id === on
     )
-    const usual = candidates.length > 0 && candidates.every(({ hasUsers }) => hasUsers) ? 'netns' : 'uml'
-    return chosen ?? (former !== undefined && isMachine(former) ? (former.driver as MachineDriver) : usual)
+    return chosen ?? serviceDriver(former, candidates, isShared)
   }
   return { host: self?.id ?? null, driverOf, running: runningVolumes(running?.entities ?? []) }
+}
+
+async function hasOtherOwner(service: Service, name: string, self: string): Promise<boolean> {
+  const roles = await service.roles({ name })
+  return roles.some(({ id, role, state }) => id !== self && role === 'owner' && state !== 'revoked')
 }
 
 function runningTopology(service: Service, name: string): Promise<Topology | null> {

@@ -296,8 +296,8 @@ function driverRemedy(entity: EntitySize, rooms: readonly Room[]): string | null
     const remedy = host.jailRemedy ?? describeGap(gap).remedy
     return `on ${host.name}: ${needOfJail(entity) === null ? offerWithoutJail(remedy) : remedy}`
   }
-  const instead =
-    (gap === 'root' || gap === 'off') && driver === 'netns' ? 'use `--driver uml` or `driver: uml`, or ' : ''
+  const isForbidden = gap === 'root' || gap === 'off' || gap === 'own-only'
+  const instead = isForbidden && driver === 'netns' ? 'use `--driver uml` or `driver: uml`, or ' : ''
   return `${instead}on ${host.name}: ${gap === undefined ? doctorRemedy : describeGap(gap).remedy}`
 }
 

@@ -10,6 +10,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { KernelGaps } from '#core/run/kernel-needs.ts'
 import type { RefusedValues } from '#core/run/kernel-settings/refusals.ts'
 import { findMemoryLimitGap } from '#core/run/unlimited-memory.ts'
+import { isNamespace } from '#core/spec/drivers.ts'
 import { kernelImageName } from '#core/spec/image.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -132,7 +133,8 @@ export class DryRunServer {
     const unjailedOn = slices.isUnjailed(violin.id) ? self : undefined
     const lendsNothing = unjailedOn === undefined && here.length > 0 && here.every(isOperatorsDoor)
     const limits = lendsNothing ? { ...settings.limits, allow: null } : settings.limits
-    return newOwnerRefusal({ ...ownersOf(violin, records.view, self), unjailedOn }, added, jetways, limits)
+    const owners = { ...ownersOf(violin, records.view, self), unjailedOn }
+    return newOwnerRefusal(owners, added, jetways, limits, here.some(isNamespace))
   }
 
   async #kernelGaps(): Promise<KernelGaps> {

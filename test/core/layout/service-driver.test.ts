@@ -1,0 +1,22 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { serviceDriver } from '#core/layout/service-driver.ts'
+
+const ofRoot = { hasUsers: true }
+const ofUser = { hasUsers: true, hasOnlyOwnNetns: true } as const
+
+test('a new service is a namespace if all of its hosts have users for it', () => {
+  assert.equal(serviceDriver(undefined, [ofRoot, ofUser], false), 'netns')
+  assert.equal(serviceDriver(undefined, [ofUser, { hasUsers: false }], false), 'uml')
+  assert.equal(serviceDriver(undefined, [], false), 'uml')
+})
+
+test('a new service of a shared project is a namespace only where other owners get one', () => {
+  assert.equal(serviceDriver(undefined, [ofUser], true), 'uml')
+  assert.equal(serviceDriver(undefined, [ofRoot], true), 'netns')
+})
+
+test('an existing service keeps its driver', () => {
+  assert.equal(serviceDriver({ driver: 'uml' }, [ofUser], false), 'uml')
+  assert.equal(serviceDriver({ driver: 'netns' }, [{ hasUsers: false }], false), 'netns')
+})
