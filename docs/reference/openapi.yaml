@@ -5885,10 +5885,6 @@ components:
                   run:
                     type: string
                     maxLength: 4194304
-                  memoryMiB:
-                    type: integer
-                    minimum: 1
-                    maximum: 1048576
                 additionalProperties: false
               container:
                 type: object
@@ -7651,10 +7647,6 @@ components:
           enum:
             - qcow2
             - raw
-        neededMiB:
-          description: "Memory that a `netns` machine needs, because it has files of this container image in its memory;
-            absent: other images."
-          type: number
         usedBy:
           description: VIOLINs known to this host with machines that use the image.
           type: array

@@ -164,8 +164,7 @@ const topologyParts = {
         written: z
           .strictObject({
             files: files.exactOptional(),
-            run: script.exactOptional(),
-            memoryMiB: memoryMiB.exactOptional()
+            run: script.exactOptional()
           })
           .exactOptional(),
         container: z.strictObject(wordSchemas(containerWords)).exactOptional(),

@@ -701,8 +701,6 @@ export interface ImageRow {
   readonly files: number | null
   /** Format of a disk image; absent: a tree of files. */
   readonly disk?: 'qcow2' | 'raw'
-  /** Memory that a `netns` machine needs, because it has files of this container image in its memory; absent: other images. */
-  readonly neededMiB?: number
   /** VIOLINs known to this host with machines that use the image. */
   readonly usedBy: readonly string[]
   /** Why the image is incomplete; empty: the image is complete. */

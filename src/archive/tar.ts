@@ -5,8 +5,7 @@
 import { ByteReader, cutOff } from './byte-reader.ts'
 
 export interface TarEntry {
-  /** `other`: a device or a pipe. */
-  readonly kind: 'file' | 'folder' | 'link' | 'hard-link' | 'other'
+  readonly kind: 'file' | 'folder' | 'link' | 'hard-link' | 'device' | 'pipe'
   readonly name: string
   readonly target: string
   readonly mode: number
@@ -34,15 +33,21 @@ const kinds: Readonly<Record<string, TarEntry['kind']>> = {
   1: 'hard-link',
   2: 'link',
   5: 'folder',
-  3: 'other',
-  4: 'other',
-  6: 'other'
+  3: 'device',
+  4: 'device',
+  6: 'pipe'
 }
 /** Records that GNU tar stores in entries of their own, by their type flag. */
 const longNames: Readonly<Record<string, string>> = { L: 'path', K: 'linkpath' }
 
+/** With `latin1`, each character of a name or a target is one byte of it. */
+type NameEncoding = 'utf8' | 'latin1'
+
 /** Yields the entries of an archive, and reads the stream to its end. Throws Error for a damaged archive. */
-export async function* readTar(archive: AsyncIterable<Uint8Array>): AsyncGenerator<TarEntry, void, void> {
+export async function* readTar(
+  archive: AsyncIterable<Uint8Array>,
+  encoding: NameEncoding = 'utf8'
+): AsyncGenerator<TarEntry, void, void> {
   await using reader = new ByteReader(archive)
   let records = new Map<string, Buffer>()
   for (let header = await readHeader(reader); header !== null; header = await readHeader(reader)) {
@@ -53,9 +58,9 @@ export async function* readTar(archive: AsyncIterable<Uint8Array>): AsyncGenerat
       const data = await reader.exactly(size)
       // Docker ignores global headers, type `g`.
       if (type === 'x') for (const [name, value] of recordsIn(data)) records.set(name, value)
-      else if (type !== 'g') records.set(longNames[type] as string, Buffer.from(textAt(data, 0, size)))
+      else if (type !== 'g') records.set(longNames[type] as string, fieldAt(data, 0, size))
     } else {
-      const entry = entryOf(header, type, records)
+      const entry = entryOf(header, type, records, encoding)
       size = entry.kind === 'file' ? (numberIn(records, 'size') ?? size) : 0
       if (!Number.isSafeInteger(size) || size < 0) throw new Error('a file has an invalid size')
       const body = reader.stream(size)
@@ -90,19 +95,21 @@ async function readHeader(reader: ByteReader): Promise<Buffer | null> {
 function entryOf(
   header: Buffer,
   type: string,
-  records: ReadonlyMap<string, Buffer>
+  records: ReadonlyMap<string, Buffer>,
+  encoding: NameEncoding
 ): Omit<TarEntry, 'size' | 'body'> {
+  const textAt = (at: number, length: number): string => fieldAt(header, at, length).toString(encoding)
   // GNU tar has other fields in the place of the prefix.
-  const prefix = header.toString('latin1', 257, 263) === 'ustar\0' ? textAt(header, 345, 155) : ''
+  const prefix = header.toString('latin1', 257, 263) === 'ustar\0' ? textAt(345, 155) : ''
   const name =
-    records.get('path')?.toString() || `${prefix === '' ? '' : `${prefix}/`}${textAt(header, 0, 100)}`
+    records.get('path')?.toString(encoding) || `${prefix === '' ? '' : `${prefix}/`}${textAt(0, 100)}`
   const kind = type === '\0' && name.endsWith('/') ? 'folder' : kinds[type]
   if (kind === undefined || [...records.keys()].some((key) => key.startsWith('GNU.sparse.')))
     throw new Error(`${JSON.stringify(name)} is a sparse file, or has an unknown type`)
   return {
     kind,
     name,
-    target: records.get('linkpath')?.toString() || textAt(header, 157, 100),
+    target: records.get('linkpath')?.toString(encoding) || textAt(157, 100),
     mode: numberAt(header, 100, 8),
     uid: numberIn(records, 'uid') ?? numberAt(header, 108, 8),
     gid: numberIn(records, 'gid') ?? numberAt(header, 116, 8),
@@ -144,7 +151,8 @@ function numberAt(header: Buffer, at: number, length: number): number {
   return Number.parseInt(`0${digits}`, 8)
 }
 
-function textAt(bytes: Buffer, at: number, length: number): string {
+/** Returns a field up to its first zero. */
+function fieldAt(bytes: Buffer, at: number, length: number): Buffer {
   const field = bytes.subarray(at, at + length)
-  return field.toString('utf8', 0, field.includes(0) ? field.indexOf(0) : length)
+  return field.includes(0) ? field.subarray(0, field.indexOf(0)) : field
 }

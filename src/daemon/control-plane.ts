@@ -3,6 +3,7 @@
  * and tests use it with simulated slices. Each folder's `create` gets the basic objects, and by name what it needs of the
  * folders before it. It returns one object, with its methods of the local API in `api`.
  */
+import type { ImageHash } from '#core/spec/image.ts'
 import type { ImageStore } from '#images/store.ts'
 import type { Doors } from './doors/doors.ts'
 import { createImages, type HostImages } from './images/create.ts'
@@ -44,10 +45,11 @@ export function createControlPlane(needs: Needs, cleanup: AsyncDisposableStack):
   const membership = createMembership(basics)
   const { admittedHosts, revocations } = membership
 
-  const hostImages = createImages({ ...basics, imageStore }, cleanup)
+  const savedWith = (image: ImageHash): Promise<string[]> => runtime.checkpoints.savedWith(image)
+  const hostImages = createImages({ ...basics, imageStore, savedWith }, cleanup)
   const { images } = hostImages
 
-  const runtime = createRuntime({ ...basics, doors, images }, cleanup)
+  const runtime: Runtime = createRuntime({ ...basics, doors, images }, cleanup)
   const { reconciler, isLost, handoffs, keptFiles, sentFiles, trashRequests, checkpointSteps } = runtime
 
   const status = createStatus({ ...basics, pathRates, loads, admittedHosts, images, reconciler }, cleanup)

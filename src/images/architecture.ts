@@ -12,7 +12,7 @@ const busyboxPaths = [`${ownFolder}/busybox`, 'usr/bin/busybox']
 const elfMachines: Readonly<Record<number, string>> = { 62: 'amd64', 183: 'arm64' }
 const elfStartBytes = 20
 
-/** Returns the architecture of an image: that of its busybox, which images of all releases have. Null: unknown. */
+/** Returns the architecture of an image without layers: that of its busybox. Null: unknown. */
 export async function imageArchitecture(
   root: string,
   entries: readonly ImageEntry[]

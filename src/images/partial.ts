@@ -2,15 +2,18 @@
  * Partially pulled images. An interrupted pull leaves its data here, and the next one continues from it.
  *
  *     FOLDER/.pull-HASH/manifest, content
+ *     FOLDER/.pull-HASH/LAYER/manifest, content
  */
-import { mkdir, readFile, rm, stat } from 'node:fs/promises'
+import type { Stats } from 'node:fs'
+import { glob, mkdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
   contentBytesOf,
   decodeManifest,
   type ImageHash,
   type ImageManifest,
-  isImageHash
+  isImageHash,
+  layeredFormat
 } from '#core/spec/image.ts'
 import { namesIn } from '#process/files/read.ts'
 import { storedBytesOf } from './disk/holes.ts'
@@ -44,12 +47,13 @@ export async function listPartials(store: ImageStore): Promise<PartialImage[]> {
   return Promise.all(
     (await partialHashes(store)).map(async (hash) => {
       const folder = folderOf(store, hash)
-      const content = await stat(join(folder, 'content')).catch(() => null)
       const manifest = await readManifest(join(folder, 'manifest'))
-      const bytes = content?.size ?? 0
+      const bytes = (await statContents(folder)).reduce((sum, { size }) => sum + size, 0)
       if (manifest === null) return { hash, bytes, storedBytes: bytes, totalBytes: null }
       const storedBytes = Math.min(bytes, storedBytesOf(manifest))
-      return { hash, bytes, storedBytes, totalBytes: contentBytesOf(manifest.entries) }
+      const totalBytes =
+        manifest.format === layeredFormat ? storedBytesOf(manifest) : contentBytesOf(manifest.entries)
+      return { hash, bytes, storedBytes, totalBytes }
     })
   )
 }
@@ -69,14 +73,10 @@ export async function sweepPartials(
   isUsed: (image: ImageHash) => boolean
 ): Promise<ImageHash[]> {
   const isOld = async (path: string): Promise<boolean> => {
-    const times = await Promise.all(
-      [path, join(path, 'manifest'), join(path, 'content')].map((file) =>
-        stat(file).then(
-          ({ mtimeMs }) => mtimeMs,
-          () => -Infinity
-        )
-      )
+    const others = await Promise.all(
+      [path, join(path, 'manifest')].map((file) => stat(file).catch(() => null))
     )
+    const times = [...others, ...(await statContents(path))].map((stats) => stats?.mtimeMs ?? -Infinity)
     return nowMs - Math.max(...times) > keptMs
   }
   for (const name of await namesIn(store.folder)) {
@@ -91,6 +91,12 @@ export async function sweepPartials(
     removed.push(image)
   }
   return removed
+}
+
+async function statContents(folder: string): Promise<Stats[]> {
+  const names = await Array.fromAsync(glob(['content', '*/content'], { cwd: folder }))
+  const found = await Promise.all(names.map((name) => stat(join(folder, name)).catch(() => null)))
+  return found.filter((stats) => stats !== null)
 }
 
 async function partialHashes(store: ImageStore): Promise<ImageHash[]> {

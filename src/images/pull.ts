@@ -1,5 +1,5 @@
 /**
- * Pulls an image from another host: first its manifest, then its contents in pieces, several at a time. All data is
+ * Pulls an image from another host: first its manifest, then its contents or its missing layers in pieces, several at a time. All data is
  * verified, also that of an interrupted pull (partial.ts).
  */
 import { createHash } from 'node:crypto'
@@ -12,13 +12,19 @@ import {
   diskFormatIn,
   diskPath,
   type ImageHash,
-  imageHashOf,
-  type ImageManifest,
+  type FlatManifest,
+  layerBytesOf,
+  layeredFormat,
+  type LayeredManifest,
+  type LayerHash,
   pieceBytes
 } from '#core/spec/image.ts'
-import { sameBytes } from '#core/base/cbor.ts'
+import { decodeLayer, layerLimits } from '#core/spec/layer.ts'
+import { MalformedDataError, sameBytes } from '#core/base/cbor.ts'
 import { checkDiskHeader, diskHeaderBytes } from './disk/header.ts'
 import { hashOfPiece, isHole, storedBytesOf } from './disk/holes.ts'
+import { KnownLayers } from './layers/known-layers.ts'
+import { placeLayer } from './layers/writer.ts'
 import { partialFolder, removePartial } from './partial.ts'
 import type { ImageStore } from './store.ts'
 import { fileMode } from './tree.ts'
@@ -28,16 +34,17 @@ const maxParallelPieces = 4
 /** Size of the buffer for copying contents. */
 const copyBytes: number = 1024 * 1024
 
-/** Fetches the manifest (null) or a piece that satisfies `isRight`. Throws if no host has it. */
+/** Fetches the manifest (null) or a piece that satisfies `isRight`, of the image or of one of its layers. Throws if no host has it. */
 export type FetchPart = (
   piece: number | null,
   isRight: (bytes: Uint8Array) => boolean,
-  signal: AbortSignal
+  signal: AbortSignal,
+  layer?: LayerHash
 ) => Promise<Uint8Array>
 
 export interface PullOptions {
   readonly fetch: FetchPart
-  /** Throws if the host refuses an image of this size. */
+  /** Throws if the host refuses to store this many further bytes. */
   readonly accept?: (totalBytes: number) => Promise<void>
   readonly onProgress?: (progress: PullProgress) => void
   readonly signal: AbortSignal
@@ -52,22 +59,17 @@ const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(by
 
 /** Pulls an image into the store, unless it is there. Throws the errors of the options, and the signal's reason. */
 export async function pullImage(store: ImageStore, image: ImageHash, options: PullOptions): Promise<void> {
-  const { fetch, accept, signal } = options
   if (store.has(image)) return
   const folder = await partialFolder(store, image)
-  const { bytes, manifest } = await fetchManifest(folder, image, fetch, signal)
-  await accept?.(storedBytesOf(manifest))
-  const disk = diskFormatIn(manifest)
-  // The header is checked first, so that a refused disk is not transferred.
-  if (disk !== null) {
-    const first = await fetchPiece(manifest, 0, fetch, signal)
-    checkDiskHeader(disk, Buffer.from(first.subarray(0, diskHeaderBytes)))
-  }
-  await fetchContent(join(folder, 'content'), manifest, options)
+  const bytes = await fetchManifest(folder, image, options)
+  const manifest = decodeManifest(bytes)
+  const fill =
+    manifest.format === layeredFormat
+      ? await fetchLayers(folder, manifest, await KnownLayers.in(store.folder), options)
+      : await fetchFiles(folder, manifest, options)
   const staging = await store.staging()
   try {
-    if (disk === null) await createTree(join(staging, 'root'), manifest, join(folder, 'content'), signal)
-    else await moveDisk(join(folder, 'content'), join(staging, 'root', diskPath(disk)))
+    await fill(staging)
     await store.add(staging, bytes)
   } finally {
     await rm(staging, { recursive: true, force: true })
@@ -75,42 +77,115 @@ export async function pullImage(store: ImageStore, image: ImageHash, options: Pu
   await removePartial(store, image)
 }
 
+/** Moves the fetched data into the staging folder of the image. */
+type Fill = (staging: string) => Promise<void>
+
+/** The data of an image without layers, or of one layer. */
+interface Content {
+  readonly pieces: readonly Uint8Array[]
+  readonly totalBytes: number
+  readonly hasHoles: boolean
+}
+
+async function fetchFiles(folder: string, manifest: FlatManifest, options: PullOptions): Promise<Fill> {
+  const { fetch, accept, signal } = options
+  await accept?.(storedBytesOf(manifest))
+  const disk = diskFormatIn(manifest)
+  const content = {
+    pieces: manifest.pieces,
+    totalBytes: contentBytesOf(manifest.entries),
+    hasHoles: disk !== null
+  }
+  // The header is checked first, so that a refused disk is not transferred.
+  if (disk !== null) {
+    const first = await fetchPiece(content, 0, fetch, signal)
+    checkDiskHeader(disk, Buffer.from(first.subarray(0, diskHeaderBytes)))
+  }
+  const path = join(folder, 'content')
+  await fetchContent(path, content, options)
+  return (staging) =>
+    disk === null
+      ? createTree(join(staging, 'root'), manifest, path, signal)
+      : moveDisk(path, join(staging, 'root', diskPath(disk)))
+}
+
+/**
+ * Fetches the manifest of every layer, also of one that the store has: anybody can name the hash of another owner's layer, but
+ * only a host with the layer can send its manifest.
+ */
+async function fetchLayers(
+  folder: string,
+  { layers }: LayeredManifest,
+  known: KnownLayers,
+  { fetch, accept, onProgress, signal }: PullOptions
+): Promise<Fill> {
+  const missing = layers.filter(({ hash }) => !known.has(hash))
+  const totalBytes = layerBytesOf(missing)
+  await accept?.(totalBytes)
+  let doneBytes = 0
+  let entries = 0
+  for (const { hash, contentBytes } of layers) {
+    const ofLayer: PullOptions = {
+      fetch: (piece, isRight, until) => fetch(piece, isRight, until, hash),
+      onProgress: ({ bytes }) => onProgress?.({ bytes: doneBytes + bytes, totalBytes }),
+      signal
+    }
+    await mkdir(join(folder, hash), { recursive: true })
+    const layer = decodeLayer(await fetchManifest(join(folder, hash), hash, ofLayer))
+    entries += layer.entries.length
+    // The import adds a layer with the commands of busybox to the largest image.
+    if (layer.contentBytes !== contentBytes || entries > 2 * layerLimits.entries)
+      throw new MalformedDataError('a layer is larger than its image permits')
+    if (known.has(hash)) continue
+    await fetchContent(
+      join(folder, hash, 'content'),
+      { pieces: layer.pieces, totalBytes: contentBytes, hasHoles: false },
+      ofLayer
+    )
+    doneBytes += contentBytes
+  }
+  return async (staging) => {
+    for (const { hash } of layers)
+      if (!known.has(hash)) await placeLayer(join(folder, hash), staging, hash)
+      else if ((await known.linkInto(staging, hash)) === null)
+        throw new Error('an image with one of its layers was removed')
+  }
+}
+
+/** Returns the bytes with this hash, which the folder keeps for the next attempt. */
 async function fetchManifest(
   folder: string,
-  image: ImageHash,
-  fetch: FetchPart,
-  signal: AbortSignal
-): Promise<{ readonly bytes: Uint8Array; readonly manifest: ImageManifest }> {
+  hash: string,
+  { fetch, signal }: PullOptions
+): Promise<Uint8Array> {
   const path = join(folder, 'manifest')
-  const isRight = (bytes: Uint8Array): boolean => imageHashOf(bytes, { sha256 }) === image
+  const isRight = (bytes: Uint8Array): boolean => sha256(bytes).toHex() === hash
   const stored = await readFile(path).catch(() => null)
-  if (stored !== null && isRight(stored)) return { bytes: stored, manifest: decodeManifest(stored) }
+  if (stored !== null && isRight(stored)) return stored
   const bytes = await fetch(null, isRight, signal)
-  const manifest = decodeManifest(bytes)
   await writeFile(`${path}.new`, bytes)
   await rename(`${path}.new`, path)
-  return { bytes, manifest }
+  return bytes
 }
 
 async function fetchContent(
   path: string,
-  manifest: ImageManifest,
+  content: Content,
   { fetch, onProgress, signal }: PullOptions
 ): Promise<void> {
-  const totalBytes = contentBytesOf(manifest.entries)
+  const { totalBytes, hasHoles } = content
   await using file = await open(path, 'a+', 0o600)
-  const valid = await countValidPieces(file, manifest)
+  const valid = await countValidPieces(file, content)
   await file.truncate(Math.min(valid * pieceBytes, totalBytes))
   const stop = new AbortController()
   const both = AbortSignal.any([signal, stop.signal])
   const pieces: Promise<Uint8Array | null>[] = []
-  const hasHoles = diskFormatIn(manifest) !== null
-  const count = manifest.pieces.length
+  const count = content.pieces.length
   try {
     for (let piece = valid; piece < count; piece++) {
       for (let next = piece + pieces.length; next < Math.min(count, piece + maxParallelPieces); next++) {
-        const isSkipped = hasHoles && next < count - 1 && isHole(manifest.pieces[next] as Uint8Array)
-        const request = isSkipped ? Promise.resolve(null) : fetchPiece(manifest, next, fetch, both)
+        const isSkipped = hasHoles && next < count - 1 && isHole(content.pieces[next] as Uint8Array)
+        const request = isSkipped ? Promise.resolve(null) : fetchPiece(content, next, fetch, both)
         // The error is handled when this piece is awaited below.
         request.catch(() => undefined)
         pieces.push(request)
@@ -127,23 +202,23 @@ async function fetchContent(
 }
 
 function fetchPiece(
-  manifest: ImageManifest,
+  content: Content,
   piece: number,
   fetch: FetchPart,
   signal: AbortSignal
 ): Promise<Uint8Array> {
-  return fetch(piece, (bytes) => sameBytes(sha256(bytes), manifest.pieces[piece] as Uint8Array), signal)
+  return fetch(piece, (bytes) => sameBytes(sha256(bytes), content.pieces[piece] as Uint8Array), signal)
 }
 
 /** Returns the number of valid pieces at the start of the file. */
-async function countValidPieces(file: FileHandle, manifest: ImageManifest): Promise<number> {
+async function countValidPieces(file: FileHandle, content: Content): Promise<number> {
   const buffer = Buffer.alloc(pieceBytes)
-  for (let piece = 0; piece < manifest.pieces.length; piece++) {
+  for (let piece = 0; piece < content.pieces.length; piece++) {
     const { bytesRead } = await file.read(buffer, 0, pieceBytes, piece * pieceBytes)
-    if (!sameBytes(hashOfPiece(buffer.subarray(0, bytesRead)), manifest.pieces[piece] as Uint8Array))
+    if (!sameBytes(hashOfPiece(buffer.subarray(0, bytesRead)), content.pieces[piece] as Uint8Array))
       return piece
   }
-  return manifest.pieces.length
+  return content.pieces.length
 }
 
 /** The users of slices must read the folder, whatever the umask. */
@@ -164,7 +239,7 @@ async function moveDisk(content: string, path: string): Promise<void> {
  */
 async function createTree(
   root: string,
-  { entries }: ImageManifest,
+  { entries }: FlatManifest,
   content: string,
   signal: AbortSignal
 ): Promise<void> {

@@ -1,8 +1,8 @@
 /**
- * Shares files between images with hard links, because container images often have the same lowest layers. Files of
- * images never change.
+ * Shares files between built images with hard links, because they have mostly the same packages. Files of images never
+ * change.
  */
-import { link, lstat, open, readdir, rename, utimes } from 'node:fs/promises'
+import { link, lstat, open, readdir, rename } from 'node:fs/promises'
 import type { Stats } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '#core/base/errors.ts'
@@ -14,29 +14,23 @@ const compareBytes: number = 1024 * 1024
 
 interface Sharing {
   readonly root: string
-  readonly keepsTimes: boolean
   /** Files of other images that the new image has. A second name for one of them would be a hard link in the image. */
   readonly taken: Set<number>
 }
 
-/**
- * Replaces files of a new image that another image has at the same path. `others` are their root folders. `keepsTimes`:
- * the times of its files and folders are part of the new image.
- */
-export function shareFiles(root: string, others: readonly string[], keepsTimes: boolean): Promise<void> {
-  return shareFolder({ root, keepsTimes, taken: new Set() }, others, '')
+/** Replaces files of a new image that another image has at the same path. `others` are their root folders. */
+export function shareFiles(root: string, others: readonly string[]): Promise<void> {
+  return shareFolder({ root, taken: new Set() }, others, '')
 }
 
 async function shareFolder(sharing: Sharing, others: readonly string[], folder: string): Promise<void> {
   if (others.length === 0) return
   const own = join(sharing.root, folder)
-  const { atime, mtime } = await lstat(own)
   for (const dirent of await readdir(own, { withFileTypes: true })) {
     const path = join(folder, dirent.name)
     if (dirent.isDirectory()) await shareFolder(sharing, await withFolder(others, path), path)
     else if (dirent.isFile()) await shareFile(sharing, others, path)
   }
-  await utimes(own, atime, mtime)
 }
 
 /** Returns the images that have a folder, so that the others are not searched for its files. */
@@ -45,20 +39,15 @@ async function withFolder(others: readonly string[], path: string): Promise<stri
   return others.filter((_, index) => found[index]?.isDirectory() === true)
 }
 
-async function shareFile(
-  { root, keepsTimes, taken }: Sharing,
-  others: readonly string[],
-  path: string
-): Promise<void> {
+async function shareFile({ root, taken }: Sharing, others: readonly string[], path: string): Promise<void> {
   const own = join(root, path)
-  const { size, mode, mtimeMs, nlink } = await lstat(own)
+  const { size, mode, nlink } = await lstat(own)
   if (size < minBytes || nlink > 1) return
   for (const other of others) {
     const candidate = join(other, path)
     const found = await statOf(candidate)
     if (found?.isFile() !== true || found.size !== size || found.mode !== mode) continue
-    if (taken.has(found.ino) || (keepsTimes && found.mtimeMs !== mtimeMs)) continue
-    if (!(await isSameContent(own, candidate))) continue
+    if (taken.has(found.ino) || !(await isSameContent(own, candidate))) continue
     try {
       await link(candidate, `${own}.shared`)
     } catch (error: unknown) {

@@ -3,8 +3,7 @@
  *
  *     FOLDER/tiny/current/…    the image `tiny`, with the kernel and busybox (tiny.ts)
  *     FOLDER/names/NAME        the hash of the image with this name
- *     FOLDER/HASH/manifest     the image's files and the hashes of its contents
- *     FOLDER/HASH/root/…       its root file system or its disk, read-only for slices and machines
+ *     FOLDER/HASH/…            an image, read-only for slices and machines (layers/stored.ts)
  *     FOLDER/.new-…            an image during its build
  *     FOLDER/.pull-HASH/…      an image during a pull (partial.ts)
  */
@@ -17,12 +16,13 @@ import {
   decodeManifest,
   type DiskFormat,
   diskFormatIn,
-  type ImageFormat,
   type ImageHash,
   imageHashOf,
   type ImageManifest,
   isImageHash,
-  isImageHashStart
+  isImageHashStart,
+  layeredFormat,
+  type LayerRef
 } from '#core/spec/image.ts'
 import { isName } from '#core/base/name.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
@@ -31,6 +31,7 @@ import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
 import { namesIn } from '#process/files/read.ts'
 import { imageArchitecture } from './architecture.ts'
 import { storedBytesOf } from './disk/holes.ts'
+import { hasLayers } from './layers/stored.ts'
 import { shareFiles } from './share.ts'
 import { sealTree } from './tree.ts'
 
@@ -67,7 +68,12 @@ export class ImageStore {
     this.folder = folder
   }
 
-  /** Returns the folder of an image's root file system, which need not exist. */
+  /** Returns the folder of an image, which need not exist. */
+  folderOf(image: ImageHash): string {
+    return join(this.folder, image)
+  }
+
+  /** Returns the folder with the files of an image without layers, which need not exist. */
   rootOf(image: ImageHash): string {
     return join(this.folder, image, 'root')
   }
@@ -132,14 +138,32 @@ export class ImageStore {
     return rows.flat()
   }
 
+  /** Returns the space that all images take, bytes. A layer counts once. */
+  async totalBytes(): Promise<number> {
+    const sizes = new Map<string, number>()
+    for (const { hash, bytes } of await this.list()) {
+      const layers = await this.#layersOf(hash)
+      if (layers.length === 0) sizes.set(hash, bytes)
+      for (const layer of layers) sizes.set(layer.hash, layer.contentBytes)
+    }
+    return sizes.values().reduce((sum, bytes) => sum + bytes, 0)
+  }
+
+  async #layersOf(image: ImageHash): Promise<readonly LayerRef[]> {
+    const manifest = hasLayers(this.folderOf(image)) ? (await this.manifest(image))?.manifest : undefined
+    return manifest?.format === layeredFormat ? manifest.layers : []
+  }
+
   /** Returns the size of an image; null if the store does not have it. Throws `store-damaged`. */
   async #sizeOf(image: ImageHash): Promise<Omit<StoredImage, 'hash' | 'names'> | null> {
     const known = this.#sizes.get(image)
     if (known !== undefined && this.has(image)) return known
     const read = await this.manifest(image)
     if (read === null) return null
-    const { entries } = read.manifest
-    const files = entries.filter(({ kind }) => kind === 'file' || kind === 'hard-link').length
+    const files =
+      read.manifest.format === layeredFormat
+        ? read.manifest.files
+        : read.manifest.entries.filter(({ kind }) => kind === 'file' || kind === 'hard-link').length
     const disk = diskFormatIn(read.manifest)
     const size = { bytes: storedBytesOf(read.manifest), files, ...(disk === null ? {} : { disk }) }
     this.#sizes.set(image, size)
@@ -152,8 +176,12 @@ export class ImageStore {
     if (known !== undefined) return known
     const read = await this.manifest(image)
     if (read === null) return undefined
-    const { format, entries } = read.manifest
-    const needs = { format, architecture: await imageArchitecture(this.rootOf(image), entries) }
+    const { manifest } = read
+    const architecture =
+      manifest.format === layeredFormat
+        ? manifest.architecture
+        : await imageArchitecture(this.rootOf(image), manifest.entries)
+    const needs = { format: manifest.format, architecture }
     this.#needs.set(image, needs)
     return needs
   }
@@ -179,8 +207,8 @@ export class ImageStore {
   }
 
   /** Atomically adds the image with the root file system `STAGING/root`. Returns its hash. */
-  async seal(staging: string, format: ImageFormat = 1): Promise<ImageHash> {
-    const manifest = await sealTree(join(staging, 'root'), format)
+  async seal(staging: string): Promise<ImageHash> {
+    const manifest = await sealTree(join(staging, 'root'))
     const image = imageHashOf(manifest, hash)
     // Only images that this host's operator named, so that machines cannot find out what private images contain.
     const named = new Set(
@@ -188,18 +216,17 @@ export class ImageStore {
     )
     await shareFiles(
       join(staging, 'root'),
-      Array.from(named, (one) => this.rootOf(one as ImageHash)),
-      format > 1
+      Array.from(named, (one) => this.rootOf(one as ImageHash))
     )
     return this.add(staging, manifest)
   }
 
-  /** Atomically adds the image whose root `STAGING/root` matches this manifest. Returns its hash. */
+  /** Atomically adds the image whose files in `staging` match this manifest. Returns its hash. */
   async add(staging: string, manifest: Uint8Array): Promise<ImageHash> {
     const image = imageHashOf(manifest, hash)
     await writeFile(join(staging, 'manifest'), manifest)
     // Slices read both, whatever the umask was.
-    await chmod(join(staging, 'root'), 0o755)
+    if (!hasLayers(staging)) await chmod(join(staging, 'root'), 0o755)
     await chmod(join(staging, 'manifest'), 0o444)
     await this.place(staging, image)
     return image

@@ -1,6 +1,5 @@
-/** Reads the root file system of an image from disk: into a manifest, or in pieces. */
+/** Reads the files of an image without layers from the disk: into a manifest, or in pieces. */
 import { createHash } from 'node:crypto'
-import type { BigIntStats } from 'node:fs'
 import { chmod, lstat, open, readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
@@ -10,25 +9,17 @@ import {
   type Extent,
   Extents,
   type ImageEntry,
-  type ImageFormat,
   pieceBytes
 } from '#core/spec/image.ts'
 
-/** Modes of files in an image, which are read-only. */
+/** Modes of the stored files, which are read-only. Machines see others (layers/flat.ts). */
 const modes = { plain: 0o444, executable: 0o555, folder: 0o755 } as const
 
-/** An entry as it is on the disk. */
-interface Found {
-  readonly entry: ImageEntry
-  readonly stats: BigIntStats
-}
-
 /** Sets the modes of all files as in an image, and returns the encoded manifest. Throws ViolinError `too-large`. */
-export async function sealTree(root: string, format: ImageFormat): Promise<Uint8Array> {
-  const found: Found[] = []
-  await addEntries(root, '', found)
-  found.sort((a, b) => (a.entry.path < b.entry.path ? -1 : 1))
-  const entries = format === 1 ? found.map(({ entry }) => entry) : withLinksAndTimes(found)
+export async function sealTree(root: string): Promise<Uint8Array> {
+  const entries: ImageEntry[] = []
+  await addEntries(root, '', entries)
+  entries.sort((a, b) => (a.path < b.path ? -1 : 1))
   const extents = new Extents(entries)
   const count = Math.ceil(contentBytesOf(entries) / pieceBytes)
   const pieces: Uint8Array[] = []
@@ -37,7 +28,7 @@ export async function sealTree(root: string, format: ImageFormat): Promise<Uint8
     pieces.push(createHash('sha256').update(bytes).digest())
   }
   try {
-    return encodeManifest({ format, entries, pieces })
+    return encodeManifest({ format: 1, entries, pieces })
   } catch (error: unknown) {
     if (!(error instanceof RangeError)) throw error
     throw new ViolinError('too-large', `the image is too large: ${error.message}`, 'leave something out', {
@@ -64,33 +55,21 @@ export function fileMode(executable: boolean): number {
   return executable ? modes.executable : modes.plain
 }
 
-async function addEntries(root: string, folder: string, found: Found[]): Promise<void> {
+async function addEntries(root: string, folder: string, entries: ImageEntry[]): Promise<void> {
   for (const name of await readdir(join(root, folder))) {
     const path = folder === '' ? name : `${folder}/${name}`
     const place = join(root, path)
-    const stats = await lstat(place, { bigint: true })
+    const stats = await lstat(place)
     if (stats.isDirectory()) {
       await chmod(place, modes.folder)
-      found.push({ entry: { kind: 'folder', path }, stats })
-      await addEntries(root, path, found)
+      entries.push({ kind: 'folder', path })
+      await addEntries(root, path, entries)
     } else if (stats.isSymbolicLink()) {
-      found.push({ entry: { kind: 'link', path, target: await readlink(place) }, stats })
+      entries.push({ kind: 'link', path, target: await readlink(place) })
     } else if (stats.isFile()) {
-      const executable = (stats.mode & 0o111n) !== 0n
+      const executable = (stats.mode & 0o111) !== 0
       await chmod(place, fileMode(executable))
-      found.push({ entry: { kind: 'file', path, executable, bytes: Number(stats.size) }, stats })
+      entries.push({ kind: 'file', path, executable, bytes: stats.size })
     } else throw new ViolinError('refused', `${place} is not a file, folder or link`, 'remove it')
   }
-}
-
-/** Makes the later names of each file hard links to its first one. */
-function withLinksAndTimes(found: readonly Found[]): ImageEntry[] {
-  const firstNames = new Map<bigint, string>()
-  return found.map(({ entry, stats }) => {
-    const modified = Number(stats.mtimeMs / 1_000n)
-    const target = entry.kind === 'file' ? firstNames.get(stats.ino) : undefined
-    if (target !== undefined) return { kind: 'hard-link', path: entry.path, target, modified }
-    if (entry.kind === 'file') firstNames.set(stats.ino, entry.path)
-    return { ...entry, modified }
-  })
 }

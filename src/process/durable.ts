@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { constants, type Stats } from 'node:fs'
 import {
+  access,
   type FileHandle,
   lstat,
   mkdir,
@@ -148,19 +149,26 @@ async function overwrite(path: string, bytes: Uint8Array): Promise<void> {
   await file.sync()
 }
 
-/** Returns a folder with all files and folders below it; null: there are more than {@link maxSingleSyncs}, or long paths. */
+/**
+ * Returns a folder with all files and folders below it. Null: there are more than {@link maxSingleSyncs}, or this process
+ * cannot open one, because of its mode, a long path, or a name that is not UTF-8.
+ */
 async function listFewEntries(root: string): Promise<string[] | null> {
   const folders = [root]
   const files: string[] = []
   for (const folder of folders) {
-    if (Buffer.byteLength(folder) > maxSyncedPathBytes) return null
+    if (Buffer.byteLength(folder) > maxSyncedPathBytes || !(await canRead(folder))) return null
     for (const entry of await readdir(folder, { withFileTypes: true })) {
       if (entry.isDirectory()) folders.push(join(folder, entry.name))
       else if (entry.isFile()) files.push(join(folder, entry.name))
     }
     if (folders.length + files.length > maxSingleSyncs) return null
   }
-  return [...files, ...folders]
+  return (await Promise.all(files.map(canRead))).every(Boolean) ? [...files, ...folders] : null
+}
+
+async function canRead(path: string): Promise<boolean> {
+  return (await access(path, constants.R_OK).catch(nullOn('EACCES', 'ENOENT'))) !== null
 }
 
 /** Syncs all files on the disk of a folder. */

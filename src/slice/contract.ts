@@ -62,7 +62,7 @@ export interface SliceStart {
   readonly kept?: string
   /** Folder for the logs of machines (logs/log-format.ts). Absent: their output is not stored. */
   readonly logs?: string
-  /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH/root`. */
+  /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH`. */
   readonly images: string
   /** With `kvm`, the jail gets that device with its first `qemu` machine. */
   readonly acceleration: Acceleration
@@ -266,6 +266,8 @@ export const maxLineBytes: number = 32 * 1024 * 1024
 
 /** Below this folder of its jail, a slice sees its own folder again, read-only. */
 export const readOnlyView = '/read-only'
+/** Mount point of the host's unpacked layers in the jail of a slice (images/layers/unpacked.ts). It can be empty. */
+export const unpackedMount = '/unpacked'
 
 /** The arguments of bubblewrap that pass /dev/net/tun to a slice, and on to its `netns` machines. */
 export const tunMount: readonly string[] = [

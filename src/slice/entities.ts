@@ -26,6 +26,7 @@ import {
   waitKind,
   waitsForPrograms
 } from '#core/status/reasons.ts'
+import { findRootKind } from './machines/netns/image-root.ts'
 import { redactOutput } from '#core/base/secrets.ts'
 import { ReachableNames } from '#core/routing/reachable-names.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
@@ -419,6 +420,7 @@ export class Entities {
       (lacksIds ? [] : (spec.shared ?? [])).map((one) => this.#openShared(one, contents))
     )
     const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
+    const hasRootOnDisk = await this.#hasRootOnDisk(spec)
     const saved = await this.hold.takeSaved(spec)
     const binds = lacksIds ? null : await openBindStore(options.kept, spec, this.#keptMiB, saved)
     const hasMirror = this.#waitsForMirror && saved === undefined && mirroredFoldersOf(spec).length > 0
@@ -432,7 +434,6 @@ export class Entities {
         this.#handleFailure(entry, run, problem, 'never')
     }
     for (const { problem } of folders) void problem.then(stop)
-    // The overlay of a disk image is in the machine's folder, unless it is kept.
     const own = {
       folder: options.folder,
       name: entry.name,
@@ -440,14 +441,18 @@ export class Entities {
       limitMiB: this.#keptMiB,
       atStartMiB: 0
     }
-    for (const watched of [kept ?? (driverTraits[spec.driver].bootsDiskImages ? own : null), binds].filter(
-      (one) => one !== null
-    ))
+    for (const watched of [kept ?? (hasRootOnDisk ? own : null), binds].filter((one) => one !== null))
       void watchUsage(
         { ...watched, diskRule: () => this.#diskRule },
         () => entry.run === run,
         (work) => this.hold.whilePaused((one) => one === run, work)
       ).then(stop)
+  }
+
+  /** Returns whether the changes of a machine can be in its own folder: in the overlay of a disk image, or in a root that cannot be in memory. */
+  async #hasRootOnDisk(spec: SliceEntity): Promise<boolean> {
+    if (!isNamespace(spec) || spec.image.hash === null) return driverTraits[spec.driver].bootsDiskImages
+    return (await findRootKind(this.#options.folder)) !== 'overlay in memory'
   }
 
   async #waitForMirror(entry: EntityEntry, run: MachineRun): Promise<string[]> {

@@ -9,6 +9,7 @@ import { dataPlane } from './targets/data-plane.ts'
 import { debian } from './targets/debian.ts'
 import { files } from './targets/files.ts'
 import { guests } from './targets/guests.ts'
+import { layers } from './targets/layers.ts'
 import { liveness } from './targets/liveness.ts'
 import { local } from './targets/local.ts'
 import { messages } from './targets/messages.ts'
@@ -25,6 +26,7 @@ export const targets: readonly Target[] = [
   ...files,
   ...applications,
   ...containers,
+  ...layers,
   ...debian,
   ...guests
 ]

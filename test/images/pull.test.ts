@@ -5,7 +5,6 @@ import {
   existsSync,
   linkSync,
   lstatSync,
-  lutimesSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -19,10 +18,10 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
-import { Extents, type ImageHash, pieceBytes } from '#core/spec/image.ts'
+import { decodeManifest, encodeManifest, Extents, type ImageHash, pieceBytes } from '#core/spec/image.ts'
 import { type FetchPart, pullImage, type PullProgress } from '#images/pull.ts'
 import { ImageStore } from '#images/store.ts'
-import { readExtents } from '#images/tree.ts'
+import { readExtents, sealTree } from '#images/tree.ts'
 
 const pieces = 7
 const timed = ['bin', 'usr', 'usr/bin/large']
@@ -47,16 +46,27 @@ async function world(context: TestContext): Promise<World> {
   writeFileSync(join(root, 'usr/empty'), '')
   writeFileSync(join(root, 'usr/rest'), randomBytes((pieces - 3) * pieceBytes - 100))
   symlinkSync('usr/bin', join(root, 'bin'))
+  const sealed = decodeManifest(await sealTree(root))
+  assert.ok('entries' in sealed)
+  // Release 0.6.0 imported container images with hard links and times.
   linkSync(join(root, 'usr/bin/large'), join(root, 'usr/same'))
-  for (const [index, path] of timed.entries()) lutimesSync(join(root, path), index, index)
-  return { image: await source.seal(staging, 2), source, target }
+  const all = [...sealed.entries, { kind: 'hard-link', path: 'usr/same', target: 'usr/bin/large' } as const]
+  const entries = all.map((entry) => ({
+    ...entry,
+    modified: Math.max(0, timed.indexOf(entry.kind === 'hard-link' ? entry.target : entry.path))
+  }))
+  return {
+    image: await source.add(staging, encodeManifest({ ...sealed, format: 2, entries })),
+    source,
+    target
+  }
 }
 
 /** Returns a source that answers correctly. */
 function honest({ image, source }: World): (piece: number | null) => Promise<Uint8Array> {
   return async (piece) => {
     const read = await source.manifest(image)
-    assert.ok(read !== null)
+    assert.ok(read !== null && 'entries' in read.manifest)
     if (piece === null) return read.bytes
     return readExtents(source.rootOf(image), new Extents(read.manifest.entries).ofPiece(piece))
   }

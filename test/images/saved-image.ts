@@ -76,3 +76,9 @@ export function ociFiles(saved: Saved): Entry[] {
   const image = blob(Buffer.from(JSON.stringify(manifest)))
   return [...files, ['index.json', JSON.stringify({ schemaVersion: 2, manifests: [image] })]]
 }
+
+/** Corrects the header of an entry after a change of its bytes. */
+export function writeChecksum(header: Buffer): void {
+  const sum = header.fill(' ', 148, 156).reduce((total, byte) => total + byte, 0)
+  header.write(`${sum.toString(8).padStart(6, '0')}\0`, 148)
+}

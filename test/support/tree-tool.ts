@@ -64,7 +64,7 @@ export function parseTree(output: string): Tree {
 }
 
 /** Returns the attribute of a file with this content. */
-export function hashAttribute(content: string): string {
+export function hashAttribute(content: string | Uint8Array): string {
   const fnv = Buffer.from(content).reduce(
     (sum, byte) => Math.imul(sum ^ byte, 16_777_619) >>> 0,
     2_166_136_261

@@ -3,16 +3,12 @@ import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from 'node
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { type FolderEntry, listFiles } from '#core/files/folder-entries.ts'
-import { isNamespace } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
-import { imageNameOf } from '#core/spec/image-reference.ts'
-import type { FolderArchive, Topology, TopologyEntity } from '#core/spec/spec.ts'
+import type { FolderArchive, Topology } from '#core/spec/spec.ts'
 import { isName } from '#core/base/name.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import type { Service } from '#api/contract.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import { filesMemory, limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
-import type { ImageRow } from '#api/results.ts'
 import { chooseConversion } from '#importer/choose-conversion.ts'
 import { type DeclaredFile, type FileAccess, type FilesListener, readerOf } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#importer/foreign.ts'
@@ -292,25 +288,7 @@ async function withImages(
 ): Promise<Topology> {
   if (topology.entities.every(({ image }) => image === tinyImage.name)) return topology
   const images = await supplyImages(service, topology.entities, suppliers)
-  const checked = parseTopology(text, { ...options, images })
-  return { ...checked, entities: withNeededMemory(checked.entities, await service.images({})) }
-}
-
-/** Gives `netns` entities with container images at least the memory for the files of these images. */
-function withNeededMemory(entities: readonly TopologyEntity[], rows: readonly ImageRow[]): TopologyEntity[] {
-  const neededMiB = new Map(rows.flatMap((row) => row.names.map((name) => [name, row.neededMiB ?? 0])))
-  return entities.map((entity) => {
-    const needed = (neededMiB.get(imageNameOf(entity.image)) ?? 0) + filesMemory(entity)
-    const { memoryMiB, written } = entity
-    if (!isNamespace(entity) || needed <= memoryMiB) return entity
-    const { limitsPrograms: _, ...raised } = {
-      ...entity,
-      memoryMiB: needed,
-      written: { ...written, memoryMiB }
-    }
-    const field = limitsProgramsField(raised, limitsPrograms(entity))
-    return field === undefined ? raised : { ...raised, limitsPrograms: field }
-  })
+  return parseTopology(text, { ...options, images })
 }
 
 type Opened = (TopologyText & { readonly used: UsedFiles }) | OpenedLab | ComposeFile

@@ -54,7 +54,7 @@ async function unpackEntries(entries: AsyncIterable<TarEntry>, folder: string): 
     const steps = stepsOf(entry.name)
     // An entity must not set set-user-id bits on this host.
     const mode = (entry.mode & 0o777) | neededBits(kind)
-    if (kind === 'other') skipped.special++
+    if (kind === 'device' || kind === 'pipe') skipped.special++
     if (kind === 'link') links.push({ steps, target })
     if (kind === 'folder') folders.push({ steps, mode })
     if (kind === 'folder') root.below(steps.join('/'), true)[Symbol.dispose]()

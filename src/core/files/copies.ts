@@ -27,11 +27,24 @@ export function copyKeyOf({ image, users, rollback }: SpecEntity): string {
   return `${image.hash?.slice(0, 16) ?? image.name}${users ? '-users' : ''}${since}`
 }
 
+/**
+ * What the copy of a `netns` machine with an image contains. A host without overlays sends the whole root. Release 0.6.0 sent
+ * the root without the image's files in /usr.
+ */
+export const copyContents = ['changes', 'whole-root', 'root-without-usr'] as const
+export type CopyContent = (typeof copyContents)[number]
+
+const baseNames: Readonly<Record<CopyContent, string>> = {
+  changes: 'overlay',
+  'whole-root': 'plain copy',
+  'root-without-usr': 'netns'
+}
+
 /** Names the root on which a machine's layer lies. On another root, a copy only adds its files. */
-export function baseOf({ driver, image, users, usr }: SpecEntity): string {
+export function baseOf({ driver, image, users, usr }: SpecEntity, content: CopyContent = 'changes'): string {
   const root = image.hash ?? usr ?? image.name
   if (!driverTraits[driver].sharesHostKernel) return virtualBaseOf(root)
-  return `netns${users === true ? ' with users' : ''} ${root}`
+  return `${image.hash === null ? 'netns' : baseNames[content]}${users === true ? ' with users' : ''} ${root}`
 }
 
 export function virtualBaseOf(root: string): string {

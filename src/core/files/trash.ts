@@ -33,8 +33,15 @@ export type TrashContent = { readonly name: string } & (
   | { readonly kind: 'shared' | 'edits' | 'class' }
   /** Without `format`, the daemon restarted between the change of the record and the removal. */
   | { readonly kind: 'kept'; readonly since: number; readonly format?: FilesFormat }
-  | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint }
+  /** `images`: those of its machines; absent: unknown, because release 0.6.0 made it. */
+  | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint; readonly images?: readonly string[] }
 )
+
+/** Returns whether files are useless without this very image. Kept files other than disks fit over any image. */
+export function needsImage(content: TrashContent, image: string): boolean {
+  if (content.kind === 'checkpoint') return content.images?.includes(image) === true
+  return content.kind === 'kept' && content.format?.disk === image
+}
 
 /** A VIOLIN at the time when it gave up an item. The item can outlive its record. */
 export interface TrashOrigin {

@@ -66,7 +66,7 @@ export function findInherited(
     const expected = withPlainImage(present, wanted)
     const kept = keepsByDigest(last, readings.get(entry.name))
       ? present
-      : keptByValues(entry, present, expected, hasNewImage)
+      : keptByValues(entry, present, expected)
     if (kept === null) return []
     const words = [...(hasNewImage ? [`image ${kept.image}`] : []), ...differences(kept, wanted)]
     return words.length === 0 ? [] : [{ entity: withValues(entry, kept, running), words, fileSets }]
@@ -91,14 +91,10 @@ function keepsByDigest(last: LastReading | undefined, now: Reading | undefined):
 function keptByValues(
   entry: TopologyEntity,
   present: MachineValues,
-  expected: MachineValues,
-  hasNewImage: boolean
+  expected: MachineValues
 ): MachineValues | null {
   const wanted = valuesOf(entry)
-  // The memory that is added for the files of an image depends on its content.
-  const leastMiB = (hasNewImage ? entry.written?.memoryMiB : undefined) ?? wanted.memoryMiB
-  if (expected.memoryMiB < leastMiB || expected.memoryMiB > wanted.memoryMiB) return null
-  if (!isDeepEqual({ ...expected, memoryMiB: wanted.memoryMiB, words: wanted.words }, wanted)) return null
+  if (!isDeepEqual({ ...expected, words: wanted.words }, wanted)) return null
   // Some words change while a machine runs, and it keeps its image then.
   return isDeepEqual(expected.words, wanted.words) ? present : { ...present, words: wanted.words }
 }

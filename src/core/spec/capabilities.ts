@@ -15,7 +15,7 @@ export type Announcements = readonly { readonly name: string; readonly versions:
 /** What every host of this release announces. A version includes all below it. */
 export const protocolVersions: Readonly<Record<string, number>> = {
   record: Math.max(...Object.values(recordFormats)),
-  image: 3,
+  image: 4,
   // Hosts of release 0.6.0 ask for these.
   admins: 3,
   'fresh-copy': 1,

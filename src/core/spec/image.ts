@@ -1,7 +1,8 @@
 /**
  * Defines images: trees of files from which machines start. The manifest lists the tree in a fixed order. The contents
  * of all files, concatenated in that order, are cut into pieces of equal size, whose hashes are in the manifest. The
- * manifest's own hash identifies the image, so every byte can be checked, whichever host sent it.
+ * manifest's own hash identifies the image, so every byte can be checked, whichever host sent it. The manifest of a
+ * container image lists the hashes of layers instead (layer.ts).
  */
 import { hex256, type Brand, type Crypto } from '../base/ids.ts'
 import { hex } from '../base/derive.ts'
@@ -31,7 +32,7 @@ export const tinyImage: ImageRef = { name: 'tiny', hash: null }
 /** Name of the image that contains only the kernel of virtual machines. */
 export const kernelImageName = 'kernel'
 
-/** Images have no modes and owners: root owns all files, and everybody can read them. */
+/** An entry of an image without layers. Root owns it, and everybody can read it. */
 export type ImageEntry = (
   | { readonly kind: 'folder' }
   | { readonly kind: 'file'; readonly executable: boolean; readonly bytes: number }
@@ -48,22 +49,45 @@ export type ImageEntry = (
  * Versions of the manifest. Built images keep the first, and with it their hashes.
  *
  * 1. Folders, files and symbolic links.
- * 2. Also hard links, and the time of each entry. Container images have this format.
+ * 2. Also hard links, and the time of each entry. Release 0.6.0 imported container images so.
  * 3. A disk image: one file, whose name states its format.
+ * 4. A container image: a list of layers.
  */
-const imageFormats = [1, 2, 3] as const
-export type ImageFormat = (typeof imageFormats)[number]
+export type ImageFormat = 1 | 2 | 3 | 4
 export const diskImageFormat = 3
+export const layeredFormat = 4
 
 export const diskFormats = ['qcow2', 'raw'] as const
 export type DiskFormat = (typeof diskFormats)[number]
 
-export interface ImageManifest {
-  readonly format: ImageFormat
+export type ImageManifest = FlatManifest | LayeredManifest
+
+export interface FlatManifest {
+  readonly format: Exclude<ImageFormat, typeof layeredFormat>
   /** Sorted by path, relative to the root: a folder comes before its content. */
   readonly entries: readonly ImageEntry[]
   /** SHA-256 of each piece of the contents. */
   readonly pieces: readonly Uint8Array[]
+}
+
+export interface LayeredManifest {
+  readonly format: typeof layeredFormat
+  /** Lowest first. Each is listed once, because an overlay cannot repeat a layer. */
+  readonly layers: readonly LayerRef[]
+  /** Such as `amd64`. */
+  readonly architecture: string
+  /** JSON (images/container/program.ts). */
+  readonly program: string
+  /** The number of files that the layers show together. */
+  readonly files: number
+}
+
+/** SHA-256 of a layer's manifest, 64 hex digits. */
+export type LayerHash = Brand<string, 'LayerHash'>
+
+export interface LayerRef {
+  readonly hash: LayerHash
+  readonly contentBytes: number
 }
 
 /** Size of a piece; the last one is shorter. Pieces are small, so that liveness messages can be sent between them. */
@@ -76,6 +100,7 @@ export const imageLimits: {
   readonly contentBytes: number
   readonly diskBytes: number
   readonly modified: number
+  readonly layers: number
 } = {
   /** Limit of an encoded manifest: 200 bytes for each entry, and the hashes of the contents. */
   manifestBytes: 24 * 2 ** 20,
@@ -87,7 +112,9 @@ export const imageLimits: {
   /** The file of a disk image, with its holes. The hashes of its pieces take 8 MiB. */
   diskBytes: 64 * 2 ** 30,
   /** Latest time of an entry, in the year 2242: the largest that a header of tar has in octal digits. */
-  modified: 2 ** 33 - 1
+  modified: 2 ** 33 - 1,
+  /** As many as in Docker and containerd, and one with the files that machines need. */
+  layers: 128
 }
 
 const hashBytes = 32
@@ -120,13 +147,10 @@ export function diskPath(format: DiskFormat): string {
 }
 
 /** Returns the format of an image's disk; null: the image is a tree of files. */
-export function diskFormatIn({
-  format,
-  entries
-}: Pick<ImageManifest, 'format' | 'entries'>): DiskFormat | null {
-  const [entry] = entries
-  if (format !== diskImageFormat || entries.length !== 1 || entry?.kind !== 'file' || entry.bytes === 0)
-    return null
+export function diskFormatIn(manifest: Omit<FlatManifest, 'pieces'> | LayeredManifest): DiskFormat | null {
+  if (manifest.format !== diskImageFormat) return null
+  const [entry] = manifest.entries
+  if (manifest.entries.length !== 1 || entry?.kind !== 'file' || entry.bytes === 0) return null
   return diskFormats.find((disk) => entry.path === diskPath(disk)) ?? null
 }
 
@@ -135,7 +159,9 @@ function maxContentBytes(format: ImageFormat): number {
 }
 
 /** Encodes a manifest. Throws RangeError above {@link imageLimits}; the message names the limit. */
-export function encodeManifest({ format, entries, pieces }: ImageManifest): Uint8Array {
+export function encodeManifest(manifest: ImageManifest): Uint8Array {
+  if (manifest.format === layeredFormat) return encodeLayered(manifest)
+  const { format, entries, pieces } = manifest
   const contentBytes = contentBytesOf(entries)
   if (entries.length > imageLimits.entries)
     throw new RangeError(
@@ -154,8 +180,10 @@ export function encodeManifest({ format, entries, pieces }: ImageManifest): Uint
 
 /** Decodes a manifest and checks its shape, limits and order. Throws {@link MalformedDataError}. */
 export function decodeManifest(bytes: Uint8Array): ImageManifest {
-  const wire = readList(decodeCbor(bytes, imageLimits.manifestBytes), 'image', 3, 4)
-  const format = readInteger(wire[0], 'format', 1, imageFormats.length) as ImageFormat
+  const wire = readList(decodeCbor(bytes, imageLimits.manifestBytes), 'image', 3, 5)
+  const format = readInteger(wire[0], 'format', 1, layeredFormat) as ImageFormat
+  if (format === layeredFormat) return decodeLayered(wire)
+  readList(wire, 'image', 3, 4)
   const plain = readList(wire[1], 'entries', 0, imageLimits.entries).map(entryFromWire)
   if (format !== 2 && (wire.length > 3 || plain.some(({ kind }) => kind === 'hard-link')))
     throw new MalformedDataError(`format ${format} has no hard links and times`)
@@ -165,15 +193,52 @@ export function decodeManifest(bytes: Uint8Array): ImageManifest {
   checkOrder(entries)
   const contentBytes = contentBytesOf(entries)
   if (contentBytes > maxContentBytes(format)) throw new MalformedDataError('the files are too large')
-  const count = Math.ceil(contentBytes / pieceBytes)
-  const hashes = readBytes(wire[2], 'pieces', count * hashBytes, count * hashBytes)
+  return { format, entries, pieces: splitHashes(wire[2], contentBytes) }
+}
+
+/** Returns the size of the contents of an image's layers, bytes. */
+export function layerBytesOf(layers: readonly LayerRef[]): number {
+  return layers.reduce((sum, layer) => sum + layer.contentBytes, 0)
+}
+
+function encodeLayered({ format, layers, architecture, program, files }: LayeredManifest): Uint8Array {
+  const contentMiB = Math.ceil(layerBytesOf(layers) / 2 ** 20)
+  const limitMiB = imageLimits.contentBytes / 2 ** 20
+  if (contentMiB > limitMiB)
+    throw new RangeError(`${contentMiB} MiB of files are over the limit of ${limitMiB} MiB`)
+  const refs = layers.map(({ hash, contentBytes }) => [Uint8Array.fromHex(hash), contentBytes])
+  return encodeCbor([format, refs, architecture, program, files])
+}
+
+function decodeLayered(wire: readonly unknown[]): LayeredManifest {
+  const layers = readList(wire[1], 'layers', 1, imageLimits.layers).map((value) => {
+    const [hash, bytes] = readList(value, 'layer', 2, 2)
+    return {
+      hash: hex(readBytes(hash, 'hash of a layer', hashBytes, hashBytes)) as LayerHash,
+      contentBytes: readInteger(bytes, 'length of a layer', 0, imageLimits.contentBytes)
+    }
+  })
+  if (new Set(layers.map(({ hash }) => hash)).size < layers.length)
+    throw new MalformedDataError('a layer is listed twice')
+  if (layerBytesOf(layers) > imageLimits.contentBytes) throw new MalformedDataError('the files are too large')
+  const architecture = readText(wire[2], 'architecture', 16)
+  if (!/^[a-z0-9]+$/.test(architecture)) throw new MalformedDataError('the architecture is not valid')
   return {
-    format,
-    entries,
-    pieces: Array.from({ length: count }, (_, index) =>
-      hashes.subarray(index * hashBytes, (index + 1) * hashBytes)
-    )
+    format: layeredFormat,
+    layers,
+    architecture,
+    program: readText(wire[3], 'program', imageLimits.manifestBytes),
+    files: readInteger(wire[4], 'number of files', 0, 2 ** 32)
   }
+}
+
+/** Reads the hashes of the pieces of a content. Throws {@link MalformedDataError}. */
+export function splitHashes(value: unknown, contentBytes: number): Uint8Array[] {
+  const count = Math.ceil(contentBytes / pieceBytes)
+  const hashes = readBytes(value, 'pieces', count * hashBytes, count * hashBytes)
+  return Array.from({ length: count }, (_, index) =>
+    hashes.subarray(index * hashBytes, (index + 1) * hashBytes)
+  )
 }
 
 /** A section of a file that belongs to a piece. */
@@ -236,7 +301,7 @@ export class Extents {
 }
 
 /** A disk has more pieces than a call can have arguments. */
-function joinHashes(pieces: readonly Uint8Array[]): Uint8Array {
+export function joinHashes(pieces: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0))
   let at = 0
   for (const piece of pieces) {

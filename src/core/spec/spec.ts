@@ -149,8 +149,8 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly imageHash?: ImageHash
   /** The name under which the VIOLIN has this machine now. It keeps its host, addresses and files. No file has this word. */
   readonly formerName?: string
-  /** The values of the file that differ from those above: converted files and script, and memory too small for the image. */
-  readonly written?: Partial<Pick<TopologyEntity, 'files' | 'run' | 'memoryMiB'>>
+  /** The values of the file that differ from those above: converted files and script. */
+  readonly written?: Partial<Pick<TopologyEntity, 'files' | 'run'>>
 }
 
 export interface TopologyLan extends LanWords {

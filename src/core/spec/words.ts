@@ -420,8 +420,7 @@ export const containerWords: Words<ContainerSettings> = {
       of: { ...text(isFolder), hint: 'is not an absolute path: write it as /data' },
       max: maxVolumes
     },
-    brief:
-      'Folders that are writable when the program starts, even in /usr. A volume inside a shared folder is not shared',
+    brief: 'Folders that exist when the program starts. A volume inside a shared folder is not shared',
     format: recordFormats.serviceWords
   },
   ready: {

@@ -9,11 +9,12 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
-import { isMachine } from '#core/spec/drivers.ts'
+import { isMachine, isNamespace } from '#core/spec/drivers.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
+import { assertRenewed, assertUpgraded, isPreviousSlice } from '../peers/older-host.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import {
@@ -30,6 +31,13 @@ import type { Trash } from './trash.ts'
 const protocol = 'moved-files'
 /** `tree` is the purpose of the copy. */
 const copyRequest = machineRequest.and(z.object({ tree: z.enum(['move', 'snapshot']) }))
+
+/** The previous release would take the upper layer for a copy from another image, and so restore deleted files. */
+const lacksOverlays = 'cannot take the files of a `netns` machine with an image'
+
+function hasOverlay(entity: SpecEntity): boolean {
+  return isNamespace(entity) && entity.image.hash !== null
+}
 
 export interface MachineFilesParts {
   readonly self: HostId
@@ -95,13 +103,22 @@ export class MachineFiles {
   }
 
   /** Opens a session with the changed files of a machine that moves here. Throws ViolinError. */
-  openForMove(
+  async openForMove(
     from: HostId,
     violin: ViolinId,
     entity: SpecEntity,
     diskRoomMiB: number | undefined,
     hasBindStore: boolean
   ): Promise<Duplex> {
+    const { records, slices, self } = this.#parts
+    const { violins, members } = records.view
+    if (hasOverlay(entity))
+      assertRenewed(
+        slices.get(violin),
+        violins.get(violin)?.name ?? violin,
+        members.get(self)?.body.name ?? self,
+        lacksOverlays
+      )
     return openMachineStream(this.#parts.mesh, from, protocol, {
       violin,
       entity: entity.name,
@@ -156,6 +173,8 @@ export class MachineFiles {
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
+    if (tree === 'move' && hasOverlay(entity) && !isPreviousSlice(slice))
+      assertUpgraded(records, to, lacksOverlays)
     const room = diskRoomMiB === undefined ? {} : { diskRoomMiB }
     const move = { movesTo: to, ...room, ...(hasBindStore && { hasBindStore }) }
     return slice.session({ violin, copyOf: name, ...(tree === 'move' ? move : {}) })

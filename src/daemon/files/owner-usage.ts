@@ -10,7 +10,7 @@ import type { TrashOrigin } from '#core/files/trash.ts'
 import { hasRoomForTrash } from '#core/files/trash-eviction.ts'
 import { announcedOwners } from '#core/records/format/bodies.ts'
 import type { MeshView } from '#core/records/view.ts'
-import { driverTraits } from '#core/spec/drivers.ts'
+import { driverTraits, isNamespace } from '#core/spec/drivers.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sliceFiles } from '#slice/contract.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
@@ -133,10 +133,12 @@ export class OwnerUsage {
   async #measure(violin: ViolinId): Promise<number> {
     const { dir, records } = this.#parts
     const { run } = pathsOf({ folder: join(dir, 'slices'), violin })
-    // The overlay of a disk image is in the machine's folder, unless it is kept.
+    // The changes of an image can be in the machine's folder.
     const hasOverlays = records.view.violins
       .get(violin)
-      ?.spec?.entities.some(({ driver }) => driverTraits[driver].bootsDiskImages)
+      ?.spec?.entities.some(
+        (one) => one.image.hash !== null && (isNamespace(one) || driverTraits[one.driver].bootsDiskImages)
+      )
     const paths = [
       keptFilesFolder(join(dir, 'kept'), violin),
       ...furtherFolders.map((name) => join(dir, name, violin)),

@@ -62,6 +62,7 @@ export const checkpointManifest = z.object({
   stopped: z.array(text),
   parts: z.array(z.object({ host: text, bytes: count, machines: z.array(text) }))
 }) as unknown as z.ZodType<Checkpoint>
+export const imageList: z.ZodType<string[]> = z.array(z.string().regex(hex256))
 const common = {
   id: trashId,
   name: text,
@@ -86,7 +87,12 @@ export const trashItem = z.union([
     since: count,
     format: format.exactOptional()
   }),
-  z.object({ ...common, kind: z.literal('checkpoint'), checkpoint: checkpointManifest })
+  z.object({
+    ...common,
+    kind: z.literal('checkpoint'),
+    checkpoint: checkpointManifest,
+    images: imageList.exactOptional()
+  })
 ]) as unknown as z.ZodType<TrashItem>
 
 export interface TrashParts {

@@ -2,10 +2,11 @@
 import type { Service } from '#api/contract.ts'
 import type { ImageStore } from '#images/store.ts'
 import type { HostParts } from '../peers/host-parts.ts'
-import { Images } from './images.ts'
+import { Images, type ImagesParts } from './images.ts'
 
 interface Needs extends HostParts<'host' | 'records' | 'store' | 'mesh' | 'peers' | 'settings' | 'eventLog'> {
   readonly imageStore: ImageStore
+  readonly savedWith: ImagesParts['savedWith']
 }
 
 export interface HostImages {

@@ -11,6 +11,7 @@ import { usesImage } from '#core/run/image-access.ts'
 import type { SpecEntity, TopologyEntity } from '#core/spec/spec.ts'
 import type { ImageRow, Progress, RemovedImage } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
+import { unpackedFolderName, UnpackedLayers } from '#images/layers/unpacked.ts'
 import { keptDays, listPartials, type PartialImage, removePartial, sweepPartials } from '#images/partial.ts'
 import type { PullProgress } from '#images/pull.ts'
 import type { ImageStore } from '#images/store.ts'
@@ -22,13 +23,10 @@ import { ImageLookup } from './image-lookup.ts'
 import { ImageOwners } from './image-owners.ts'
 import { LatestProgress, progressText, shortHash, sizeText } from './image-progress.ts'
 import { ImagePulls } from './image-pulls.ts'
-import { imageWarnings, isContainer, neededMemoryMiB, programsOf } from './image-warnings.ts'
+import { imageWarnings, programsOf } from './image-warnings.ts'
 import { QemuKernel } from './qemu-kernel.ts'
 import { TopologyFiles } from './topology-files.ts'
 import { type WantedImage, WantedImages } from './wanted-images.ts'
-
-/** Additional memory for the files that an entity writes. */
-const ownFilesMiB = 32
 
 export interface ImagesParts extends HostParts<'mesh' | 'records' | 'peers' | 'eventLog'> {
   readonly store: ImageStore
@@ -37,6 +35,8 @@ export interface ImagesParts extends HostParts<'mesh' | 'records' | 'peers' | 'e
   readonly owners: () => readonly PublicKey[]
   readonly settings: Pick<Settings, 'insecureRegistries'>
   readonly limits: () => Pick<Limits, 'imagesMiB' | 'publicImages'>
+  /** Describes the checkpoints and the items of the trash that need an image. */
+  readonly savedWith: (image: ImageHash) => Promise<string[]>
 }
 
 export class Images {
@@ -49,8 +49,6 @@ export class Images {
   readonly #owners: ImageOwners
   readonly #wanted: WantedImages
   readonly #lookup: ImageLookup
-  /** Memory for the files of images, which never change. */
-  readonly #neededMiB = new Map<ImageHash, number>()
   #changed: () => void = () => undefined
 
   constructor(parts: ImagesParts) {
@@ -156,25 +154,21 @@ export class Images {
   }
 
   /** Returns warnings about images that need more than the drivers of these entities give. */
-  warningsOf(entities: readonly SpecEntity[]): Promise<string[]> {
+  warningsOf(entities: readonly SpecEntity[]): string[] {
     return imageWarnings(this.#store, entities)
   }
 
   /** As {@link programsOf}. */
-  programsOf(entities: readonly TopologyEntity[], images: ReadonlyMap<string, ImageHash>): Promise<Programs> {
+  programsOf(entities: readonly TopologyEntity[], images: ReadonlyMap<string, ImageHash>): Programs {
     return programsOf(this.#store, entities, images)
   }
 
   async rows(): Promise<ImageRow[]> {
     const stored = await this.#store.list()
-    const rows = await Promise.all(
-      stored.map(async (image): Promise<ImageRow> => {
-        const names = image.names.filter((name) => !isDigestName(name))
-        const neededMiB = await this.#containerMemoryMiB(image.hash)
-        const memory = neededMiB === null ? {} : { neededMiB }
-        return { ...image, names, ...memory, usedBy: this.#usersOf(image.hash), reason: '' }
-      })
-    )
+    const rows = stored.map((image): ImageRow => {
+      const names = image.names.filter((name) => !isDigestName(name))
+      return { ...image, names, usedBy: this.#usersOf(image.hash), reason: '' }
+    })
     const partials = new Map((await listPartials(this.#store)).map((partial) => [partial.hash, partial]))
     const hashes = new Set([...this.#wanted.missing(), ...this.#pulls.images(), ...partials.keys()])
     for (const { hash } of stored) hashes.delete(hash)
@@ -187,14 +181,6 @@ export class Images {
       reason: this.#wanted.find(hash)?.reason ?? this.#downloadState(hash, partials.get(hash) ?? null)
     }))
     return [...rows, ...incomplete]
-  }
-
-  /** Returns the memory that `netns` entities need with a container image; null if it is not a container image. */
-  async #containerMemoryMiB(image: ImageHash): Promise<number | null> {
-    if (!isContainer(this.#store, image)) return null
-    const neededMiB = this.#neededMiB.get(image) ?? (await neededMemoryMiB(this.#store, image))
-    this.#neededMiB.set(image, neededMiB)
-    return neededMiB + ownFilesMiB
   }
 
   /** Returns the names that waiting requests use for an image. */
@@ -246,10 +232,11 @@ export class Images {
     this.#changed()
   }
 
-  /** Removes an image that no known VIOLIN uses, or the partial image of an interrupted pull. Throws ViolinError. */
+  /** Removes an image that no known VIOLIN and no saved state needs, or the partial image of an interrupted pull. Throws ViolinError. */
   async remove(word: string): Promise<RemovedImage> {
     const image = await this.#lookup.onThisHost(word)
     const names = (await this.#store.namesOf(image)).filter((name) => !isDigestName(name))
+    const saved = await this.#parts.savedWith(image)
     const users = this.#usersOf(image)
     if (users.length > 0)
       throw new ViolinError(
@@ -257,10 +244,17 @@ export class Images {
         `${word} is used by ${users.join(', ')}`,
         'delete them first, or change their image'
       )
+    if (saved.length > 0)
+      throw new ViolinError(
+        'refused',
+        `${word} is needed by ${saved.join(', ')}`,
+        'delete them first: `violin checkpoint --delete`, and then `violin trash empty`'
+      )
     if (this.#pulls.has(image))
       throw new ViolinError('refused', `${word} is being downloaded`, 'cancel the download first: Ctrl-C')
     if (this.#store.has(image)) await this.#store.remove(image)
     await removePartial(this.#store, image)
+    await this.#sweepLayers(Date.now())
     return { hash: image, names }
   }
 
@@ -268,6 +262,7 @@ export class Images {
   async sweep(nowMs: number): Promise<void> {
     const { eventLog } = this.#parts
     await this.topologyFiles.collect()
+    await this.#sweepLayers(nowMs)
     const isUsed = (image: ImageHash): boolean => this.#pulls.has(image) || this.#wanted.has(image)
     try {
       for (const image of await sweepPartials(this.#store, nowMs, isUsed))
@@ -279,6 +274,13 @@ export class Images {
     } catch (error: unknown) {
       eventLog.add('image-not-dropped', null, errorData(error).message)
     }
+  }
+
+  async #sweepLayers(nowMs: number): Promise<void> {
+    await new UnpackedLayers(this.#store.folder).sweep(nowMs).catch((error: unknown) => {
+      const text = `an unused layer stays in the host's folder \`${unpackedFolderName}\`: ${errorData(error).message}`
+      this.#parts.eventLog.add('image-not-dropped', null, text)
+    })
   }
 
   /** Returns the names of the VIOLINs that use an image. */

@@ -148,7 +148,7 @@ export class WantedImages {
   async checkDiskLimit(image: ImageHash | null, totalBytes: number): Promise<void> {
     const partials = (await listPartials(this.#parts.store)).filter(({ hash }) => hash !== image)
     const totalOfAll = [
-      ...(await this.#parts.store.list()).map(({ bytes }) => bytes),
+      await this.#parts.store.totalBytes(),
       ...partials.map(({ storedBytes }) => storedBytes)
     ].reduce((sum, bytes) => sum + bytes, totalBytes)
     const { imagesMiB } = this.#parts.limits()

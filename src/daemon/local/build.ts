@@ -4,7 +4,7 @@ import { Socket } from 'node:net'
 import { join } from 'node:path'
 import type { BuiltImage, BuiltKernel, ImportOptions, ImportResult } from '#api/tasks.ts'
 import { errorData } from '#core/base/errors.ts'
-import { kernelImageName } from '#core/spec/image.ts'
+import { type ImageHash, kernelImageName } from '#core/spec/image.ts'
 import { parseReference } from '#core/spec/image-reference.ts'
 import type { Reporter } from '#images/debian/archive/archive.ts'
 import { buildDebian } from '#images/debian/build.ts'
@@ -16,6 +16,8 @@ import { importFile } from '#images/import-file.ts'
 import { kernelProgram } from '#images/find-kernel.ts'
 import { buildKernel } from '#images/kernel.ts'
 import { routerImage } from '#images/debian/router.ts'
+import { canShareLayers, UnpackedLayers } from '#images/layers/unpacked.ts'
+import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
@@ -78,8 +80,17 @@ export async function importFromFile(
   const imported = await importFile(file, name, store, (text) => progress.show(text), path ?? callerInput())
   if (alias !== undefined) await store.name(alias, imported.hash)
   if ('disk' in imported) return { ...imported, env: {}, run: '', user: '', command: [], ports: [] }
+  await unpackEarly(store, imported.hash, progress)
   const { env, user, argv, ports } = imported.program
   return { name: imported.name, hash: imported.hash, env, run: '', user, command: argv, ports }
+}
+
+/** Unpacks a container image on a host that runs such images in namespaces, so that its first start is as fast as later ones. */
+async function unpackEarly(store: ImageStore, image: ImageHash, progress: ProgressLine): Promise<void> {
+  if (!hasSubordinateIds() || !canShareLayers()) return
+  progress.show('unpacking the layers')
+  // The start of a machine tries again, and reports the cause.
+  await new UnpackedLayers(store.folder).provide(image, true).catch(() => undefined)
 }
 
 /** Returns the standard input of the command line (client/base/program.ts). A socket cannot be opened by its path. */
@@ -96,6 +107,7 @@ export async function pullContainer(dir: string, { image }: { readonly image: st
   using progress = new ProgressLine()
   const store = new ImageStore(imageFolder(dir))
   const hash = await pullFromRegistry(image, store, await pullOptions(dir, progress))
+  await unpackEarly(store, hash, progress)
   return `${image} (${hash.slice(0, 12)}) is on this host`
 }
 

@@ -16,6 +16,7 @@ import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { parseJson } from '#core/base/json.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'
+import { unpackedFolderName } from '#images/layers/unpacked.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { dialHintsName } from './dial-hints-file.ts'
 import { folderVersion, readFolderVersion, stopFile, versionName } from './folder-version.ts'
@@ -413,6 +414,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'logs',
     'programs',
     'images',
+    unpackedFolderName,
     reserveFolderName,
     eventsFolderName,
     dialHintsName,

@@ -21,8 +21,9 @@ export async function readFileSets(
   const store = new ImageStore(imageFolder(dir))
   const stored = []
   for (const set of new Set(specs.flatMap((spec) => [...fileSetsOf(spec)]))) {
-    const entries = store.isFileSet(set) ? (await store.manifest(set))?.manifest.entries : undefined
-    if (entries !== undefined) stored.push({ set, entries, bytes: contentBytesOf(entries) })
+    const manifest = store.isFileSet(set) ? (await store.manifest(set))?.manifest : undefined
+    if (manifest?.format === 1)
+      stored.push({ set, entries: manifest.entries, bytes: contentBytesOf(manifest.entries) })
   }
   const saved = new Map<ImageHash, Record<string, string>>()
   let room = maxSavedFilesBytes

@@ -20,7 +20,7 @@ interface Needs extends HostParts<
 
 export interface Runtime extends Pick<
   Files,
-  'keptFiles' | 'trash' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'
+  'keptFiles' | 'checkpoints' | 'trash' | 'logs' | 'renewals' | 'trashForecast' | 'trashRequests'
 > {
   readonly reconciler: Reconciler
   readonly sentFiles: SentFiles
@@ -87,6 +87,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
     keptFiles: files.keptFiles,
+    checkpoints: files.checkpoints,
     trash: files.trash,
     logs: files.logs,
     renewals: files.renewals,

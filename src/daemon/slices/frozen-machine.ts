@@ -89,7 +89,8 @@ mount -t proc proc /proc && exec ${programPath('nsenter')} --target "$1" --net -
   --inh-caps ${capabilities} --ambient-caps ${capabilities} -- \\
   ${programPath('criu')} dump --tree "$1" --images-dir "$3" --log-file ${signs.log} -v1 --action-script "$3/${signs.hook}" \\
   --unprivileged --cpu-cap=ins --tcp-established --network-lock nftables \\
-  --external 'mnt[]:sm' --external 'mnt[/]:root' --external 'mnt[/dev/net/tun]:tun' ${sysfsMounts}`
+  --external 'mnt[]:sm' --external 'mnt[/]:root' --external 'mnt[/run]:run' \\
+  --external 'mnt[/dev/net/tun]:tun' ${sysfsMounts}`
 
 /**
  * Saves the programs of a machine into a folder, which then belongs to the slice's user. Throws ViolinError; then the

@@ -13,7 +13,7 @@ import { kvmDevice, kvmGroup } from '#process/qemu.ts'
 import { moduleFolders } from '#process/native-modules.ts'
 import { type GrantedIds, idMapOf } from '#process/ids/subordinate-ids.ts'
 import { type IdMap, openUsersScript, usersDescriptor } from '#process/ids/user-namespace.ts'
-import { readOnlyView, type SliceStart, tunMount } from '#slice/contract.ts'
+import { readOnlyView, type SliceStart, tunMount, unpackedMount } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
 import {
   dropCapabilities,
@@ -55,6 +55,8 @@ export interface SliceJailOptions {
   readonly folder: string
   readonly daemon: string
   readonly images: string
+  /** The folder with the unpacked layers; null: root mounts it later (unpacked-layers.ts). */
+  readonly unpacked: string | null
   /** The folder for machines with `keep:`; null: none. */
   readonly kept: string | null
   /** The folder for the logs of machines; null: none. */
@@ -109,7 +111,8 @@ export function jailCommand(options: SliceJailOptions): string[] {
 }
 
 function jailArguments(options: SliceJailOptions): string[] {
-  const { folder, daemon, images, kept, logs, tiny, groups, start, user, granted, program } = options
+  const { folder, daemon, images, unpacked, kept, logs, tiny, groups, start, user, granted, program } =
+    options
   const run = [jailNode, ...nodeFlags, join(programFolder, program.main)]
   const hasKvm = start.acceleration === 'kvm'
   return [
@@ -137,6 +140,7 @@ function jailArguments(options: SliceJailOptions): string[] {
     [...groups].flatMap(([name, path]) => ['--bind', path, join(groupsFolder, name)]),
     ['--ro-bind-try', images, inside.images, '--chdir', '/'],
     ['--ro-bind-try', join(images, '..', imageCacheName), join(inside.images, '..', imageCacheName)],
+    unpacked === null ? ['--dir', unpackedMount] : ['--ro-bind', unpacked, unpackedMount],
     tiny === null ? [] : ['--ro-bind', tiny, join(inside.images, 'tiny')],
     user === null
       ? ['--proc', '/proc', '--', ...(granted === null ? run : withUsers(granted.asRoot, run))]

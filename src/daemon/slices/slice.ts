@@ -35,6 +35,7 @@ import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
 import { allocateUser } from '#process/ids/jail-user.ts'
 import { addImages } from './unjailed-images.ts'
+import { provideUnpacked } from './unpacked-layers.ts'
 import { hideView, showView } from './views.ts'
 import { type Haste, silenceError, Watchdog } from './watchdog.ts'
 
@@ -63,6 +64,7 @@ export class Slice {
   /** Its user id on the host; null: the daemon's own. */
   readonly user: number | null
   readonly isUnjailed: boolean
+  readonly #hasUnpacked: boolean
   readonly #options: SliceOptions
   readonly #process: ProcessId
   readonly #taps: TapMaker
@@ -86,6 +88,7 @@ export class Slice {
     this.violin = options.violin
     this.user = jail.user
     this.isUnjailed = jail.isUnjailed === true
+    this.#hasUnpacked = jail.hasUnpacked === true
     this.#options = options
     this.#process = { pid: jail.pid, startTicks: jail.startTicks }
     const { home, run } = pathsOf(options)
@@ -250,6 +253,7 @@ export class Slice {
       linkQemuKernel(join(this.#options.images, 'tiny'), join(home, 'tiny'))
     }
     if (this.isUnjailed) await addImages({ home, user: this.user }, this.#options.images, spec.entities)
+    if (this.#hasUnpacked) await provideUnpacked(this.#options, spec.entities)
     this.#spec = spec
     await this.#request('configure', spec)
   }

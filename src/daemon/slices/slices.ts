@@ -16,6 +16,7 @@ import { SerialQueue } from '#core/async/serial-queue.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
+import { UnpackedLayers } from '#images/layers/unpacked.ts'
 import { namesIn } from '#process/files/read.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import type { SliceStatus } from '#slice/status.ts'
@@ -68,12 +69,14 @@ export type SlicesEvent =
 
 export class Slices {
   readonly #options: SlicesOptions
+  readonly #unpacked: UnpackedLayers
   readonly #slices = new Map<ViolinId, Slice>()
   /** Operations on one VIOLIN run one after the other. */
   readonly #queue = new SerialQueue<ViolinId>()
 
   constructor(options: SlicesOptions) {
     this.#options = options
+    this.#unpacked = new UnpackedLayers(options.images)
   }
 
   /**
@@ -214,6 +217,7 @@ export class Slices {
       self,
       ports,
       images,
+      unpacked: this.#unpacked,
       generation,
       program: program ?? defaultProgram(),
       runsWithoutJail: () => this.isUnjailed(null),

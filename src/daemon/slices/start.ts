@@ -11,6 +11,7 @@ import { causeInLog } from '#core/run/start-failure.ts'
 import { doctorRemedy, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
+import type { UnpackedLayers } from '#images/layers/unpacked.ts'
 import { linkTiny } from '#images/tiny.ts'
 import { replaceFile } from '#process/durable.ts'
 import { removeDefaultAcl } from '#process/files/default-acl.ts'
@@ -32,6 +33,7 @@ import { createQemuView } from './qemu-view.ts'
 import { systemCallFilter } from '#process/confinement/seccomp.ts'
 import { descriptorsOf, openTrunkSockets } from './trunk-socket.ts'
 import type { TapDescriptors } from './taps.ts'
+import { mountUnpacked } from './unpacked-layers.ts'
 import { createUsrView, hideView, views } from './views.ts'
 import { prepareUnjailed, unjailedFolders } from './without-jail.ts'
 
@@ -51,6 +53,8 @@ export interface JailRecord extends ProcessId {
   /** User id of the slice; null: the user id of the daemon that started it. */
   readonly user: number | null
   readonly isUnjailed?: true
+  /** It sees the unpacked layers of this host. */
+  readonly hasUnpacked?: true
 }
 
 const jailRecord = z.strictObject({
@@ -58,7 +62,8 @@ const jailRecord = z.strictObject({
   pid: z.int().positive(),
   startTicks: z.int().nonnegative(),
   user: z.int().positive().nullable(),
-  isUnjailed: z.literal(true).exactOptional()
+  isUnjailed: z.literal(true).exactOptional(),
+  hasUnpacked: z.literal(true).exactOptional()
 })
 
 export interface SliceOptions {
@@ -75,6 +80,7 @@ export interface SliceOptions {
   /** UDP ports for trunks: the slice gets the first free one. */
   readonly ports: UdpPorts
   readonly images: string
+  readonly unpacked: UnpackedLayers
   readonly generation: number
   /** Limits the resources of slices; null: no limits. */
   readonly groups: ControlGroups | null
@@ -158,11 +164,14 @@ export async function spawnJail(
       () => undefined
     )
     filter.end(systemCallFilter(process.arch) ?? '')
+    const started = await waitUntilServing(child, logPath)
+    const hasUnpacked = !isUnjailed && (user === null || mountUnpacked(options, started.pid))
     const jail = {
       violin,
       user,
-      ...(isUnjailed ? { isUnjailed } : {}),
-      ...(await waitUntilServing(child, logPath))
+      ...(isUnjailed && { isUnjailed }),
+      ...(hasUnpacked && { hasUnpacked }),
+      ...started
     }
     try {
       for (const view of views) hideView(join(home, 'daemon'), view)
@@ -216,9 +225,23 @@ async function launchCommand(
   if (user !== null) await checkReadable(join(program.root, program.main))
   const granted = user !== null ? null : kept === null ? grantedIds() : await idsForFiles(kept)
   const daemon = join(home, 'daemon')
+  const unpacked = user === null ? options.unpacked.folderFor(granted) : null
   return [
     ...prefix,
-    ...jailCommand({ folder: run, daemon, images, kept, logs, tiny, groups, start, user, granted, program })
+    ...jailCommand({
+      folder: run,
+      daemon,
+      images,
+      unpacked,
+      kept,
+      logs,
+      tiny,
+      groups,
+      start,
+      user,
+      granted,
+      program
+    })
   ]
 }
 

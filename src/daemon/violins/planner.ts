@@ -210,7 +210,7 @@ export class Planner {
     const formerSpec = running && withoutWaiting(running)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
-    const programs = await this.#parts.images.programsOf(topology.entities, images)
+    const programs = this.#parts.images.programsOf(topology.entities, images)
     const entries = withInits(withPlainImages(topology, programs, []), programs, [])
     const readings = readingsOf(entries)
     const inherited = update

@@ -1,13 +1,19 @@
 /** The part of `up --update` that replaces the slices of the previous release (files/slice-renewals.ts). */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Progress } from '#api/results.ts'
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { oldestPeer } from '#core/spec/capabilities.ts'
+import { layeredFormat } from '#core/spec/image.ts'
+import { renewalNeeded } from '#core/spec/releases.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import type { SliceRenewals } from '../files/slice-renewals.ts'
+import type { Images } from '../images/images.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Status } from '../status/create.ts'
+import type { HostStatus } from '../status/statuses.ts'
 
 const askEveryMs = 100
 
@@ -20,6 +26,22 @@ export interface RenewalParts extends Pick<Status, 'violins'> {
 export async function hostsToRenew({ violins }: RenewalParts, violin: ViolinView): Promise<HostId[]> {
   const statuses = await violins.statusesOf(violin)
   return [...statuses].flatMap(([host, status]) => (status?.needsRenewal === true ? host : []))
+}
+
+/** Describes a slice of the previous release that would get a machine whose image has layers; null: there is none. */
+export async function findSliceWithoutLayers(
+  { peers, images }: RenewalParts & { readonly images: Pick<Images, 'needsOf'> },
+  { name, entities }: Spec,
+  statuses: ReadonlyMap<HostId, Pick<HostStatus, 'needsRenewal'> | null>
+): Promise<Diagnosis | null> {
+  for (const { image, hosts } of entities) {
+    const host = hosts[0] as HostId
+    if (statuses.get(host)?.needsRenewal !== true) continue
+    const needs = await images.needsOf([[image.name, image.hash]])
+    if (needs.get(image.name)?.format !== layeredFormat) continue
+    return renewalNeeded(name, peers.nameOf(host), `cannot run the newly imported image ${image.name}`)
+  }
+  return null
 }
 
 export function describeRenewal({ peers }: RenewalParts, host: HostId): string {

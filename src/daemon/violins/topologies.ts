@@ -1,4 +1,5 @@
 /** Plans and applies topologies, and deletes their VIOLINs. Stores the parts of a topology that no record has. */
+import { ViolinError } from '#core/base/errors.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -27,7 +28,13 @@ import type { ViolinEditor } from './editor.ts'
 import { untilFilesArrive } from './file-arrival.ts'
 import { MachineInputs } from './machine-inputs.ts'
 import { type Planned, Planner, type PlannerParts } from './planner.ts'
-import { describeRenewal, hostsToRenew, type RenewalParts, renewSlices } from './renew-slices.ts'
+import {
+  describeRenewal,
+  findSliceWithoutLayers,
+  hostsToRenew,
+  type RenewalParts,
+  renewSlices
+} from './renew-slices.ts'
 import { draftVersion } from './version-draft.ts'
 
 /**
@@ -151,6 +158,7 @@ export class Topologies {
     const deadline = AbortSignal.timeout(timeoutMs)
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
+    if (update) yield* this.#renewForImages(opened, deadline, timeoutMs)
     const { planned, violin } = await this.#sign(opened, update)
     await this.#onApplied(violin)
     await this.labs.remember(violin.id, topology)
@@ -170,10 +178,7 @@ export class Topologies {
         kind: 'warning',
         text: `${unable.join(', ')}: no IPv6 multicast, because the kernel of virtual machines does not support it; use \`driver: netns\``
       }
-    for (const warning of [
-      ...planned.warnings,
-      ...(await this.#parts.images.warningsOf(planned.loaded.entities))
-    ])
+    for (const warning of [...planned.warnings, ...this.#parts.images.warningsOf(planned.loaded.entities)])
       yield { kind: 'warning', text: warning }
     yield* this.#editor.distribute(violin, planned.existing)
     const { away } = planned
@@ -203,6 +208,22 @@ export class Topologies {
         ? `${topology.name} is running${away.size === 0 ? '' : `, except ${[...away.keys()].join(', ')}`} (${seconds} s)`
         : `${topology.name} is starting`
     }
+  }
+
+  /** Renews the slices of the previous release before a change whose images they could not start. */
+  async *#renewForImages(
+    opened: OpenedTopology,
+    deadline: AbortSignal,
+    timeoutMs: number
+  ): AsyncGenerator<Progress> {
+    const { violins, waiting } = this.#parts
+    const existing = this.#planner.findExisting(opened.topology.name)
+    const hosts = existing === null ? [] : await hostsToRenew(this.#parts, existing)
+    if (existing === null || hosts.length === 0) return
+    const { next, away } = await this.#resolve(opened, true)
+    if ((await findSliceWithoutLayers(this.#parts, next, await violins.statusesOf(existing))) === null) return
+    const starts = waiting.waitUntilRunning(existing, { kind: 'all', away }, deadline, timeoutMs)
+    yield* renewSlices(this.#parts, existing, hosts, starts, deadline)
   }
 
   /** Plans the changes for a topology, and signs the new version. */
@@ -246,8 +267,14 @@ export class Topologies {
    * Returns the spec to sign. Failed entities get a new generation, so that they are retried, beginning with their first
    * host. Entities with `after:` wait for those that do not run yet.
    */
-  async #nextSpec(topology: Topology, { existing, spec, changes, away }: Planned): Promise<Spec> {
+  async #nextSpec(
+    topology: Topology,
+    { existing, spec, changes, away }: Planned,
+    update: boolean
+  ): Promise<Spec> {
     const statuses = existing === null ? new Map() : await this.#parts.violins.statusesOf(existing)
+    const lack = update ? null : await findSliceWithoutLayers(this.#parts, spec, statuses)
+    if (lack !== null) throw new ViolinError('refused', lack.detail, lack.remedy)
     const states = new Map(
       existing === null
         ? []
@@ -273,7 +300,7 @@ export class Topologies {
     const existing = this.#planner.findExisting(topology.name)
     this.#editor.assertOwnerValid(existing)
     const planned = await this.#planner.resolve(opened, existing, update)
-    const next = await this.#nextSpec(topology, planned)
+    const next = await this.#nextSpec(topology, planned, update)
     const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, spec: next }, topology.labFolder)
     const warnings = [...forecast.displaced, ...planned.warnings, ...forecast.warnings]
     return { ...planned, ...forecast, warnings, next }

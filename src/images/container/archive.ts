@@ -1,10 +1,11 @@
 /** Finds the layers and the configuration of an image in a docker archive, an OCI archive or an OCI folder. */
 import { statSync } from 'node:fs'
-import { readFile, stat } from 'node:fs/promises'
+import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { hashOfFile } from '#process/files/read.ts'
 import { hostArchitecture } from '../architecture.ts'
+import { resolve } from '../layers/tree.ts'
 import {
   type Descriptor,
   type ImageConfig,
@@ -13,12 +14,12 @@ import {
   parseMetadata,
   type Platform
 } from './format.ts'
-import { applyLayer, openArchive, type Unpacked } from './layer.ts'
-import { FileTree, imageError } from './tree.ts'
+import { imageError } from './errors.ts'
+import { type AddFile, openArchive, readArchive, type UnpackedBytes } from './layer.ts'
 
-interface Layer {
-  /** Its archive on this machine. */
-  readonly path: string
+export interface LayerArchive {
+  /** Returns the path of the archive on this machine. A download leaves out the layers that the store has. */
+  readonly find: () => Promise<string>
   /**
    * It has the format zstd:chunked, and the digest of this file is verified. Podman 4 drops the zeros at the end of such
    * an archive, so that its uncompressed content differs from the digest in the configuration.
@@ -29,7 +30,7 @@ interface Layer {
 export interface ContainerImage {
   readonly config: ImageConfig
   /** Lowest first. */
-  readonly layers: readonly Layer[]
+  readonly layers: readonly LayerArchive[]
   /** Such as `docker.io/library/nginx:1.25`; null: the archive names none. */
   readonly reference: string | null
 }
@@ -37,13 +38,17 @@ export interface ContainerImage {
 /** Returns the path on this machine of a file of the archive; null if it has none. */
 type Find = (name: string) => string | null
 
-/** Opens an archive or a folder by its path, or the uncompressed content of an archive. Throws ViolinError `usage`, `refused`, `too-large`. */
+/**
+ * Opens an archive or a folder by its path, or the uncompressed content of an archive. The files of an archive go to the folder
+ * `scratch`. Throws ViolinError `usage`, `refused`, `too-large`.
+ */
 export async function openImage(
   source: string | AsyncIterable<Uint8Array>,
-  unpacked: Unpacked
+  scratch: string,
+  unpacked: UnpackedBytes
 ): Promise<ContainerImage> {
   const isInFolder = typeof source === 'string' && (await isFolder(source))
-  const find = isInFolder ? findIn(source) : await unpack(source, unpacked)
+  const find = isInFolder ? findIn(source) : await unpack(source, scratch, unpacked)
   // Docker writes this file beside the OCI index. Only this file names the image that was saved.
   const manifest = isInFolder ? null : find('manifest.json')
   const image = manifest === null ? await openOci(find) : await openDocker(manifest, find)
@@ -68,10 +73,26 @@ function findIn(folder: string): Find {
   }
 }
 
-async function unpack(source: string | AsyncIterable<Uint8Array>, unpacked: Unpacked): Promise<Find> {
-  const tree = new FileTree()
-  await applyLayer(typeof source === 'string' ? await openArchive(source) : source, tree, unpacked)
-  return (name) => tree.findFile(name)?.source ?? null
+async function unpack(
+  source: string | AsyncIterable<Uint8Array>,
+  scratch: string,
+  unpacked: UnpackedBytes
+): Promise<Find> {
+  let files = 0
+  const addFile: AddFile = async (attributes, data) => {
+    const path = join(scratch, String(files++))
+    await writeFile(path, data, { flag: 'wx', mode: 0o600 })
+    return { kind: 'file', attributes, source: path, at: 0, bytes: 0 }
+  }
+  const root = await readArchive(
+    typeof source === 'string' ? await openArchive(source) : source,
+    addFile,
+    unpacked
+  )
+  return (name) => {
+    const node = resolve(root, Buffer.from(name).toString('latin1'))?.node
+    return node?.kind === 'file' ? node.source : null
+  }
 }
 
 async function openDocker(manifest: string, find: Find): Promise<ContainerImage> {
@@ -82,7 +103,7 @@ async function openDocker(manifest: string, find: Find): Promise<ContainerImage>
   if (named !== undefined) await verify(config, `sha256:${named}`)
   return {
     config: await readConfig(config),
-    layers: image.Layers.map((name) => ({ path: requireFile(find, name), isChunked: false })),
+    layers: image.Layers.map((name) => ({ find: async () => requireFile(find, name), isChunked: false })),
     reference: image.RepoTags?.[0] ?? null
   }
 }
@@ -111,11 +132,10 @@ async function openOci(find: Find): Promise<ContainerImage> {
     }
     const manifest = parseMetadata('image manifest', await readText(path))
     const config = await readConfig(await blob(manifest.config))
-    const layers: Layer[] = []
-    for (const layer of manifest.layers) {
-      const isChunked = Object.keys(layer.annotations ?? {}).some((name) => name.includes('.zstd-chunked.'))
-      layers.push({ path: await blob(layer), isChunked })
-    }
+    const layers = manifest.layers.map((layer) => ({
+      find: () => blob(layer),
+      isChunked: Object.keys(layer.annotations ?? {}).some((name) => name.includes('.zstd-chunked.'))
+    }))
     return { config, layers, reference }
   }
   throw imageError('its image index names only others')

@@ -2,12 +2,13 @@
  * The JSON files of container images: the manifest of docker archives, and those of the OCI image specification. Pure.
  */
 import * as z from 'zod'
-import { imageError } from './tree.ts'
+import { imageLimits } from '#core/spec/image.ts'
+import { imageError } from './errors.ts'
 
 /** Maximum size of a JSON file of an image, bytes. Real files have a few KiB. */
 export const maxMetadataBytes: number = 4 * 2 ** 20
-/** Maximum number of layers, as in Docker and containerd. */
-const maxLayers = 127
+/** The import adds one layer. */
+const maxLayers = imageLimits.layers - 1
 
 export interface Platform {
   readonly os: string

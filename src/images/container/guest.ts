@@ -1,59 +1,130 @@
-/**
- * Adds the parts to a container image that machines need to boot: folders, and busybox for the commands that the image
- * lacks.
- */
+/** Builds the top layer of a container image, with what machines need: mount points, and busybox for missing commands. */
+import { dirname } from 'node:path/posix'
+import { parentFolders } from '#core/spec/stored-files.ts'
+import {
+  type FileNode,
+  type FolderNode,
+  nodeAt,
+  ofRoot,
+  resolve,
+  stackLayers,
+  type TreeNode,
+  walk
+} from '../layers/tree.ts'
 import { ownFolder, toolsFolder } from '../layout.ts'
-import { type FileTree, imageError } from './tree.ts'
+import { imageError } from './errors.ts'
+import { TreeBuilder } from './tree-builder.ts'
 
 const busybox = `${ownFolder}/busybox`
 
-/**
- * Paths that must be folders, not links. The scripts that boot a machine write to them from outside the image, where a
- * link would point elsewhere.
- */
-const realFolders = ['etc', 'root', 'run', 'usr', 'usr/lib', 'usr/bin', 'var', 'var/log']
+/** The scripts that boot a virtual machine write to these from outside the image, where a link would point elsewhere. */
+const realFolders = ['etc', 'usr', 'usr/lib']
 /** Folders that are empty in the image, because machines mount or fill them. */
-const emptyFolders = ['dev', 'proc', 'sys', 'tmp', 'usr/lib/modules', ownFolder]
-/** Folders that every machine has, with the content that the image gives them. */
-const usualFolders = ['mnt', 'var/tmp']
+const emptyFolders = ['dev', 'proc', 'sys', 'usr/lib/modules', ownFolder]
+/** Folders that every machine has, with their modes if the image lacks them. */
+const usualFolders = { tmp: 0o1777, root: 0o700, 'usr/bin': 0o755, var: 0o755 }
 /** Files that VIOLIN provides for each machine. */
 const removedPaths = ['violin', ...['fstab', 'hostname', 'hosts', 'resolv.conf'].map((name) => `etc/${name}`)]
 /** Names in /lib that become links to /usr/lib, in images whose /lib is a separate folder. */
 const ownLinks = ['violin', 'modules']
 
-/**
- * Adds the parts that machines need. `source` is the file of busybox, and `commands` are its commands. Throws
- * ViolinError `refused`.
- */
-export function addGuestFiles(tree: FileTree, source: string, commands: readonly string[]): void {
-  tree.nextLayer()
-  for (const path of realFolders) {
-    if (tree.find(path) === null) tree.addFolder(path)
-    if (tree.findFolder(path)?.path !== path)
+/** `layers`: the image's own, lowest first. `commands`: those of busybox. Throws ViolinError `refused`. */
+export function guestLayer(
+  layers: readonly FolderNode[],
+  program: FileNode,
+  commands: readonly string[]
+): FolderNode {
+  const image = stackLayers(layers)
+  const layer = new TopLayer(image)
+  for (const path of realFolders)
+    if (![undefined, 'folder'].includes(nodeAt(image, path)?.kind))
       throw imageError(`its /${path} is not a folder, and machines cannot boot from such an image`)
-  }
-  for (const path of [...removedPaths, ...emptyFolders]) tree.remove(path)
+  // An overlay lists the whiteouts of a folder that only one layer has, as names that cannot be opened.
+  for (const path of foldersWithWhiteouts(layers))
+    if (!emptyFolders.some((empty) => `${path}/`.startsWith(`${empty}/`))) layer.repeatFolder(path)
+  for (const path of emptyFolders) layer.putEmptyFolder(path, 0o755)
+  if (nodeAt(image, 'run')?.kind !== 'folder') layer.putEmptyFolder('run', 0o755)
+  for (const [path, mode] of Object.entries(usualFolders))
+    if (nodeAt(image, path) === null) layer.putEmptyFolder(path, mode)
+  if (nodeAt(image, 'etc') === null) layer.putEmptyFolder('etc', 0o755)
   // A machine without an init replaces this file, and would follow a link.
-  if (tree.find('etc/inittab')?.kind !== 'file') tree.remove('etc/inittab')
-  for (const path of emptyFolders) tree.addFolder(path)
-  for (const path of usualFolders) if (tree.find(path)?.kind !== 'folder') tree.addFolder(path)
-  for (const name of ['bin', 'lib']) if (tree.find(name) === null) tree.addLink(name, `usr/${name}`)
-  if (tree.findFolder('lib')?.path !== 'usr/lib')
-    for (const name of ownLinks) {
-      tree.remove(`lib/${name}`)
-      tree.addLink(`lib/${name}`, `/usr/lib/${name}`)
-    }
-  addBusybox(tree, source, commands)
+  const inittab = nodeAt(image, 'etc/inittab')?.kind === 'file' ? [] : ['etc/inittab']
+  for (const path of [...removedPaths, ...inittab])
+    if (nodeAt(image, path) !== null) layer.put(path, { kind: 'whiteout' })
+  for (const name of ['bin', 'lib']) if (nodeAt(image, name) === null) layer.putLink(name, `usr/${name}`)
+  const lib = resolve(image, 'lib')
+  if (lib?.node.kind === 'folder' && lib.path !== 'usr/lib')
+    for (const name of ownLinks) layer.putLink(`lib/${name}`, `/usr/lib/${name}`)
+  layer.put(busybox, program)
+  addCommands(layer, image, commands)
+  return layer.root
+}
+
+function foldersWithWhiteouts(layers: readonly FolderNode[]): Set<string> {
+  const folders = new Set<string>()
+  for (const layer of layers)
+    for (const [path, { kind }] of walk(layer)) if (kind === 'whiteout') folders.add(dirname(path))
+  return folders
 }
 
 /** Adds all commands in a folder for the machine's scripts, and in /usr/bin those that the image lacks. */
-function addBusybox(tree: FileTree, source: string, commands: readonly string[]): void {
-  tree.addFile(busybox, source)
-  const folders = ['bin', 'sbin', 'usr/bin', 'usr/sbin'].map((path) => tree.findFolder(path))
+function addCommands(layer: TopLayer, image: FolderNode, commands: readonly string[]): void {
   for (const name of commands) {
-    tree.addLink(`${toolsFolder}/${name}`, `/${busybox}`)
-    if (!folders.some((folder) => folder?.children.has(name))) tree.addLink(`usr/bin/${name}`, `/${busybox}`)
+    layer.putLink(`${toolsFolder}/${name}`, `/${busybox}`)
+    const isPresent = ['bin', 'sbin', 'usr/bin', 'usr/sbin'].some(
+      (folder) => nodeAt(image, `${folder}/${name}`) !== null
+    )
+    if (!isPresent) layer.putLink(`usr/bin/${name}`, `/${busybox}`)
   }
   // The scripts start the shell by this path.
-  if (tree.find('bin/sh') === null) tree.addLink('bin/sh', `/${busybox}`)
+  if (resolve(image, 'bin') !== null && nodeAt(image, 'bin/sh') === null)
+    layer.putLink('bin/sh', `/${busybox}`)
+}
+
+/** A layer whose paths follow the links of the image below it. */
+class TopLayer {
+  readonly #image: FolderNode
+  readonly #builder = new TreeBuilder()
+
+  constructor(image: FolderNode) {
+    this.#image = image
+  }
+
+  get root(): FolderNode {
+    return this.#builder.root
+  }
+
+  put(path: string, node: Exclude<TreeNode, FolderNode>): void {
+    this.#builder.add(this.#placeOf(path), node)
+  }
+
+  putLink(path: string, target: string): void {
+    this.put(path, { kind: 'link', attributes: ofRoot(0o777), target })
+  }
+
+  /** Adds a folder as the image has it, unless a later layer has replaced it. */
+  repeatFolder(path: string): void {
+    const below = resolve(this.#image, path)
+    if (below?.node.kind === 'folder' && below.path === path)
+      this.#builder.addFolder(this.#placeOf(path), below.node.attributes)
+  }
+
+  putEmptyFolder(path: string, mode: number): void {
+    const below = nodeAt(this.#image, path)
+    const folder = this.#builder.addFolder(this.#placeOf(path), ofRoot(mode))
+    folder.isOpaque = below?.kind === 'folder' && below.children.size > 0
+  }
+
+  /** Returns a path without links. The folders above it get the attributes that they have in the image. */
+  #placeOf(path: string): string {
+    const parent = path.startsWith(`${ownFolder}/`) ? null : resolve(this.#image, dirname(path))
+    const place =
+      parent?.node.kind === 'folder' ? `${parent.path}/${path.slice(path.lastIndexOf('/') + 1)}` : path
+    for (const folder of parentFolders(place.replace(/^\//, ''))) {
+      const below = nodeAt(this.#image, folder)
+      if (below?.kind === 'folder' && nodeAt(this.root, folder) === null)
+        this.#builder.addFolder(folder, below.attributes)
+    }
+    return place
+  }
 }

@@ -1,20 +1,32 @@
 /** Imports a container image that docker, podman or buildah saved to a file. */
-import { copyFile, link, lutimes, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
-import { type ImageHash, kernelImageName } from '#core/spec/image.ts'
+import {
+  encodeManifest,
+  type ImageHash,
+  kernelImageName,
+  layeredFormat,
+  type LayerHash,
+  type LayerRef
+} from '#core/spec/image.ts'
 import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
+import { layerLimits } from '#core/spec/layer.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { hostArchitecture } from '../architecture.ts'
 import { busyboxCommands } from '../busybox.ts'
+import { KnownLayers, writeDigests } from '../layers/known-layers.ts'
+import { readLayer } from '../layers/stored.ts'
+import { type FolderNode, ofRoot, stackLayers, walk } from '../layers/tree.ts'
+import { LayerWriter } from '../layers/writer.ts'
 import type { ImageStore } from '../store.ts'
-import { openImage } from './archive.ts'
-import { attributesPath, attributesScript, capabilitiesPath } from './attributes.ts'
-import { addGuestFiles } from './guest.ts'
-import { applyLayer, openArchive, Unpacked } from './layer.ts'
-import { type ImageProgram, programOf, programPath } from './program.ts'
-import { FileTree, type FolderNode, imageError } from './tree.ts'
+import { type ContainerImage, openImage } from './archive.ts'
+import { imageError, smallerImage } from './errors.ts'
+import { guestLayer } from './guest.ts'
+import { openArchive, readLayerArchive, UnpackedBytes } from './layer.ts'
+import { type ImageProgram, programOf } from './program.ts'
+import { tooManyEntries } from './tree-builder.ts'
 
 /** Images that `image build` creates. Imported images cannot have these names. */
 export const builtInImages = ['tiny', 'router', 'host'] as const
@@ -40,40 +52,23 @@ export async function importImage(
   if (name !== null) checkName(name)
   const staging = await store.staging()
   try {
-    const unpacked = new Unpacked(join(staging, 'files'))
-    await mkdir(unpacked.folder)
+    const scratch = join(staging, 'archive')
+    await mkdir(scratch)
     report('reading the archive')
-    const { config, layers, reference } = await openImage(input, unpacked)
+    const unpacked = new UnpackedBytes()
+    const image = await openImage(input, scratch, unpacked)
+    const { config, reference } = image
     const chosen = name ?? checkName(nameOf(reference ?? file))
-    const tree = new FileTree()
-    for (const [index, layer] of layers.entries()) {
-      report(`unpacking layer ${index + 1} of ${layers.length}`)
-      const digest = await applyLayer(await openArchive(layer.path), tree, unpacked)
-      if (!layer.isChunked && digest !== config.rootfs.diff_ids[index])
-        throw imageError(`its layer ${index + 1} is damaged`)
-    }
-    const busybox = unpacked.nextFile()
-    const commands = await busyboxCommands()
-    await copyFile(busyboxPath, busybox)
-    addGuestFiles(tree, busybox, commands)
-    const program = programOf(config)
-    const attributes = attributesScript(tree.root)
-    const files = new Map<string, string | Buffer>([
-      [programPath, JSON.stringify(program)],
-      [attributesPath, attributes]
-    ])
-    // Only virtual machines have users other than root, and they run only on amd64.
-    if (attributes.includes(capabilitiesPath) && hostArchitecture === 'amd64')
-      files.set(capabilitiesPath, await readFile(new URL('set-capabilities-x64.so', import.meta.url)))
-    for (const [place, content] of files) {
-      const source = unpacked.nextFile()
-      await writeFile(source, content, { mode: place === capabilitiesPath ? 0o700 : 0o600 })
-      tree.addFile(place, source)
-    }
+    const known = await KnownLayers.in(store.folder)
+    const own = await addLayers(image, { staging, known, unpacked, report })
+    await rm(scratch, { recursive: true })
     report('creating the image')
-    await write(tree.root, join(staging, 'root'))
-    await rm(unpacked.folder, { recursive: true })
-    const hash = await store.seal(staging, 2)
+    const trees = treesOf(staging, own)
+    const layers = [...own, await addGuestLayer(staging, trees, known)]
+    const program = programOf(config)
+    const files = countOf(stackLayers(trees), 'file')
+    const manifest = { layers, architecture: hostArchitecture, program: JSON.stringify(program), files }
+    const hash = await store.add(staging, encodeManifest({ format: layeredFormat, ...manifest }))
     await store.name(chosen, hash)
     // A topology or a lab of another tool can then name the image as its registry does.
     for (const text of referencesOf(reference)) await store.name(imageNameOf(text), hash)
@@ -85,8 +80,76 @@ export async function importImage(
   }
 }
 
+interface Import {
+  readonly staging: string
+  readonly known: KnownLayers
+  readonly unpacked: UnpackedBytes
+  readonly report: (text: string) => void
+}
+
+/** Links the layers that the store has, and unpacks the others. Of equal layers, only the highest has an effect. */
+async function addLayers(
+  { config, layers }: ContainerImage,
+  { staging, known, unpacked, report }: Import
+): Promise<LayerRef[]> {
+  const added = new Map<LayerHash, LayerRef>()
+  const digests = new Map<string, LayerHash>()
+  for (const [index, archive] of layers.entries()) {
+    const expected = config.rootfs.diff_ids[index] as string
+    const stored = known.withDigest(expected)
+    let layer = stored === null ? null : await known.linkInto(staging, stored)
+    if (layer !== null) digests.set(expected, layer.hash)
+    else {
+      report(`unpacking layer ${index + 1} of ${layers.length}`)
+      await using writer = await LayerWriter.open(staging)
+      const content = await openArchive(await archive.find())
+      const { root, digest } = await readLayerArchive(content, (...file) => writer.addFile(...file), unpacked)
+      if (!archive.isChunked && digest !== expected) throw imageError(`its layer ${index + 1} is damaged`)
+      layer = await writer.finish(root)
+      // The store can have the same layer from another host.
+      await known.linkInto(staging, layer.hash)
+      digests.set(digest, layer.hash)
+    }
+    added.delete(layer.hash)
+    added.set(layer.hash, layer)
+  }
+  await writeDigests(staging, digests)
+  return [...added.values()]
+}
+
+/** Throws ViolinError `too-large`. */
+function treesOf(staging: string, layers: readonly LayerRef[]): FolderNode[] {
+  let entries = 0
+  return layers.map(({ hash }) => {
+    const root = readLayer(staging, hash)
+    entries += countOf(root)
+    if (entries > layerLimits.entries) throw tooManyEntries()
+    return root
+  })
+}
+
+function countOf(root: FolderNode, kind?: 'file'): number {
+  return walk(root).reduce((count, [, node]) => count + Number(kind === undefined || node.kind === kind), 0)
+}
+
+async function addGuestLayer(
+  staging: string,
+  trees: readonly FolderNode[],
+  known: KnownLayers
+): Promise<LayerRef> {
+  await using writer = await LayerWriter.open(staging)
+  const busybox = await writer.addFile(ofRoot(0o755), [await readFile(busyboxPath)])
+  const layer = await writer.finish(guestLayer(trees, busybox, await busyboxCommands()))
+  await known.linkInto(staging, layer.hash)
+  return layer
+}
+
 /** Adds the name of the file to a refusal. */
 export function importError(file: string, error: unknown): unknown {
+  if (error instanceof RangeError)
+    return new ViolinError('too-large', `${file} cannot be imported: ${error.message}`, smallerImage, {
+      cause: error
+    })
   const { code, message, remedy } = errorData(error)
   if (code !== 'refused' && code !== 'too-large') return error
   return new ViolinError(code, `${file} cannot be imported: ${message}`, remedy, { cause: error })
@@ -115,19 +178,4 @@ export function checkName(name: string): string {
   if (isName(name) && !isBuiltIn) return name
   const why = isBuiltIn ? 'is a built-in image' : 'is not a valid name for an image'
   throw new ViolinError('usage', `${JSON.stringify(name)} ${why}`, 'choose another one: --as NAME')
-}
-
-/**
- * Writes a folder of the tree to a path. No file can be written elsewhere, because this function creates every folder.
- */
-async function write(folder: FolderNode, path: string): Promise<void> {
-  await mkdir(path)
-  for (const [name, node] of folder.children) {
-    const place = join(path, name)
-    if (node.kind === 'folder') await write(node, place)
-    else if (node.kind === 'link') await symlink(node.target, place)
-    else await link(node.source, place)
-    const { modified = 0 } = node.attributes ?? {}
-    await lutimes(place, modified, modified)
-  }
 }

@@ -1,15 +1,11 @@
 /**
- * The program of a container image, with the settings that `docker run` would give it. Images store it in a file, and
+ * The program of a container image, with the settings that `docker run` would give it. The manifest stores it, and
  * entities start it when they are up. Pure.
  */
 import { isShellVariable } from '#core/spec/programs.ts'
 import type { ContainerSettings } from '#core/spec/words.ts'
 import { readExtensibleMap, readInteger, readList, readOpenMap, readText } from '#core/base/cbor.ts'
-import { ownFolder } from '../layout.ts'
 import type { HealthCheck, ImageConfig } from './format.ts'
-
-/** File with the program, in the image. */
-export const programPath: string = `${ownFolder}/program.json`
 
 export interface ImageProgram {
   readonly env: Readonly<Record<string, string>>

@@ -7,6 +7,7 @@ import type { ImageHash } from '#core/spec/image.ts'
 import { digestNameOf, imageNameOf, requireReference } from '#core/spec/image-reference.ts'
 import { tryLock } from '#process/file-lock.ts'
 import { progressText } from '../download/resume.ts'
+import { KnownLayers } from '../layers/known-layers.ts'
 import { stagingPrefix } from '../partial.ts'
 import type { ImageStore } from '../store.ts'
 import { importImage } from './import.ts'
@@ -46,7 +47,9 @@ export async function pullFromRegistry(
   if (hash === null) {
     const onProgress = (bytes: number, total: number): void =>
       report(`downloading ${text}: ${progressText(bytes, total)}`)
-    await downloadImage(session, image, folder, { onProgress, report, signal })
+    const known = await KnownLayers.in(store.folder)
+    const isStored = (digest: string): boolean => known.withDigest(digest) !== null
+    await downloadImage(session, image, folder, isStored, { onProgress, report, signal })
     const onStep = (step: string): void => report(`${text}: ${step}`)
     hash = (await importImage(text, imageNameOf(text), store, onStep, folder)).hash
     await store.name(digestName, hash)

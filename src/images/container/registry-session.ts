@@ -10,7 +10,7 @@ import { BusyError, isBusyAnswer } from '../download/retry.ts'
 import { certificatesOf } from './certificates.ts'
 import { maxMetadataBytes, parseMetadata } from './format.ts'
 import { findLogin, type FoundLogin, type Login } from './login.ts'
-import { imageError } from './tree.ts'
+import { imageError } from './errors.ts'
 
 /** Addresses of registries whose API has another host than their references. */
 const apiHosts: Readonly<Record<string, string>> = {

@@ -15,7 +15,7 @@ import { imagesForMachines, readConfig } from './archive.ts'
 import { type Descriptor, isIndex, parseMetadata } from './format.ts'
 import { maxUnpackedBytes } from './layer.ts'
 import { readMetadata, type RegistrySession } from './registry-session.ts'
-import { imageError, smallerImage } from './tree.ts'
+import { imageError, smallerImage } from './errors.ts'
 
 /** Layers that are downloaded at the same time, as in Docker. */
 const maxParallelLayers = 3
@@ -75,19 +75,20 @@ async function readManifest(
 }
 
 /**
- * Downloads an image to a folder in the OCI format, which may have parts of it from an interrupted download. Throws as
- * {@link findRemoteImage} does.
+ * Downloads an image to a folder in the OCI format, which may have parts of it from an interrupted download. Leaves out the
+ * layers whose uncompressed digest `isStored`. Throws as {@link findRemoteImage} does.
  */
 export async function downloadImage(
   session: RegistrySession,
   { digest, manifest }: RemoteImage,
   folder: string,
+  isStored: (digest: string) => boolean,
   { onProgress, report, signal }: DownloadProgress
 ): Promise<void> {
   const { config, layers } = parseMetadata('image manifest', new TextDecoder().decode(manifest))
-  const blobs = [...new Map([config, ...layers].map((blob) => [blob.digest, blob])).values()]
-  const totalBytes = blobs.reduce((sum, { size = 0 }) => sum + size, 0)
-  if (totalBytes > maxUnpackedBytes)
+  const sizeOf = (blobs: readonly Descriptor[]): number => blobs.reduce((sum, { size = 0 }) => sum + size, 0)
+  let blobs = [...new Map([config, ...layers].map((blob) => [blob.digest, blob])).values()]
+  if (sizeOf(blobs) > maxUnpackedBytes)
     throw new ViolinError('too-large', `its layers have over ${maxUnpackedBytes / 2 ** 30} GiB`, smallerImage)
   await mkdir(join(folder, 'blobs/sha256'), { recursive: true })
   const done = new Map<string, number>()
@@ -98,12 +99,14 @@ export async function downloadImage(
       done.set(blob.digest, bytes)
       onProgress(
         [...done.values()].reduce((sum, one) => sum + one, 0),
-        totalBytes
+        sizeOf(blobs)
       )
     })
   // An image for another platform is refused before its layers are downloaded.
   await fetchBlob(config)
-  await readConfig(blobPath(folder, config.digest))
+  const { rootfs } = await readConfig(blobPath(folder, config.digest))
+  const missing = layers.filter((_, index) => !isStored(rootfs.diff_ids[index] ?? ''))
+  blobs = blobs.filter((blob) => [config, ...missing].some((one) => one.digest === blob.digest))
   // All downloads end before this function does, because the next pull continues with their files.
   await inParallel(blobs.values(), maxParallelLayers, async (blob) => {
     if (!stop.signal.aborted) await fetchBlob(blob).catch((error: unknown) => stop.abort(error))

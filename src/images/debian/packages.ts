@@ -5,8 +5,9 @@ import { ViolinError } from '#core/base/errors.ts'
 import { type Alternative, alternativesIn, chosenLinks } from '#core/debian/alternatives.ts'
 import { withDependencies } from '#core/debian/dependencies.ts'
 import { hostArchitecture } from '../architecture.ts'
-import { FileTree, type FolderNode } from '../container/tree.ts'
+import { TreeBuilder } from '../container/tree-builder.ts'
 import { progressText } from '../download/resume.ts'
+import { type FolderNode, nodeAt, ofRoot, resolve } from '../layers/tree.ts'
 import {
   type ArchivePackage,
   downloadPackage,
@@ -43,10 +44,10 @@ export async function unpackPackages(
   )
   const packages = withDependencies(index, names)
   // The tree resolves links, so that an absolute one never leads to a file of the host.
-  const tree = new FileTree()
+  const tree = new TreeBuilder()
   for (const name of mergedFolders) {
-    tree.addFolder(`usr/${name}`)
-    tree.addLink(name, `usr/${name}`)
+    tree.addFolder(`usr/${name}`, ofRoot(0o755))
+    tree.add(name, { kind: 'link', attributes: ofRoot(0o777), target: `usr/${name}` })
   }
   const contents = await mkdtemp(`${root}-`)
   try {
@@ -99,36 +100,38 @@ function failDownload(error: unknown): never {
 
 /** Adds the entries of a package to the tree. Their contents go to files whose paths begin with `prefix`. */
 async function addPackage(
-  tree: FileTree,
+  tree: TreeBuilder,
   file: Buffer,
   prefix: string,
   hasDocumentation: boolean
 ): Promise<void> {
   let count = 0
-  for await (const { kind, name, target, mode, body } of entriesOf(file)) {
-    if (kind === 'other' || (!hasDocumentation && documentation.test(name))) continue
+  for await (const { kind, name, target, mode, size, body } of entriesOf(file)) {
+    if (kind === 'device' || kind === 'pipe' || (!hasDocumentation && documentation.test(name))) continue
     // As in dpkg, a folder and a link to a folder do not replace each other.
-    if (tree.findFolder(name) !== null) continue
-    if (kind === 'folder') tree.addFolder(name)
-    else if (kind === 'link') tree.addLink(name, target)
+    if (resolve(tree.root, name)?.node.kind === 'folder') continue
+    const attributes = ofRoot(mode)
+    if (kind === 'folder') tree.addFolder(name, attributes)
+    else if (kind === 'link') tree.add(name, { kind, attributes, target })
     else if (kind === 'hard-link') tree.addHardLink(name, target)
     else {
       const source = `${prefix}-${count++}`
       await writeFile(source, body, { mode: (mode & 0o111) === 0 ? 0o644 : 0o755 })
-      tree.addFile(name, source)
+      tree.add(name, { kind, attributes, source, at: 0, bytes: size })
     }
   }
 }
 
 /** Links the usual names, such as `vim` and `libblas.so.3`. As in Debian, no link replaces a file of a package. */
-function addAlternatives(tree: FileTree, alternatives: readonly Alternative[]): void {
+function addAlternatives(tree: TreeBuilder, alternatives: readonly Alternative[]): void {
   const isPlain = (path: string): boolean => !/\$|`|\/\.\.(\/|$)/.test(path)
-  const exists = (path: string): boolean => isPlain(path) && tree.find(path) !== null
+  const exists = (path: string): boolean => isPlain(path) && nodeAt(tree.root, path) !== null
   for (const { link: path, target } of chosenLinks(alternatives.filter((one) => exists(one.target)))) {
     if (!exists(target) || !isPlain(path) || exists(path)) continue
-    const [from, to] = [path, target].map((one) => tree.findFolder(dirname(one))?.path ?? dirname(one))
+    const [from, to] = [path, target].map((one) => resolve(tree.root, dirname(one))?.path ?? dirname(one))
     // The build would follow an absolute link to a file of the host.
-    tree.addLink(path, relative(`/${from}`, `/${to}/${basename(target)}`))
+    const fromLink = relative(`/${from}`, `/${to}/${basename(target)}`)
+    tree.add(path, { kind: 'link', attributes: ofRoot(0o777), target: fromLink })
   }
 }
 
@@ -137,6 +140,6 @@ async function writeFolder({ children }: FolderNode, path: string): Promise<void
   for (const [name, node] of children) {
     if (node.kind === 'folder') await writeFolder(node, join(path, name))
     else if (node.kind === 'link') await symlink(node.target, join(path, name))
-    else await link(node.source, join(path, name))
+    else if (node.kind === 'file') await link(node.source, join(path, name))
   }
 }

@@ -1,7 +1,14 @@
 /** The pieces of a disk image that contain only zeros. They are neither stored nor transferred. */
 import { createHash } from 'node:crypto'
 import { sameBytes } from '#core/base/cbor.ts'
-import { contentBytesOf, diskFormatIn, type ImageManifest, pieceBytes } from '#core/spec/image.ts'
+import {
+  contentBytesOf,
+  diskFormatIn,
+  type ImageManifest,
+  layerBytesOf,
+  layeredFormat,
+  pieceBytes
+} from '#core/spec/image.ts'
 
 const zeros = Buffer.alloc(pieceBytes)
 const holeHash = createHash('sha256').update(zeros).digest()
@@ -17,6 +24,7 @@ export function isHole(pieceHash: Uint8Array): boolean {
 
 /** Returns the space that an image takes on a host, bytes. */
 export function storedBytesOf(manifest: ImageManifest): number {
+  if (manifest.format === layeredFormat) return layerBytesOf(manifest.layers)
   const holes = diskFormatIn(manifest) === null ? 0 : manifest.pieces.filter(isHole).length
   // The hash of a hole is wrong for a short last piece, so such an image never completes.
   return Math.max(0, contentBytesOf(manifest.entries) - holes * pieceBytes)

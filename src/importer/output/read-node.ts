@@ -37,7 +37,8 @@ export function readNode(
   const image = ownImageOf(foreign, missingImages, notes)
   const nics = readNics(foreign, driver, notes)
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
-  const writable = driverTraits[driver].sharesHostKernel ? withoutPrograms(foreign, notes) : foreign.files
+  const mayBeTiny = image === null && driverTraits[driver].sharesHostKernel
+  const writable = mayBeTiny ? withoutPrograms(foreign, notes) : foreign.files
   const files = writable.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, writable[index]]))
@@ -112,7 +113,7 @@ function readNics(foreign: ForeignNode, driver: MachineDriver, notes: Notes): No
   })
 }
 
-/** Returns the files of a node outside the folders of programs, which are read-only in a `netns` machine. */
+/** Returns the files of a node outside the folders of programs, which are read-only in a `netns` machine with `tiny`. */
 function withoutPrograms({ name, files }: ForeignNode, notes: Notes): ForeignFile[] {
   return files.filter(({ path, place }) => {
     const folder = /^(?:\/usr)?\/s?bin(?=\/)/.exec(path)?.[0]

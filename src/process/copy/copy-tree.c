@@ -4,10 +4,11 @@
  *     copy-tree send TREE [SKIPPED...]      Writes a round for each byte of its input. `l` requests the last one.
  *     copy-tree receive TREE [SKIPPED...]   Makes TREE equal to its input, and deletes all else there. Prints a line
  *                                           after each round but the last, and then compares the hashes of both trees.
- *     copy-tree unpack TREE                 As `receive` for a new folder, without attributes and devices that it
- *                                           may not create. Compares no hash.
+ *     copy-tree create TREE                 As `receive` for a new folder. Compares no hash.
+ *     copy-tree unpack TREE                 As `create`, without attributes and devices that it may not create.
  *
- * The TREE `/` is the root file system without its mounts. With `--in /proc/PID` first, TREE is in that process's jail.
+ * The TREE `/` is the root file system without its mounts. With `--in /proc/PID` first, TREE is in that process's jail;
+ * a relative one is still in the working directory, which is a folder of that jail.
  * `npm run native` compiles this as a library with an entry point. It needs no other, so the kernel can start it.
  */
 #include "../system-calls.h"
@@ -25,13 +26,17 @@
 const char source_hash[] = SOURCE_HASH;
 
 /* Stays outside of the jail's PID namespace, where the guest cannot reach this process, and a freeze does not stop it. */
-static void enter_jail(const char *path)
+static void enter_jail(const char *path, bool keeps_folder)
 {
     int process = check(sys(openat, AT_FDCWD, path, O_DIRECTORY), "find the machine");
     int users = sys(openat, process, "ns/user", O_RDONLY), mounts = sys(openat, process, "ns/mnt", O_RDONLY);
+    int folder = check(sys(openat, AT_FDCWD, ".", O_PATH), "open a folder");
     sys(close, process);
     check(sys(setns, users, CLONE_NEWUSER), "enter the machine");
     check(sys(setns, mounts, CLONE_NEWNS), "enter the machine");
+    if (keeps_folder)
+        change_folder(folder);
+    sys(close, folder);
 }
 
 /* Returns a path of the root file system without its mounts. */
@@ -59,16 +64,17 @@ __attribute__((used)) static void run(long *stack)
 {
     static struct entry root;
     char **arguments = (char **)(stack + 2), **end = arguments + stack[0] - 1;
-    if (end - arguments > 2 && compare(arguments[0], "--in") == 0) {
-        enter_jail(arguments[1]);
+    if (end - arguments > 3 && compare(arguments[0], "--in") == 0) {
+        enter_jail(arguments[1], arguments[3][0] != '/');
         arguments += 2;
     }
     const char *verb = end - arguments < 2 ? "" : arguments[0];
     is_sender = compare(verb, "send") == 0;
     is_lenient = compare(verb, "unpack") == 0;
-    if (!is_sender && !is_lenient && compare(verb, "receive") != 0)
-        fail("usage: copy-tree send|receive|unpack TREE [SKIPPED...]");
-    if (is_lenient)
+    is_new = is_lenient || compare(verb, "create") == 0;
+    if (!is_sender && !is_new && compare(verb, "receive") != 0)
+        fail("usage: copy-tree send|receive|create|unpack TREE [SKIPPED...]");
+    if (is_new)
         check(sys(mkdirat, AT_FDCWD, arguments[1], 0700), "create the folder, which must be new");
     root.name = compare(arguments[1], "/") == 0 ? bare_root() : arguments[1];
     skipped_paths = arguments + 2;

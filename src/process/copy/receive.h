@@ -2,7 +2,7 @@
 
 /* The entries of this round, by their numbers. */
 static struct list received;
-static bool is_lenient;
+static bool is_new, is_lenient;
 
 static void check_unless_lenient(long result, const char *action)
 {
@@ -198,7 +198,7 @@ static void receive_rounds(struct entry *root, int parent)
         u64 expected = get_number();
         require(receive_frame() == 0);
         /* After each round, so that the last walk reads only what has changed. */
-        u64 found = is_lenient ? expected : walk_tree(root, parent);
+        u64 found = is_new ? expected : walk_tree(root, parent);
         if (is_last && found != expected)
             fail("the hash of the copy differs from that of the original");
         if (is_last)

@@ -7,7 +7,14 @@ import { closeSync, createReadStream, openSync, readSync } from 'node:fs'
 import { pipeline } from 'node:stream'
 import { createZstdDecompress } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
-import { baseOf, changesBase, type FileDigests, topologyChanges } from '#core/files/copies.ts'
+import {
+  baseOf,
+  changesBase,
+  type CopyContent,
+  copyContents,
+  type FileDigests,
+  topologyChanges
+} from '#core/files/copies.ts'
 import type { FileHistory } from '#core/files/file-history.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { IncomingCopy } from '../machines/contract.ts'
@@ -22,8 +29,8 @@ interface Header {
   readonly files: FileDigests
 }
 
-export function encodeHeader(history: FileHistory, entity: SpecEntity): Uint8Array {
-  return encodeHeaderFields(history, { base: baseOf(entity), files: digestsOf(entity) })
+export function encodeHeader(history: FileHistory, entity: SpecEntity, content?: CopyContent): Uint8Array {
+  return encodeHeaderFields(history, { base: baseOf(entity, content), files: digestsOf(entity) })
 }
 
 export function encodeHeaderFields(history: FileHistory, header: Header): Uint8Array {
@@ -46,16 +53,17 @@ export function openCopy(path: string, entity: SpecEntity): IncomingCopy {
   if (!start.includes('\n')) start = readStart(fd, maxHeaderBytes)
   const end = start.indexOf('\n')
   const { base, files } = parseHeader(start.toString('utf8', offset, end))
-  const hasSameBase = base === baseOf(entity)
+  const content = copyContents.find((one) => base === baseOf(entity, one))
+  const hasSameBase = content !== undefined
   const { written, removed } = topologyChanges(files, digestsOf(entity))
   opened.move()
   const input = createReadStream('', { fd, start: end + 1, highWaterMark: 2 ** 20 })
   return {
     hasSameBase,
+    content: content ?? 'changes',
     hasOnlyChanges: base === changesBase,
     files: entity.files.filter((file) => !hasSameBase || written.has(file.path)),
     removed,
-    formerPaths: files.map(([path]) => path),
     // An error also reaches the reader.
     stream: pipeline(input, createZstdDecompress({ chunkSize: 2 ** 18 }), () => undefined)
   }

@@ -134,7 +134,7 @@ export class OutgoingCopies {
     const packed = addAbortSignal(signal, createZstdCompress(compression)).on('error', () => undefined)
     const history = extendHistory(run.identity.origin, { run: run.identity.id, until: Date.now() })
     async function* archive(): AsyncGenerator<Uint8Array> {
-      yield encodeHeader(history, run.spec)
+      yield encodeHeader(history, run.spec, layer.content)
       yield* packed as AsyncIterable<Buffer>
     }
     const pack = async (): Promise<void> => {

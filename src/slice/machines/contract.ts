@@ -2,7 +2,7 @@
  * The interface between a slice and the driver of an entity (`uml/`, `qemu/`, `netns/`, `tap.ts`). The slice starts, changes
  * and stops the machine on its main thread. Drivers do not depend on vLANs, trunks or the daemon.
  */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Duplex, Readable } from 'node:stream'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
@@ -10,10 +10,12 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SessionCommand } from '#core/base/session.ts'
+import type { CopyContent } from '#core/files/copies.ts'
 import type { OutputSource } from '#core/run/machine-output.ts'
 import { maxWarnings } from '#core/spec/limits.ts'
-import { type ImageProgram, parseProgram, programPath, withSettings } from '#images/container/program.ts'
+import { type ImageProgram, withSettings } from '#images/container/program.ts'
 import { findDisk, type StoredDisk } from '#images/disk/find.ts'
+import { readProgram } from '#images/container/stored-program.ts'
 import { assertDriverBoots } from '#core/layout/placement/image-needs.ts'
 import { diskImageFormat } from '#core/spec/image.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
@@ -35,7 +37,7 @@ export interface MachineSetup {
   readonly names: SliceSpec['names']
   /** The machine's own runtime folder, empty at its start; the caller removes it after `stop`. */
   readonly folder: string
-  /** Guest images of this host, read-only (`tiny/current/…`, `HASH/root/…`). */
+  /** Guest images of this host, read-only (`tiny/current/…`, `HASH/…`). */
   readonly images: string
   /** Absent: it starts from its image, or with `kept`. */
   readonly copy?: IncomingCopy | undefined
@@ -92,17 +94,19 @@ export interface IncomingCopy {
   readonly stream: Readable
   /** Whether its machine had the same image and kind of driver. */
   readonly hasSameBase: boolean
+  /** Counts only with the same base, for a `netns` machine with an image. */
+  readonly content: CopyContent
   /** Whether it has only changed files, and no placeholders for mount points or files of an image. */
   readonly hasOnlyChanges: boolean
   /** The files of the topology that the copy lacks, and the paths of those that the topology has lost. */
   readonly files: readonly EntityFile[]
   readonly removed: readonly string[]
-  /** The paths of the topology's files at the time of the copy. */
-  readonly formerPaths: readonly string[]
 }
 
 /** The writable layer of a running machine without `keep:`. Its methods throw ViolinError. */
 export interface Layer {
+  /** What it sends; absent: its changes. */
+  readonly content?: CopyContent
   /** `roomMiB`: the largest overlay of a disk image that the receiver accepts. */
   send(roomMiB?: number): TreeSender | Promise<TreeSender>
   /** Stops everything that writes to it. Needs a `thaw` even if it fails. */
@@ -193,7 +197,7 @@ export function warningsFrom(output: string, separator = '\n'): string[] {
 
 export type StartMachine = (setup: MachineSetup) => Machine
 
-/** Returns the folder with the image's root file system; null for `tiny`. Throws ViolinError `image-missing`. */
+/** Returns the folder of an entity's image (images/layers/stored.ts); null for `tiny`. Throws ViolinError `image-missing`. */
 export function imageFolder({
   entity,
   images
@@ -203,8 +207,8 @@ export function imageFolder({
 }): string | null {
   const { name, hash } = entity.image
   if (hash === null) return null
-  const root = join(images, hash, 'root')
-  if (existsSync(root)) return root
+  const folder = join(images, hash)
+  if (existsSync(join(folder, 'manifest'))) return folder
   throw new ViolinError(
     'image-missing',
     `the image ${name} (${hash.slice(0, 12)}) is not on this host`,
@@ -217,8 +221,8 @@ export function imageDisk(
   setup: Pick<MachineSetup, 'entity' | 'images'>
 ): (StoredDisk & { readonly hash: string }) | null {
   const { entity } = setup
-  const root = imageFolder(setup)
-  const disk = root === null ? null : findDisk(root)
+  const folder = imageFolder(setup)
+  const disk = folder === null ? null : findDisk(join(folder, 'root'))
   if (disk === null || entity.image.hash === null) return null
   assertDriverBoots(entity, entity.image.name, diskImageFormat)
   return { ...disk, hash: entity.image.hash }
@@ -226,11 +230,11 @@ export function imageDisk(
 
 /** Returns the program of the image with the settings of the entity; null if it has none. Throws ViolinError `boot-failed`, `image-missing`, `refused`. */
 export function imageProgram(setup: Pick<MachineSetup, 'entity' | 'images'>): ImageProgram | null {
-  const root = imageFolder(setup)
-  if (root === null || imageDisk(setup) !== null || !existsSync(join(root, programPath))) return null
+  const folder = imageFolder(setup)
+  if (folder === null || imageDisk(setup) !== null) return null
   try {
-    const program = parseProgram(readFileSync(join(root, programPath), 'utf8'))
-    return withSettings(program, setup.entity.container)
+    const program = readProgram(folder)
+    return program && withSettings(program, setup.entity.container)
   } catch (error: unknown) {
     throw new ViolinError(
       'boot-failed',

@@ -36,7 +36,8 @@ export async function* checkedArchive(
   for await (const { kind, name, target, mode, size, body } of readTar(archive)) {
     if (++entries > maxEntries)
       throw new Error(`it has more than the ${maxEntries} entries that it announces`)
-    if (kind === 'other' || kind === 'hard-link') throw new Error('it has a device, a pipe or a hard link')
+    if (kind === 'device' || kind === 'pipe' || kind === 'hard-link')
+      throw new Error('it has a device, a pipe or a hard link')
     const parent = name.slice(0, name.lastIndexOf('/') + 1)
     // tar would create missing folders, which escape the count.
     if (!folders.has(parent) || /^\.{0,2}$|\0/.test(name.slice(parent.length)))

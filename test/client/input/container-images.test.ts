@@ -15,19 +15,12 @@ test('the container images of a topology are pulled once, unless the host has th
     .map((image, index) => `  h${index}: { lan: a, image: "${image}" }\n`)
     .join('')
   writeFileSync(file, `name: lab\nlans: { a: { subnet: 10.0.0.0/24 } }\nhosts:\n${hosts}`)
-  const row = { names: [imageNameOf('localhost:5/frr:2')], bytes: 1, neededMiB: 200 } as unknown as ImageRow
+  const row = { names: [imageNameOf('localhost:5/frr:2')], bytes: 1 } as unknown as ImageRow
   const service = { images: () => Promise.resolve([row]) }
   const pulled: string[] = []
   const pullImage = async (image: string): Promise<void> => void pulled.push(image)
   const { entities } = await readTopology(file, service, { pullImage })
   assert.deepEqual(pulled, ['localhost:5/web:1'])
   assert.equal(entities[2]?.image, 'localhost:5/frr:2')
-  // Only namespaces have files of the image in their memory.
-  assert.equal(entities[2]?.memoryMiB, 96)
-  const netns = await readTopology(file, service, { pullImage, driver: 'netns' })
-  assert.deepEqual(
-    netns.entities.map(({ memoryMiB }) => memoryMiB),
-    [96, 96, 200, 64]
-  )
   await assert.rejects(readTopology(file, service), /lab.yaml:4:\d+: .*localhost:5\/web:1/)
 })

@@ -7,9 +7,14 @@ import {
   decodeManifest,
   encodeManifest,
   Extents,
+  type FlatManifest,
   type ImageEntry,
-  type ImageFormat,
   imageHashOf,
+  imageLimits,
+  type LayeredManifest,
+  layeredFormat,
+  type LayerHash,
+  type LayerRef,
   pieceBytes
 } from '#core/spec/image.ts'
 import { encodeCbor, MalformedDataError } from '#core/base/cbor.ts'
@@ -23,13 +28,19 @@ const piecesOf = (entries: readonly ImageEntry[]): Uint8Array[] =>
   Array.from({ length: Math.ceil(contentBytesOf(entries) / pieceBytes) }, (_, index) =>
     sha256(Uint8Array.of(index))
   )
-const encoded = (entries: readonly ImageEntry[], format: ImageFormat = 1): Uint8Array =>
+const encoded = (entries: readonly ImageEntry[], format: FlatManifest['format'] = 1): Uint8Array =>
   encodeManifest({ format, entries, pieces: piecesOf(entries) })
+
+function decodeFlat(bytes: Uint8Array): FlatManifest {
+  const manifest = decodeManifest(bytes)
+  assert.ok(manifest.format !== layeredFormat)
+  return manifest
+}
 
 test('decodes an encoded manifest, and hashes different ones differently', () => {
   const entries = [folder('bin'), file('bin/sh', 3 * pieceBytes + 1), link('sbin', 'bin')]
   const bytes = encoded(entries)
-  const read = decodeManifest(bytes)
+  const read = decodeFlat(bytes)
   assert.deepEqual(read.entries, entries)
   assert.equal(read.pieces.length, 4)
   const other = encoded([folder('bin'), file('bin/sh', 3 * pieceBytes + 1), link('sbin', 'usr')])
@@ -41,7 +52,7 @@ test('an image can have 100,000 files, and no more', () => {
     file(`usr/${createHash('sha256').update(String(index)).digest('hex')}`, 1)
   ).toSorted((a, b) => (a.path < b.path ? -1 : 1))
   const entries = [folder('usr'), ...files]
-  assert.equal(decodeManifest(encoded(entries)).entries.length, 100_000)
+  assert.equal(decodeFlat(encoded(entries)).entries.length, 100_000)
   assert.throws(
     () => encoded([...entries, folder('var')]),
     /^RangeError: 100001 files, folders and links are over/
@@ -68,7 +79,7 @@ test('rejects a manifest with paths outside of its tree or through a link', () =
 test('format 2 has times, and hard links to earlier files only', () => {
   const hardLink = (path: string, target: string): ImageEntry => ({ kind: 'hard-link', path, target })
   const entries = [file('a', 5), hardLink('b', 'a')].map((entry) => ({ ...entry, modified: 1_700_000_000 }))
-  assert.deepEqual(decodeManifest(encoded(entries, 2)).entries, entries)
+  assert.deepEqual(decodeFlat(encoded(entries, 2)).entries, entries)
   assert.throws(() => decodeManifest(encoded(entries, 1)), MalformedDataError)
   for (const bad of [
     [hardLink('a', 'b'), file('b', 1)],
@@ -128,4 +139,23 @@ test('the pieces cover every byte of every file once and in order', async () => 
       assert.throws(() => extents.ofPiece(count), RangeError)
     })
   )
+})
+
+test('a layered manifest lists each layer once, within the limits', () => {
+  const layer = (index: number, contentBytes = 4_096): LayerRef => ({
+    hash: sha256(Uint8Array.of(index)).toHex() as LayerHash,
+    contentBytes
+  })
+  const layered = (layers: readonly LayerRef[]): LayeredManifest => ({
+    format: layeredFormat,
+    layers,
+    architecture: 'amd64',
+    program: '{}',
+    files: 1
+  })
+  const most = Array.from({ length: imageLimits.layers }, (_, index) => layer(index))
+  assert.deepEqual(decodeManifest(encodeManifest(layered(most))), layered(most))
+  for (const layers of [[], [layer(1), layer(1)], [...most, layer(255)]])
+    assert.throws(() => decodeManifest(encodeManifest(layered(layers))), MalformedDataError)
+  assert.throws(() => encodeManifest(layered([layer(1, imageLimits.contentBytes), layer(2)])), RangeError)
 })

@@ -74,6 +74,7 @@ async function world(context: TestContext): Promise<World> {
   ]
   const imagesOf = (host: HostId, own: ImageStore): Images => {
     const images = new Images({
+      savedWith: () => Promise.resolve([]),
       store: own,
       database: memoryStore(),
       owners: () => [`${host} owner` as PublicKey],

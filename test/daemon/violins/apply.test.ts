@@ -47,23 +47,20 @@ async function buildImage(content: string): Promise<SpecEntity['image']> {
   return { name: 'lab', hash }
 }
 
-test('a machine of another owner keeps its image and memory until its entry changes', async () => {
+test('a machine of another owner keeps its image until its entry changes', async () => {
   const former = await buildImage('former')
   await applyElsewhere('image', { image: former })
   const current = await buildImage('current')
-  const values = { image: 'lab', memoryMiB: 200, written: { memoryMiB: 64 } }
+  const values = { image: 'lab' }
   const unchanged = file('image', values)
-  assert.match(
-    (await owner.topologies.plan(unchanged)).notes?.[0] ?? '',
-    /^vhost1: kept .*: image lab, memory;/
-  )
+  assert.match((await owner.topologies.plan(unchanged)).notes?.[0] ?? '', /^vhost1: kept .*: image lab;/)
   assert.deepEqual([await planned(unchanged), await planned(unchanged, true)], ['keep', 'restart'])
   assert.equal(await planned(file('image', { image: 'lab', memoryMiB: 200 })), 'restart')
   const live = await apply(file('image', { ...values, restart: 'never' }))
   assert.deepEqual([live?.image, live?.memoryMiB, live?.restart], [former, 64, 'never'])
   const restarted = file('image', { ...values, routing: 'none', kind: 'router' })
   const changed = await apply(restarted)
-  assert.deepEqual([changed?.image, changed?.memoryMiB], [current, 200])
+  assert.deepEqual(changed?.image, current)
   await buildImage('next')
   assert.equal(await planned(restarted), 'restart')
 })

@@ -1,28 +1,17 @@
-/** Decoders of container images: their JSON files, and the archives of their layers. */
+/** Decoders of container images: their JSON files and their references. */
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { MalformedDataError } from '#core/base/cbor.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
 import { parseMetadata } from '#images/container/format.ts'
-import { applyLayer, Unpacked } from '#images/container/layer.ts'
 import { parseProgram, programOf } from '#images/container/program.ts'
-import { FileTree } from '#images/container/tree.ts'
 import { layerOf, ociFiles } from '../../images/saved-image.ts'
 import { bytesOf, type Target, text } from '../target.ts'
 
-const layer = await layerOf([
-  ['a/b/', ''],
-  ['a/file', 'text'],
-  ['link', '', { type: 'symlink', linkname: '../a' }],
-  ['link/.wh.b'],
-  ['same', '', { type: 'link', linkname: 'a/file' }]
-])
+const layer = await layerOf([['a/file', 'text']])
 
-function refusedIn(error: unknown): false {
+export function refusedIn(error: unknown): false {
   if (!(error instanceof ViolinError) || !['refused', 'too-large'].includes(error.code)) throw error
   return false
 }
@@ -54,26 +43,6 @@ const metadata: Target = {
       refusedIn(error)
     }
     return taken
-  }
-}
-
-const layers: Target = {
-  name: 'layer of a container image',
-  enters: ['images/container/layer.ts applyLayer'],
-  form: 'bytes',
-  samples: [layer],
-  maxBytes: 8192,
-  weight: 0.1,
-  async decode(bytes) {
-    const folder = mkdtempSync(join(tmpdir(), 'violin-layer-'))
-    try {
-      await applyLayer(ReadableStream.from([bytes]), new FileTree(), new Unpacked(folder))
-      return true
-    } catch (error: unknown) {
-      return refusedIn(error)
-    } finally {
-      rmSync(folder, { recursive: true })
-    }
   }
 }
 
@@ -129,4 +98,4 @@ const references: Target = {
   }
 }
 
-export const containers: readonly Target[] = [metadata, layers, program, references]
+export const containers: readonly Target[] = [metadata, program, references]

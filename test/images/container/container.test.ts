@@ -1,17 +1,6 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  statSync,
-  writeFileSync
-} from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -19,7 +8,10 @@ import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
 import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { type ImportedImage, importImage } from '#images/container/import.ts'
-import { FileTree, type FolderNode } from '#images/container/tree.ts'
+import { TreeBuilder } from '#images/container/tree-builder.ts'
+import { decodeLayer, encodeLayer } from '#core/spec/layer.ts'
+import { layerFolder, layersOf, readRoot } from '#images/layers/stored.ts'
+import { entriesOf, type FolderNode, nodeAt, ofRoot } from '#images/layers/tree.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { ImageStore } from '#images/store.ts'
 import { fileNeeds } from '../../support/abilities.ts'
@@ -30,8 +22,10 @@ import {
   type Entry,
   layerOf,
   ociFiles,
-  withCapabilities
+  withCapabilities,
+  writeChecksum
 } from '../saved-image.ts'
+import { contentAt, namesAt, storedFile } from '../stored-files.ts'
 
 await fileNeeds('the guest system')
 
@@ -58,11 +52,11 @@ class World {
     return importImage(file, name, this.store, () => undefined)
   }
 
-  /** Imports an image with these layers, and returns the folder of its files. */
-  async layers(...layers: (readonly Entry[])[]): Promise<string> {
+  /** Imports an image with these layers, and returns its root. */
+  async layers(...layers: (readonly Entry[])[]): Promise<FolderNode> {
     const packed = await Promise.all(layers.map(layerOf))
     const { hash } = await this.import(this.write('image.tar', await dockerArchive({ layers: packed })))
-    return this.store.rootOf(hash)
+    return readRoot(this.store.folderOf(hash))
   }
 
   /** Asserts that an import fails with this message, and leaves nothing in the store. */
@@ -75,6 +69,11 @@ class World {
     })
     assert.deepEqual(readdirSync(this.store.folder), [])
   }
+}
+
+function targetAt(root: FolderNode, path: string): string | null {
+  const node = nodeAt(root, path)
+  return node?.kind === 'link' ? node.target : null
 }
 
 test('all formats and compressions of an image give the same image', async (t) => {
@@ -131,33 +130,107 @@ test('an image that podman built is found with and without `localhost/`', async 
     assert.equal(await world.store.find(name), hash)
 })
 
-test('later layers change, hide and link what earlier ones have', async (t) => {
+test('later layers change and hide what earlier ones have, and follow only their own links', async (t) => {
   const root = await new World(t).layers(
     [
       ['data/gone', 'gone'],
       ['data/kept', 'kept'],
       ['old/deep/x', 'x'],
-      ['usr/lib/so', 'so'],
-      ['lib', '', { type: 'symlink', linkname: 'usr/lib' }],
+      ['opt/real/so', 'so'],
+      ['lower', '', { type: 'symlink', linkname: 'opt/real' }],
       ['null', '', { type: 'character-device' }]
     ],
     [
       ['data/.wh.gone'],
-      ['data/again', '', { type: 'link', linkname: './data/kept' }],
       ['old/deep/y', 'y'],
       ['old/.wh..wh..opq'],
-      ['lib/more', 'more', { mode: 0o644 }]
+      ['lower/more', 'more'],
+      ['own', '', { type: 'symlink', linkname: '/data' }],
+      ['own/new', 'new']
     ]
   )
-  assert.deepEqual(readdirSync(join(root, 'data')).toSorted(), ['again', 'kept'])
-  assert.equal(readFileSync(join(root, 'data/again'), 'utf8'), 'kept')
-  assert.deepEqual(readdirSync(join(root, 'old/deep')), ['y'])
-  assert.equal(readlinkSync(join(root, 'lib')), 'usr/lib')
-  assert.equal(readFileSync(join(root, 'usr/lib/more'), 'utf8'), 'more')
   assert.deepEqual(
-    [lstatSync(join(root, 'usr/lib/more')).mode & 0o777, existsSync(join(root, 'null'))],
-    [0o444, false]
+    ['data', 'old/deep', 'opt/real', 'lower'].map((path) => namesAt(root, path)),
+    [['kept', 'new'], ['y'], ['so'], ['more']]
   )
+  assert.equal(nodeAt(root, 'null'), null)
+})
+
+test('a hard link must name a file of its own layer', async (t) => {
+  const layers = new World(t).layers([['a', 'a']], [['b', '', { type: 'link', linkname: 'a' }]])
+  await assert.rejects(layers, /"b" is a hard link to "a", which is not a file of its layer/)
+})
+
+test('imports /var as a link, a name with a control character, and pipes', async (t) => {
+  const root = await new World(t).layers(
+    [
+      ['data/var/kept', 'kept'],
+      ['var', '', { type: 'symlink', linkname: 'data/var' }],
+      ['Icon\r', 'icon'],
+      ['replaced', 'file']
+    ],
+    [
+      ['replaced', '', { type: 'fifo' }],
+      ['same', '', { type: 'link', linkname: 'replaced' }]
+    ]
+  )
+  assert.equal(targetAt(root, 'var'), 'data/var')
+  assert.deepEqual(
+    ['var/kept', 'Icon\r'].map((path) => String(contentAt(root, path))),
+    ['kept', 'icon']
+  )
+  assert.equal(nodeAt(root, 'replaced')?.kind, 'pipe')
+  assert.equal(nodeAt(root, 'same'), nodeAt(root, 'replaced'))
+})
+
+test('two Latin-1 names that differ in an accent are two files', async (t) => {
+  const world = new World(t)
+  const names = ['caf\xe9', 'caf\xe8']
+  const layer = Buffer.from(await layerOf(names.map((name) => ['cafe', name])))
+  for (const [index, name] of names.entries()) {
+    const header = layer.subarray(index * 1_024).subarray(0, 512)
+    header.write(name, 'latin1')
+    writeChecksum(header)
+  }
+  const { hash } = await world.import(world.write('a.tar', await dockerArchive({ layers: [layer] })))
+  assert.deepEqual(
+    names.map((name) => String(storedFile(world.store.folderOf(hash), name))),
+    names
+  )
+})
+
+test('a second import unpacks only new layers, and shares the others until the last image goes', async (t) => {
+  const world = new World(t)
+  const { store } = world
+  const base = await layerOf([['base', randomBytes(100_000)]])
+  const first = await world.import(world.write('a.tar', await dockerArchive({ layers: [base] })))
+  const firstBytes = await store.totalBytes()
+  const file = world.write('b.tar', await dockerArchive({ layers: [base, await layerOf([['top', 'x']])] }))
+  const steps: string[] = []
+  const second = await importImage(file, null, store, (step) => steps.push(step))
+  assert.deepEqual(
+    steps.filter((step) => step.startsWith('unpacking')),
+    ['unpacking layer 2 of 2']
+  )
+  assert.equal(await store.totalBytes(), firstBytes + 4_096)
+  const folder = store.folderOf(second.hash)
+  const linkCounts = (): number[] =>
+    layersOf(folder).map((layer) => statSync(join(layerFolder(folder, layer), 'content')).nlink)
+  assert.deepEqual(linkCounts(), [2, 1, 2])
+  await store.remove(first.hash)
+  assert.deepEqual([linkCounts(), storedFile(folder, 'base').length], [[1, 1, 1], 100_000])
+  await store.remove(second.hash)
+  assert.deepEqual(readdirSync(store.folder, { recursive: true }), ['names'])
+})
+
+test('two imports of one image at once both finish', async (t) => {
+  const world = new World(t)
+  const content = randomBytes(3_000_000)
+  const file = world.write('a.tar', await dockerArchive({ layers: [await layerOf([['a', content]])] }))
+  const [first, second] = await Promise.all([world.import(file), world.import(file)])
+  assert.equal(first.hash, second.hash)
+  assert.deepEqual(readdirSync(world.store.folder).toSorted(), [first.hash, 'names'])
+  assert.ok(content.equals(storedFile(world.store.folderOf(first.hash), 'a')))
 })
 
 test('imports layers that end early, are empty, or have several frames', async (t) => {
@@ -179,7 +252,7 @@ test('imports layers that end early, are empty, or have several frames', async (
     )
   const layers = [whole, whole.subarray(0, -512), whole.subarray(0, -1024), unpadded, new Uint8Array()]
   const { hash } = await world.import(world.write('a.tar', await dockerArchive({ layers, stored: inFrames })))
-  const read = (path: string): Buffer => readFileSync(join(world.store.rootOf(hash), path))
+  const read = (path: string): Buffer => storedFile(world.store.folderOf(hash), path)
   assert.deepEqual([read('large'), String(read('etc/a'))], [large, 'a'])
   const other = new World(t)
   for (const saved of [
@@ -201,45 +274,39 @@ test('imports a layer of zstd:chunked from which podman dropped the last zeros',
   await world.import(world.write('a.tar', await layerOf(ociFiles({ ...saved, annotations }))))
 })
 
-test('keeps hard links, times, capabilities, /mnt and /var/tmp, also beside a similar image', async (t) => {
+test('keeps owners, modes, hard links, times, capabilities, /mnt and /var/tmp', async (t) => {
   const world = new World(t)
   const content = 'x'.repeat(100_000)
   const at = (seconds: number): { mtime: Date } => ({ mtime: new Date(seconds * 1_000) })
   const long = `opt/${'ő'.repeat(120)}`
-  await world.layers([
-    ['opt/a', content, at(5)],
-    ['opt/b', '', { type: 'link', linkname: 'opt/a' }],
-    ['opt/c', content, at(1)]
-  ])
   const layer = await layerOf([
     ['opt/', '', at(4)],
     ...['a', 'b', 'c', 'd'].map((name): Entry => [`opt/${name}`, content, at(5)]),
     [long, '', { type: 'link', linkname: 'opt/d' }],
     ['opt/link', '', { type: 'symlink', linkname: long, ...at(6) }],
-    ['mnt/kept', 'k'],
-    ['var/tmp/kept', 'k', { pax: capabilityRecord }]
+    ['mnt/kept', 'k', { uid: 7, gid: 8, mode: 0o4640, ...at(7) }],
+    ['var/tmp/kept', 'k', { pax: capabilityRecord, ...at(8) }]
   ])
   const { hash } = await world.import(
     world.write('b.tar', await dockerArchive({ layers: [withCapabilities(layer)] }))
   )
-  const path = (name: string): string => join(world.store.rootOf(hash), name)
-  const stats = ['opt', 'opt/a', 'opt/b', 'opt/c', 'opt/d', long, 'opt/link'].map((name) =>
-    lstatSync(path(name))
+  const root = readRoot(world.store.folderOf(hash))
+  const paths = ['opt', 'opt/a', 'opt/b', 'opt/d', long, 'opt/link', 'mnt/kept', 'var/tmp/kept']
+  const nodes = paths.map((path) => nodeAt(root, Buffer.from(path).toString('latin1')))
+  assert.deepEqual(
+    nodes.map((node) => node !== null && 'attributes' in node && node.attributes),
+    [
+      ...[4, 5, 5, 5, 5].map((seconds) => ofRoot(0o755, seconds)),
+      ofRoot(0o777, 6),
+      { uid: 7, gid: 8, mode: 0o4640, modified: 7 },
+      { ...ofRoot(0o755, 8), capabilities }
+    ]
   )
   assert.deepEqual(
-    stats.map(({ mtimeMs }) => mtimeMs / 1_000),
-    [4, 5, 5, 5, 5, 5, 6]
+    nodes.map((node) => nodes.indexOf(node)),
+    [0, 1, 2, 3, 3, 5, 6, 7]
   )
-  assert.deepEqual(
-    stats.map(({ ino }) => stats.findIndex((one) => one.ino === ino)),
-    [0, 1, 2, 3, 4, 4, 6]
-  )
-  assert.equal(readFileSync(path('mnt/kept'), 'utf8'), 'k')
-  assert.match(
-    readFileSync(path('usr/lib/violin/attributes'), 'utf8'),
-    new RegExp(` ${capabilities} './var/tmp/kept'\n`)
-  )
-  assert.deepEqual(await world.store.needsOf(hash), { format: 2, architecture: 'amd64' })
+  assert.deepEqual(await world.store.needsOf(hash), { format: 4, architecture: 'amd64' })
 })
 
 test('an image gets the commands that it lacks, and keeps its own', async (t) => {
@@ -248,13 +315,12 @@ test('an image gets the commands that it lacks, and keeps its own', async (t) =>
     ['lib/ld.so', 'own'],
     ['etc/fstab', 'theirs']
   ])
-  assert.equal(readFileSync(join(root, 'bin/ls'), 'utf8'), 'own')
-  assert.equal(existsSync(join(root, 'usr/bin/ls')), false)
+  assert.equal(String(contentAt(root, 'bin/ls')), 'own')
+  for (const path of ['usr/bin/ls', 'etc/fstab']) assert.equal(nodeAt(root, path), null, path)
   for (const path of ['bin/sh', 'usr/bin/ip', 'usr/lib/violin/bin/ls'])
-    assert.equal(readlinkSync(join(root, path)), '/usr/lib/violin/busybox', path)
-  assert.equal(readlinkSync(join(root, 'lib/violin')), '/usr/lib/violin')
-  assert.equal(existsSync(join(root, 'etc/fstab')), false)
-  assert.equal(statSync(join(root, 'usr/lib/violin/busybox')).mode & 0o777, 0o555)
+    assert.equal(targetAt(root, path), '/usr/lib/violin/busybox', path)
+  assert.equal(targetAt(root, 'lib/violin'), '/usr/lib/violin')
+  assert.equal(nodeAt(root, 'usr/lib/violin/busybox')?.kind, 'file')
 })
 
 test('rejects what is damaged, incomplete or for other machines, in one line', async (t) => {
@@ -296,40 +362,31 @@ test('rejects what is damaged, incomplete or for other machines, in one line', a
     await assert.rejects(world.import('x', name), /built-in|not a valid name/)
 })
 
-test('no sequence of entries and links leads out of the tree', async () => {
+test('every sequence of entries and links gives a layer that other hosts accept', async () => {
   const name = fc.constantFrom('a', 'b', 'c', '..', '.', '')
   const path = fc.array(name, { minLength: 1, maxLength: 4 }).map((names) => names.join('/'))
   const step = fc.tuple(
-    fc.constantFrom('addFolder', 'addFile', 'addLink', 'addHardLink', 'hide', 'hideContent', 'nextLayer'),
+    fc.constantFrom('addFolder', 'addFile', 'addLink', 'addHardLink', 'hide', 'hideContent'),
     path,
     path
   )
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
-      const tree = new FileTree()
+      const tree = new TreeBuilder()
+      const attributes = ofRoot(0o755)
       for (const [verb, at, other] of steps)
         try {
-          if (verb === 'addFolder' || verb === 'nextLayer') tree[verb](at)
+          if (verb === 'addFolder') tree.addFolder(at, attributes)
+          else if (verb === 'addFile') tree.add(at, { kind: 'file', attributes, source: '', at: 0, bytes: 0 })
+          else if (verb === 'addLink') tree.add(at, { kind: 'link', attributes, target: other })
           else tree[verb](at, other)
         } catch (error: unknown) {
           if (!(error instanceof ViolinError)) throw error
         }
-      checkFolder(tree.root, new Set())
+      decodeLayer(encodeLayer({ entries: entriesOf(tree.root), contentBytes: 0, pieces: [] }))
     })
   )
 })
-
-/** Asserts that all folders are at their own paths, each once, and that no name is a way elsewhere. */
-function checkFolder(folder: FolderNode, seen: Set<FolderNode>): void {
-  assert.ok(!seen.has(folder))
-  seen.add(folder)
-  for (const [name, node] of folder.children) {
-    assert.doesNotMatch(name, /^\.{0,2}$|\//)
-    if (node.kind !== 'folder') continue
-    assert.equal(node.path, folder.path === '' ? name : `${folder.path}/${name}`)
-    checkFolder(node, seen)
-  }
-}
 
 test('a file that is larger than the limit is refused at its header', async (context) => {
   const world = new World(context)
@@ -337,7 +394,6 @@ test('a file that is larger than the limit is refused at its header', async (con
   // A size of 20 GiB in base 256, and the checksum that results from it.
   header.fill(0, 124, 136).writeUInt8(0x80, 124)
   header.writeUIntBE(20 * 2 ** 30, 130, 6)
-  const sum = header.fill(' ', 148, 156).reduce((total, byte) => total + byte, 0)
-  header.write(`${sum.toString(8).padStart(6, '0')}\0`, 148)
+  writeChecksum(header)
   await world.refuses(world.write('large.tar', header), /unpacks to over 16 GiB/)
 })

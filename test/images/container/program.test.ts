@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { attributesScript } from '#images/container/attributes.ts'
 import type { ContainerSettings } from '#core/spec/words.ts'
 import type { ImageConfig } from '#images/container/format.ts'
 import {
@@ -10,7 +9,6 @@ import {
   programOf,
   withSettings
 } from '#images/container/program.ts'
-import { FileTree } from '#images/container/tree.ts'
 import { unsupportedBy } from '#images/container/unsupported.ts'
 
 const programFor = (config: ImageConfig['config']): ImageProgram =>
@@ -84,29 +82,4 @@ test('recognizes an init by its path', () => {
     ['sh', '-c', 'ls /init']
   ]
   for (const argv of others) assert.ok(!isInit({ argv }), argv.join(' '))
-})
-
-test('lists only files whose owner or mode matters', () => {
-  const tree = new FileTree()
-  const root = { uid: 0, gid: 0 }
-  tree.addFolder('etc', { ...root, mode: 0o755 })
-  tree.addFile('etc/motd', 'etc/motd', { ...root, mode: 0o644 })
-  tree.addFile('etc/shadow', 'etc/shadow', { uid: 0, gid: 42, mode: 0o640 })
-  tree.addFile('etc/sudoers.d/web', 'etc/sudoers.d/web', { ...root, mode: 0o444 })
-  tree.addFile('bin/ls', 'bin/ls', { ...root, mode: 0o755 })
-  tree.addFile('bin/su', 'bin/su', { ...root, mode: 0o4755 })
-  tree.addHardLink('bin/dir', 'bin/ls')
-  tree.addHardLink('bin/sudo', 'bin/su')
-  tree.addHardLink('etc/issue', 'etc/motd')
-  tree.addFolder("it's", { uid: 7, gid: 8, mode: 0o700 })
-  assert.deepEqual(attributesScript(tree.root).split('\n'), [
-    "own 0:0 644 './etc/motd' './etc/issue'",
-    "own 0:42 640 './etc/shadow'",
-    "own 0:0 444 './etc/sudoers.d/web'",
-    "own 0:0 4755 './bin/su' './bin/sudo'",
-    "own 7:8 700 './it'\\''s'",
-    "relink './etc/motd' './etc/issue'",
-    "relink './bin/su' './bin/sudo'",
-    ''
-  ])
 })

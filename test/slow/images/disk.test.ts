@@ -31,6 +31,7 @@ import { pullImage } from '#images/pull.ts'
 import { ImageStore } from '#images/store.ts'
 import { readExtents } from '#images/tree.ts'
 import { dockerArchive, layerOf } from '../../images/saved-image.ts'
+import { storedFile } from '../../images/stored-files.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-disk-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
@@ -50,6 +51,7 @@ qemuImg('convert', '-f', 'raw', '-O', 'qcow2', 'system.img', 'system.qcow2')
 /** Pulls an image as another host does; returns the pieces that it asked for. */
 async function pull(from: ImageStore, image: ImageHash, to: ImageStore, failAt = -1): Promise<Set<number>> {
   const { bytes, manifest } = (await from.manifest(image)) ?? assert.fail()
+  assert.ok('entries' in manifest)
   const asked = new Set<number>()
   const fetch = async (piece: number | null): Promise<Uint8Array> => {
     if (piece === null) return bytes
@@ -109,7 +111,8 @@ test('the manifest of the largest disk can be read, and no larger one', () => {
       entries: [{ kind: 'file', path: 'disk.raw', executable: false, bytes }],
       pieces: Array.from<Uint8Array>({ length: Math.ceil(bytes / pieceBytes) }).fill(new Uint8Array(32))
     })
-  assert.equal(decodeManifest(manifest(imageLimits.diskBytes)).pieces.length, 262_144)
+  const largest = decodeManifest(manifest(imageLimits.diskBytes))
+  assert.equal('pieces' in largest && largest.pieces.length, 262_144)
   assert.throws(() => manifest(imageLimits.diskBytes + 1), RangeError)
 })
 
@@ -165,7 +168,7 @@ test('a container archive that takes many reads is imported whole', async () => 
     await dockerArchive({ layers: [await layerOf([['data', content]])] })
   )
   const { hash } = await add(store, 'web.tar')
-  assert.ok(content.equals(readFileSync(join(store.rootOf(hash), 'data'))))
+  assert.ok(content.equals(storedFile(store.folderOf(hash), 'data')))
 })
 
 /** Checks that a disk is imported, and that its first bytes are not, for each of these lengths. */

@@ -6,8 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { duplexPair } from 'node:stream'
 import { after, test } from 'node:test'
-import { folderDisk } from '#slice/machines/qemu/erofs.ts'
+import { hostTree } from '#slice/machines/qemu/host-tree.ts'
 import { type ReadOnlyDisk, serveDisk } from '#slice/machines/qemu/nbd.ts'
+import { erofsDisk } from '#slice/machines/virtual/erofs/disk.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-disk-'))
 after(() => rmSync(folder, { recursive: true }))
@@ -19,7 +20,7 @@ mkdirSync(image)
 writeFileSync(join(image, 'file'), content)
 writeFileSync(secret, hidden)
 symlinkSync(secret, join(image, 'link'))
-const disk = await folderDisk({ image })
+const disk = erofsDisk(hostTree({ image }))
 const whole = await disk.read(0, disk.bytes)
 
 const greetingBytes = 152
@@ -59,10 +60,10 @@ test('every range reads as that part of the whole disk', async () => {
 test('a copy has the same layout until a file changes its size, and a shortened file is an error', async () => {
   const copy = join(folder, 'copy')
   cpSync(image, copy, { recursive: true })
-  const copied = await folderDisk({ image: copy })
+  const copied = erofsDisk(hostTree({ image: copy }))
   assert.equal(copied.layout, disk.layout)
   writeFileSync(join(copy, 'file'), 'short')
-  assert.notEqual((await folderDisk({ image: copy })).layout, disk.layout)
+  assert.notEqual(erofsDisk(hostTree({ image: copy })).layout, disk.layout)
   const answer = await answerTo([request(read, 0, copied.bytes)], copied)
   assert.deepEqual([answer.length, answer.readUInt32BE(4)], [replyBytes, 5])
 })

@@ -1,6 +1,6 @@
 /** Pulls of container images from a registry on this machine. */
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,6 +14,7 @@ import { ImageStore } from '#images/store.ts'
 import { makeCertificate, startProxy } from '../../images/proxies.ts'
 import { type Registry, startRegistry } from '../../images/registry.ts'
 import { layerOf, type Saved } from '../../images/saved-image.ts'
+import { storedFile } from '../../images/stored-files.ts'
 
 const never = new AbortController().signal
 
@@ -58,7 +59,7 @@ test('pulls an image with a token, continues after lost connections, and names i
   const { registry, store, pull } = await world(t)
   registry.cuts = 3
   const image = await pull()
-  assert.equal(readFileSync(join(store.rootOf(image), 'etc/motd'), 'utf8'), 'hello')
+  assert.equal(String(storedFile(store.folderOf(image), 'etc/motd')), 'hello')
   assert.equal(await store.find(imageNameOf(`${registry.host}/lab/web:1.2`)), image)
   const ranges = registry.blobs.flatMap(([, range]) => range ?? [])
   assert.equal(ranges.length, 3)
@@ -70,6 +71,22 @@ test('pulls an image with a token, continues after lost connections, and names i
   // The digest is known, so nothing is downloaded again.
   registry.blobs.length = 0
   assert.deepEqual([await pull(), registry.blobs], [image, []])
+})
+
+test('downloads only the layers that the store lacks', async (t) => {
+  const base = await layerOf([['base', randomBytes(10_000)]])
+  const top = await layerOf([['top', 'new']])
+  const { store, pull } = await world(t, { layers: [base] })
+  await pull()
+  await using newer = await startRegistry({ layers: [base, top], stored: gzipSync })
+  const image = await pull(undefined, { host: newer.host })
+  const isFetched = (layer: Uint8Array): boolean =>
+    newer.blobs.some(([digest]) => digest === `sha256:${hash('sha256', gzipSync(layer))}`)
+  assert.deepEqual([base, top].map(isFetched), [false, true])
+  assert.deepEqual(
+    ['base', 'top'].map((path) => storedFile(store.folderOf(image), path).length),
+    [10_000, 3]
+  )
 })
 
 test('gives up on a registry that ignores ranges and always cuts a layer', async (t) => {

@@ -20,7 +20,6 @@ import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { LabHost } from '#test-mesh/host.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { commonMap, inNewUsers } from '#process/ids/user-namespace.ts'
-import { maxOwnedCopies } from '#slice/machines/netns/accounts.ts'
 import { lacking } from '../../support/abilities.ts'
 import { giveRouterImage } from '../../images/router-image.ts'
 import { dockerArchive, type Entry, layerOf } from '../../images/saved-image.ts'
@@ -179,27 +178,31 @@ test('private files of users count towards the limit, and are deleted', async ()
   await remove(home, 'net')
 })
 
-test('a program that moves with its memory keeps its user and its output', async (t) => {
-  const problem = await criuProblem()
-  if (problem !== null) return t.skip(lacking('criu', problem).skip)
-  await home.violin('settings', 'set', 'moveMemory', 'true')
-  await apply(home, topology('  x: { lan: a, on: p1 }'))
-  await apply(home, topology('  x: { lan: a }'))
-  await sh(
-    'net/x',
-    `${addUsers}; setsid su ann -c 'echo $$ >/tmp/pid; while :; do echo tick; sleep 1; done' </dev/null >/proc/1/fd/1 2>&1 &
+for (const image of ['tiny', 'moving'])
+  test(`a program that moves with its memory keeps its user and its output: ${image}`, async (t) => {
+    const problem = await criuProblem()
+    if (problem !== null) return t.skip(lacking('criu', problem).skip)
+    await home.violin('settings', 'set', 'moveMemory', 'true')
+    const layers = [await layerOf([['etc/passwd', 'root:x:0:0::/root:/bin/sh\n', { mode: 0o644 }]])]
+    writeFileSync(join(work, 'moving'), await dockerArchive({ layers, reference: 'moving:1' }))
+    await home.violin('image', 'import', join(work, 'moving'))
+    await apply(home, topology(`  x: { lan: a, on: p1, image: ${image} }`))
+    await apply(home, topology(`  x: { lan: a, image: ${image} }`))
+    await sh(
+      'net/x',
+      `${addUsers}; setsid su ann -c 'exec 7>>/tmp/open 8</etc/passwd; echo $$ >/tmp/pid; while :; do echo tick; sleep 1; done' </dev/null >/proc/1/fd/1 2>&1 &
     until [ -s /tmp/pid ]; do sleep 0.1; done; sleep 1`
-  )
-  const ids = "grep -E '^(Pid|Uid|Gid|CapEff)' /proc/$(cat /tmp/pid)/status"
-  const before = await sh('net/x', ids)
-  assert.match(before, /Uid:\s+1000/)
-  await migrate('x')
-  const logs = () => home.violin('logs', 'net/x', '--timestamps', '--tail', '1')
-  const moved = await logs()
-  await until('a further line', logs, (line) => line !== moved && line.endsWith('tick\n'))
-  assert.equal(await sh('net/x', ids), before)
-  await remove(home, 'net')
-})
+    )
+    const ids = "grep -E '^(Pid|Uid|Gid|CapEff)' /proc/$(cat /tmp/pid)/status"
+    const before = await sh('net/x', ids)
+    assert.match(before, /Uid:\s+1000/)
+    await migrate('x')
+    const logs = () => home.violin('logs', 'net/x', '--timestamps', '--tail', '1')
+    const moved = await logs()
+    await until('a further line', logs, (line) => line !== moved && line.endsWith('tick\n'))
+    assert.equal(await sh('net/x', ids), before)
+    await remove(home, 'net')
+  })
 
 test('a container has the user and the owners of its image, and FRR drops its privileges', async () => {
   const web = { uid: 1000, gid: 1001 }
@@ -213,18 +216,13 @@ test('a container has the user and the owners of its image, and FRR drops its pr
     ['usr/share/site/page', 'page', { ...web, mode: 0o640 }],
     ['usr/share/key', 'key', { mode: 0o600 }]
   ]
-  const many = Array.from({ length: maxOwnedCopies }, (_, at): Entry => [`usr/share/${at}`, '', web])
   const config = { User: 'web', Cmd: ['sh', '-c', 'id -u >/data/user; exec sleep 1000'] }
-  for (const [name, all] of Object.entries({ web: entries, many: [...entries, ...many] })) {
-    const archive = await dockerArchive({ layers: [await layerOf(all)], config, reference: `${name}:1` })
-    writeFileSync(join(work, name), archive)
-    await home.violin('image', 'import', join(work, name))
-  }
+  writeFileSync(join(work, 'web'), await dockerArchive({ layers: [await layerOf(entries)], config }))
+  await home.violin('image', 'import', join(work, 'web'))
   await giveRouterImage(home.folder)
   await apply(
     home,
     topology(`  web: { lan: a, on: p1, image: web }
-  many: { lan: a, on: p1, image: many }
 routers:
   r: { nics: [{ lan: a }], on: p1, routing: ospf }`)
   )
@@ -232,11 +230,8 @@ routers:
     su web -c 'cat /etc/key /usr/share/key' 2>&1 | grep -c 'Permission denied'`
   assert.equal(await sh('net/web', script), '1000\n1000:1001 700\n1000:1001 750\n1000:1001 640\n2')
   assert.equal(await sh('net/web', 'touch /foreign/new; stat -c %u:%g /foreign'), '0:1001')
-  assert.match((await exec(home, 'net/web', 'touch', '/usr/share/site/page')).stderr, /Read-only/)
-  const warnings = (await show(home, 'net')).entities.flatMap(({ name, warnings: all = [] }) =>
-    all.map((text) => `${name}: ${text}`)
-  )
-  assert.match(warnings.join('\n'), /^many: too many files in \/usr have owners[^\n]*$/)
+  assert.equal(await sh('net/web', "cd /usr/share/site; su web -c 'echo s >>page'; cat page"), 'pages')
+  assert.equal(await sh('net/r', 'stat -c "%u %a" /etc/services /usr/bin/vtysh'), '0 644\n0 755')
   assert.equal(await sh('net/r', 'stat -c %U /proc/$(pidof ospfd)/'), 'frr')
   assert.match(await sh('net/r', "vtysh -c 'show ip ospf interface'"), /eth0 is up/)
   assert.match(await sh('net/r', "su nobody -s /bin/sh -c 'ping -c 1 -w 30 web'"), /1 received/)

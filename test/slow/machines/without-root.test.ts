@@ -146,7 +146,7 @@ test('the users of a machine have subordinate ids, and its slice has no capabili
   succeeded(await asUser('settings', 'unset', 'netns'))
   await guestRow('the new default', ({ hasOnlyOwnNetns }) => hasOnlyOwnNetns === true)
   succeeded(await asUser('settings', 'set', 'netns', 'true'))
-  await guestRow('the ids', ({ hasUsers }) => hasUsers === true)
+  await guestRow('the ids', ({ hasUsers }) => hasUsers)
   await apply(home, kept('guest'))
   await sh('net/kept', addUser('/home/ann'))
   await sh('net/sharing', addUser('/shared/ann'))

@@ -29,7 +29,7 @@ const share = (host: LabHost, name: string, other: LabHost, role: string): Promi
   host.violin('share', name, '--with', other.name, '--role', role)
 const rolesOn = async (host: LabHost, name: string): Promise<string[]> =>
   ((await host.json('share', name)) as RoleRow[]).map(
-    (row) => `${row.host} ${row.isPending === true ? 'pending' : row.role}`
+    (row) => `${row.host} ${row.isPending ? 'pending' : row.role}`
   )
 const forgets = (host: LabHost, name: string): Promise<readonly ListRow[]> =>
   until(

@@ -1,9 +1,9 @@
-/** Decides whether a host can run an image, by the architecture that its record announces. */
+/** Decides whether a host can run an image, by the architecture and the formats that its record announces. */
 import { ViolinError } from '../../base/errors.ts'
-import { type Announcements } from '../../spec/capabilities.ts'
+import { type Announcements, announces, oldestPeer } from '../../spec/capabilities.ts'
 import type { EntitySize } from '../limits.ts'
 import { type DriverName, driverTraits } from '../../spec/drivers.ts'
-import { diskImageFormat, type ImageFormat, tinyImage } from '../../spec/image.ts'
+import { diskImageFormat, type ImageFormat, layeredFormat, tinyImage } from '../../spec/image.ts'
 
 /** The properties of an image that limit its hosts. */
 export interface ImageNeeds {
@@ -16,6 +16,7 @@ export interface ImageNeeds {
 export interface ImageSupport {
   /** Null: its record names none. */
   readonly architecture: string | null
+  readonly hasLayers: boolean
 }
 
 const architecturePrefix = 'architecture-'
@@ -27,7 +28,8 @@ export function announceArchitecture(architecture: string): Announcements[number
 export function imageSupportOf(host: { readonly protocols: Announcements }): ImageSupport {
   const named = host.protocols.find(({ name }) => name.startsWith(architecturePrefix))
   return {
-    architecture: named?.name.slice(architecturePrefix.length) ?? null
+    architecture: named?.name.slice(architecturePrefix.length) ?? null,
+    hasLayers: announces(host, 'image', layeredFormat)
   }
 }
 
@@ -50,7 +52,13 @@ export function imageObjection(needs: ImageNeeds | undefined, host: ImageSupport
   if (needs === undefined || host === undefined) return null
   if (needs.architecture !== null && host.architecture !== null && needs.architecture !== host.architecture)
     return `is ${host.architecture}, but the image is for ${needs.architecture}`
-  return null
+  return lacksLayers(needs, host)
+    ? `runs release ${oldestPeer}, which cannot run newly imported images`
+    : null
+}
+
+function lacksLayers(needs: ImageNeeds, host: ImageSupport | undefined): boolean {
+  return needs.format === layeredFormat && host?.hasLayers === false
 }
 
 /** As {@link imageObjection}, for the kernel with which QEMU boots images that have none. Only amd64 hosts have it. */
@@ -74,5 +82,6 @@ export function imageRemedy(
   const [unfit] = hosts
   if (needs === undefined || unfit === undefined) return null
   if (hosts.some((host) => imageObjection(needs, host) === null)) return null
+  if (hosts.some((host) => lacksLayers(needs, host))) return 'upgrade VIOLIN there (docs/guides/upgrade.md)'
   return `use a host that is ${needs.architecture}, or run \`violin up FILE\` on one that is ${unfit.architecture}`
 }

@@ -3,6 +3,7 @@
  *
  *     FOLDER/VIOLIN/ID/
  *       ENTITY.files, ENTITY.memory     packed as in kept-formats.ts
+ *       images.json                     the hashes of the images that a rollback needs
  *       part.json                       their sizes and hashes; written last
  *       manifest.json                   the checkpoint, once a record has committed it. Only such a part goes to the trash
  */
@@ -24,7 +25,7 @@ import {
 } from '#core/files/checkpoints.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { keptName, type SpecEntity } from '#core/spec/spec.ts'
-import type { TrashContent, TrashItem } from '#core/files/trash.ts'
+import { describeItem, needsImage, type TrashContent, type TrashItem } from '#core/files/trash.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
 import { atRest } from '#process/copy/rounds.ts'
@@ -37,11 +38,12 @@ import { keptFilesFolder } from '../../slices/kept-folder.ts'
 import { storedViolins } from '../last-runs.ts'
 import { type KeptEntry, keptKindOf, removeEntry, treeFormat } from '../kept-formats.ts'
 import type { KeptId, KeptStore } from '../kept-store.ts'
-import { checkpointManifest, originOf, type Trash } from '../trash.ts'
+import { checkpointManifest, imageList, originOf, type Trash } from '../trash.ts'
 
 /** The free space of the disk is read again after this many bytes. */
 const spaceCheckBytes = 8 * 2 ** 20
 const listName = 'part.json'
+const imagesName = 'images.json'
 const manifestName = 'manifest.json'
 /** Matches `stagedName`, also while the entry is written. */
 const stagedPattern = /^\.([^.]+)\.(\d+-[0-9a-f]{16})\.(files|memory|loading)(?=(?:\.new)?$)/
@@ -124,6 +126,9 @@ export class CheckpointStore {
       await syncPath(archivePath(folder, one))
       for await (const _ of readVerified(folder, one, operation.signal)) continue
     }
+    const entities = this.#parts.records.view.violins.get(operation.violin)?.spec?.entities ?? []
+    const images = new Set(entities.flatMap(({ image }) => image.hash ?? []))
+    await replaceFile(join(folder, imagesName), encodeJson([...images]), 0o600)
     await replaceFile(join(folder, listName), encodeJson(archives), 0o600)
   }
 
@@ -152,9 +157,8 @@ export class CheckpointStore {
 
   /** Returns the archives of a complete part. Throws ViolinError `refused`. */
   async archivesOf(violin: ViolinId, id: string): Promise<Archive[]> {
-    const bytes = await readFile(join(this.#folderOf(violin, id), listName)).catch(() => Buffer.alloc(0))
-    const { data } = z.array(archive).safeParse(parseJsonBytes(bytes))
-    if (data !== undefined) return data
+    const archives = await readJson(join(this.#folderOf(violin, id), listName), z.array(archive))
+    if (archives !== undefined) return archives
     throw new ViolinError('refused', 'its part of the checkpoint is missing', 'use another checkpoint')
   }
 
@@ -196,6 +200,21 @@ export class CheckpointStore {
     await makeFolder(folder, 0o700)
     await trash.restore(item, { folder, name: checkpoint.id })
     await replaceFile(join(folder, checkpoint.id, manifestName), encodeJson(checkpoint), 0o600)
+  }
+
+  /** Describes the checkpoints of this host, and the items of its trash, that need an image. */
+  async savedWith(image: string): Promise<string[]> {
+    const { folder, records, trash } = this.#parts
+    const found: string[] = []
+    for (const id of storedViolins(folder)) {
+      const violin = originOf(id, records.view.violins.get(id))
+      for (const part of namesIn(join(folder, id))) {
+        const content = await readManifest(join(folder, id, part))
+        if (content !== null && needsImage(content, image)) found.push(describeItem({ ...content, violin }))
+      }
+    }
+    const items = trash.all().filter((item) => needsImage(item, image))
+    return [...found, ...items.map((item) => `${describeItem(item)} in the trash (${item.id})`)]
   }
 
   /** Resolves when the running removals have ended. */
@@ -343,9 +362,21 @@ function damagedError(entity: string): ViolinError {
 
 /** Returns what the folder of a part contains; null: no record has committed it. */
 export async function readManifest(folder: string): Promise<TrashContent | null> {
-  const bytes = await readFile(join(folder, manifestName)).catch(() => Buffer.alloc(0))
-  const { data: checkpoint } = checkpointManifest.safeParse(parseJsonBytes(bytes))
-  return checkpoint === undefined ? null : { kind: 'checkpoint', name: checkpoint.name, checkpoint }
+  const checkpoint = await readJson(join(folder, manifestName), checkpointManifest)
+  if (checkpoint === undefined) return null
+  const images = await readJson(join(folder, imagesName), imageList)
+  return {
+    kind: 'checkpoint',
+    name: checkpoint.name,
+    checkpoint,
+    ...(images === undefined ? {} : { images })
+  }
+}
+
+/** Returns undefined if the file is missing or damaged. */
+async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
+  const bytes = await readFile(path).catch(() => Buffer.alloc(0))
+  return schema.safeParse(parseJsonBytes(bytes)).data
 }
 
 export function namesIn(folder: string): string[] {

@@ -35,7 +35,7 @@ export async function writeFile(jail: Jail, file: EntityFile): Promise<void> {
 export function hasContent(jail: Jail, path: string, content: Buffer): boolean {
   using open = new DisposableStack()
   try {
-    const file = open.adopt(openFileIn(open.adopt(openRoot(jail), closeSync), path), closeSync)
+    const file = open.adopt(openFileIn(open.adopt(openBase(jail, ''), closeSync), path), closeSync)
     if (!fstatSync(file).isFile()) return false
     const found = Buffer.alloc(content.length + 1)
     return found.subarray(0, readSync(file, found)).equals(content)
@@ -44,14 +44,11 @@ export function hasContent(jail: Jail, path: string, content: Buffer): boolean {
   }
 }
 
-/** Opens a file on the jail's own root file system, or in its /run, for reading. Throws the system's errors. */
+/** Opens a file on the jail's own root file system, or in its /run/violin, for reading. Throws the system's errors. */
 export function openInside(jail: Jail, path: string): number {
   using open = new DisposableStack()
-  // With `keep:`, /run is another file system.
-  const base = path.startsWith('/run/') ? '/run' : ''
-  const flags = constants.O_RDONLY | constants.O_DIRECTORY | (base === '' ? 0 : constants.O_NOFOLLOW)
-  const folder = open.adopt(openSync(`/proc/${jail.pid}/root${base}`, flags), closeSync)
-  return openFileIn(folder, path.slice(base.length))
+  const base = baseOf(path)
+  return openFileIn(open.adopt(openBase(jail, base), closeSync), path.slice(base.length))
 }
 
 /** Returns the last bytes of a plain file that {@link openInside} finds; empty: there is no such file. */
@@ -68,8 +65,14 @@ export function readEnd(jail: Jail, path: string, maxBytes: number): string {
   }
 }
 
-function openRoot({ pid }: Jail): number {
-  return openSync(`/proc/${pid}/root`, constants.O_RDONLY | constants.O_DIRECTORY)
+/** Returns the mount point above a path; empty: the root. With an image or with `keep:`, /run is another file system. */
+function baseOf(path: string): string {
+  return path.startsWith('/run/violin/') ? '/run' : ''
+}
+
+function openBase({ pid }: Jail, base: string): number {
+  const flags = constants.O_RDONLY | constants.O_DIRECTORY | (base === '' ? 0 : constants.O_NOFOLLOW)
+  return openSync(`/proc/${pid}/root${base}`, flags)
 }
 
 /**
@@ -90,9 +93,10 @@ export function linkInside(jail: Jail, path: string, target: string): void {
 }
 
 function replaceInside(jail: Jail, path: string, create: (temporary: string) => void): void {
-  const root = openRoot(jail)
+  const base = baseOf(path)
+  const root = openBase(jail, base)
   try {
-    const folder = openOrCreate(root, dirname(path))
+    const folder = openOrCreate(root, dirname(path.slice(base.length)))
     try {
       const temporary = `/proc/self/fd/${folder}/${temporaryName()}`
       create(temporary)

@@ -1,6 +1,5 @@
 /** The script of the first process of a `netns` machine. */
 import { outputPipe, outputSources } from '#core/run/machine-output.ts'
-import { unownedVariable } from './accounts.ts'
 import { keptRootScript } from './kept-root.ts'
 
 /** Opens descriptor 3 as the pipe of a here-document, from which a read never returns. */
@@ -18,7 +17,7 @@ export function firstProcessScript(tools: string, isKept: boolean): string {
   return [
     ...(isKept ? [`(${keptRootScript(tools)}) && cd / || exit`] : []),
     `${createPipes} && exec ${holdPipes} || exit`,
-    `echo "up $${unownedVariable}"`,
+    'echo up',
     openIdlePipe,
     // Descriptors from outside of the jail could not be saved with its memory. Programs of containers log to /proc/1/fd/1.
     `exec </dev/null >${outputPipe('program')} 2>&1`,

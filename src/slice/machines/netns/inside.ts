@@ -25,8 +25,8 @@ export interface Jail extends JailEntrance {
   readonly tools: string
   /** Its running processes. Each is outside of the jail, and the parent of a program in it. */
   readonly entered: Set<Child>
-  /** The first file of its image that did not get its owner; empty: all did. */
-  readonly unowned: string
+  /** Open descriptor of the folder with its upper layer, closed when the jail ends; null: its root is no overlay. */
+  readonly staging: number | null
   /** Resolves when all its processes have ended, with the exit status of the first. */
   readonly ended: Promise<number>
   /** Kills all its processes. */

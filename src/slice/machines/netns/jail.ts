@@ -1,7 +1,7 @@
 /** Starts the jail of a `netns` entity: bubblewrap with new namespaces. Its first process is a shell that reaps ended programs. */
-import { closeSync, constants, openSync } from 'node:fs'
+import { closeSync, constants, openSync, writeSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { doctorRemedy, errorData, ViolinError } from '#core/base/errors.ts'
+import { doctorRemedy, errorData, ignoring, ViolinError } from '#core/base/errors.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
 import { type Child, spawnWithoutFork } from '#process/spawn-without-fork.ts'
@@ -12,7 +12,7 @@ import { openPipe } from '#syscalls/files/pipe.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import type { Jail } from './inside.ts'
-import { jailArguments, type JailOptions, toolsIn } from './root.ts'
+import { jailArguments, type JailOptions, stagingMount, toolsIn } from './root.ts'
 
 /** Time for a jail to start. */
 const startTimeoutMs = 20_000
@@ -22,20 +22,41 @@ const maxErrorLength = 2_000
 /** The process of bubblewrap, with its standard output, its standard error and its report. */
 interface Init extends Child {
   readonly outputs: readonly [Socket, Socket, Socket]
+  /** Descriptor of the pipe to its standard input; null: it has none. */
+  readonly input: number | null
 }
 
+/** Fills the upper layer of a jail that has not mounted its image yet. */
+export type FillUpper = (jail: Pick<Jail, 'pid' | 'groups'>) => Promise<void>
+
 /** Starts a jail and waits until its root file system is ready. Throws ViolinError `boot-failed`, `tool-missing`. */
-export async function startJail(options: JailOptions): Promise<Jail> {
+export async function startJail(options: JailOptions, fillUpper?: FillUpper): Promise<Jail> {
   const nsenter = canEnter ? null : programPath('nsenter')
   const enter = options.users ? withUsers() : []
   const [program, ...args] = [...enter, programPath('bwrap'), ...jailArguments(options)]
   const groups = limitMemory(options.name, options.limitMiB)
-  const init = spawnInit(groups, program as string, args)
+  const init = spawnInit(groups, program as string, args, options.image !== null)
+  using descriptors = new DisposableStack()
+  const openFolder = (pid: number, path: string): number =>
+    descriptors.adopt(
+      openSync(`/proc/${pid}/root${path}`, constants.O_RDONLY | constants.O_DIRECTORY),
+      closeSync
+    )
   try {
-    const { pid, unowned } = await firstProcess(init)
-    const terminals = openSync(`/proc/${pid}/root/dev/pts`, constants.O_RDONLY | constants.O_DIRECTORY)
+    const untilLines = watchFirstProcess(init)
+    const pid = await untilLines(1)
+    const terminals = openFolder(pid, '/dev/pts')
+    const staging = (options.image?.layers.length ?? 0) === 0 ? null : openFolder(pid, stagingMount)
+    const { input } = init
+    if (input !== null) {
+      await fillUpper?.({ pid, groups })
+      // The wait reports why the process has ended.
+      ignoring(['EPIPE'], () => writeSync(input, '\n'))
+      await untilLines(2)
+    }
+    const whileRunning = descriptors.move()
     const closed = init.ended.then(async (status) => {
-      closeSync(terminals)
+      whileRunning.dispose()
       await removeMemoryGroup(options.name)
       return status
     })
@@ -54,7 +75,7 @@ export async function startJail(options: JailOptions): Promise<Jail> {
       nsenter,
       entered,
       groups,
-      unowned,
+      staging,
       ended: closed,
       kill,
       isKilled: () => isKilled
@@ -66,6 +87,7 @@ export async function startJail(options: JailOptions): Promise<Jail> {
   } finally {
     // A slice has thousands of jails, and each start of a program copies its descriptors.
     for (const output of init.outputs) output.destroy()
+    if (init.input !== null) closeSync(init.input)
   }
 }
 
@@ -77,18 +99,30 @@ async function continueUntil(ended: Promise<unknown>, entered: ReadonlySet<Child
   await ended
 }
 
-function spawnInit(groups: readonly string[], program: string, args: readonly string[]): Init {
+function spawnInit(
+  groups: readonly string[],
+  program: string,
+  args: readonly string[],
+  hasInput: boolean
+): Init {
   const pipes = [openPipe(), openPipe(), openPipe()]
+  const input = hasInput ? openPipe() : null
   const childEnds = pipes.map(({ write }) => write)
   try {
-    const child = spawnWithoutFork(groups, program, args, childEnds)
+    const child = spawnWithoutFork(
+      groups,
+      program,
+      args,
+      childEnds,
+      input === null ? {} : { input: input.read }
+    )
     const outputs = pipes.map(({ read }) => new Socket({ fd: read, writable: false }))
-    return { ...child, outputs: outputs as [Socket, Socket, Socket] }
+    return { ...child, outputs: outputs as [Socket, Socket, Socket], input: input?.write ?? null }
   } catch (error: unknown) {
-    closeAll(...pipes.map(({ read }) => read))
+    closeAll(...pipes.map(({ read }) => read), input?.write)
     throw notCreated(`bwrap: ${errorData(error).message}`, error)
   } finally {
-    closeAll(...childEnds)
+    closeAll(...childEnds, input?.read)
   }
 }
 
@@ -112,43 +146,50 @@ function withUsers(): string[] {
   return [...inUsers(busyboxPath, users), ...inNewUsers(busyboxPath, nestedIdMap, null)]
 }
 
-/** Waits for the process id from bubblewrap and for the first output of the process. */
-async function firstProcess(init: Init): Promise<Pick<Jail, 'pid' | 'unowned'>> {
+/** Returns a function that waits until the first process has printed so many lines, and returns its id. */
+function watchFirstProcess(init: Init): (count: number) => Promise<number> {
   let info = ''
+  let lines = 0
   let errorOutput = ''
-  const { promise, resolve, reject } = Promise.withResolvers<Pick<Jail, 'pid' | 'unowned'>>()
-  const fail = (reason: string): void => reject(notCreated(reason))
-  using _timer = stallTimer(
-    startTimeoutMs,
-    () => [init.pid],
-    (ms) => fail(`bubblewrap did not answer in ${ms} ms`)
-  )
-  // The process id and the first output arrive on different pipes, in any order.
-  let unowned: string | null = null
-  const check = (): void => {
-    const pid = /"child-pid": (\d+)/.exec(info)?.[1]
-    if (unowned !== null && pid !== undefined) resolve({ pid: Number(pid), unowned })
-  }
+  let check = (): void => undefined
   const [stdout, stderr, infoPipe] = init.outputs
+  // The process id and the output arrive on different pipes, in any order.
   infoPipe.on('data', (chunk: Buffer) => {
     info += chunk.toString()
+    check()
+  })
+  stdout.on('data', (chunk: Buffer) => {
+    lines += chunk.toString().split('\n').length - 1
     check()
   })
   stderr.on('data', (chunk: Buffer) => {
     if (errorOutput.length < maxErrorLength) errorOutput += chunk.toString()
   })
-  stdout.on('data', (chunk: Buffer) => {
-    unowned ??= /^up \.(.*)/.exec(chunk.toString())?.[1] ?? ''
+  const { promise: errorsEnded, resolve: endErrors } = Promise.withResolvers<void>()
+  stderr.once('end', endErrors)
+  const failure = errorsEnded
+    .then(() => init.ended)
+    .then(() => errorOutput.trim().split('\n')[0] || 'bubblewrap ended')
+  return async (count) => {
+    const { promise, resolve, reject } = Promise.withResolvers<number>()
+    const fail = (reason: string): void => reject(notCreated(reason))
+    using _timer = stallTimer(
+      startTimeoutMs,
+      () => [init.pid],
+      (ms) => fail(`bubblewrap did not answer in ${ms} ms`)
+    )
+    void failure.then(fail)
+    check = () => {
+      const pid = /"child-pid": (\d+)/.exec(info)?.[1]
+      if (lines >= count && pid !== undefined) resolve(Number(pid))
+    }
     check()
-  })
-  const failAtEnd = (): void =>
-    void init.ended.then(() => fail(errorOutput.trim().split('\n')[0] || 'bubblewrap ended'))
-  stderr.once('end', failAtEnd)
-  return await promise
+    return await promise
+  }
 }
 
-function closeAll(...fds: number[]): void {
-  for (const fd of fds) closeSync(fd)
+function closeAll(...fds: (number | undefined)[]): void {
+  for (const fd of fds) if (fd !== undefined) closeSync(fd)
 }
 
 function killPid(pid: number): boolean {

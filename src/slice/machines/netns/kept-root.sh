@@ -22,17 +22,18 @@ hide() {
 done <opaque
 rm -f opaque
 
+# /sys is still empty, and a folder in every root.
 mounts=$(cat /proc/mounts)
-mount -t overlay -o userxattr,lowerdir=/,upperdir=upper,workdir=work overlay /tmp 2>/dev/null || {
+mount -t overlay -o userxattr,lowerdir=/,upperdir=upper,workdir=work overlay /sys 2>/dev/null || {
   echo 'keep: needs overlays of Linux 5.11, and a host folder on a local file system' >&2
   exit 1
 }
 echo "$mounts" | while read -r _ path _; do
-  case $path in / | "$kept_mount" | /dev/* | /proc/*) continue ;; esac
+  case $path in / | /run | "$kept_mount" | /dev/* | /proc/*) continue ;; esac
   # shellcheck disable=SC3060 # busybox has this expansion.
   path=${path//\\040/ }
-  said=$(mount -o rbind "$path" "/tmp$path" 2>&1) && continue
+  said=$(mount -o rbind "$path" "/sys$path" 2>&1) && continue
   # The guest may have removed the mount point, or put a file of another kind in its place.
-  [ "$(stat -c %F "$path" 2>&1)" != "$(stat -c %F "/tmp$path" 2>&1)" ] || { echo "keep: $said" >&2; exit 1; }
+  [ "$(stat -c %F "$path" 2>&1)" != "$(stat -c %F "/sys$path" 2>&1)" ] || { echo "keep: $said" >&2; exit 1; }
 done || exit
-mount -o bind /run /tmp/run && cd /tmp && pivot_root . ".$kept_mount" && umount -l "$kept_mount" && rmdir "$kept_mount"
+mount -o bind /run /sys/run && cd /sys && pivot_root . ".$kept_mount" && umount -l "$kept_mount" && rmdir "$kept_mount"

@@ -1,8 +1,7 @@
-/** Copies the root of a `netns` machine without `keep:`, which is a tmpfs. No program of the guest takes part. */
+/** Copies the files of a `netns` machine without `keep:`: its upper layer, or else its whole root. No program of the guest takes part. */
 import type { ChildProcess } from 'node:child_process'
-import { dirname } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { quote } from '#core/base/shell.ts'
+import type { CopyContent } from '#core/files/copies.ts'
 import { copyTreePath, receiveTree, senderOf } from '#process/copy/program.ts'
 import type { TreeSender } from '#process/copy/rounds.ts'
 import { spawnInGroups } from '#process/spawn.ts'
@@ -10,35 +9,32 @@ import { foreignCopyPath, installScript } from '../install-script.ts'
 import type { IncomingCopy, Layer } from '../contract.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { type Jail, runInside, runScript } from './inside.ts'
+import { stagingMount } from './root.ts'
 
 /** Each start creates these again. */
-const skipped = ['/run', '/dev', '/proc', '/sys', '/.names', '/.memory']
+const skipped = ['/run', '/dev', '/proc', '/sys', '/.names']
+
+/** Fills the upper layer of a jail that has not mounted its image yet. Throws ViolinError `boot-failed`. */
+export function receiveUpper(jail: Pick<Jail, 'pid' | 'groups'>, copy: IncomingCopy): Promise<void> {
+  return receive(jail, ['receive', `${stagingMount}/upper`, ...skipped], copy)
+}
 
 export class JailLayer implements Layer {
   isFrozen = false
+  readonly content: CopyContent
   readonly #jail: Jail
   #frozen: { readonly processes: PausedProcesses; readonly end: PromiseWithResolvers<boolean> } | null = null
 
   constructor(jail: Jail) {
     this.#jail = jail
+    this.content = jail.staging === null ? 'whole-root' : 'changes'
   }
 
-  /** Replaces the files of a new jail, except for these links. Throws ViolinError `boot-failed`. */
-  async receive(
-    copy: IncomingCopy,
-    links: readonly (readonly [path: string, target: string])[]
-  ): Promise<void> {
-    const { groups } = this.#jail
+  /** Gives a new jail the files of a copy, unless its upper layer has them. Throws ViolinError `boot-failed`. */
+  async install(copy: IncomingCopy, isReceived: boolean): Promise<void> {
     const args = copy.hasSameBase ? ['receive', '/', ...skipped] : ['unpack', foreignCopyPath]
-    // The files count towards the memory of the machine.
-    await receiveTree(this.#start(groups, args), copy.stream).catch((error: unknown) => {
-      const message = `its files could not be unpacked: ${errorData(error).message}`
-      throw new ViolinError('boot-failed', message, 'try again')
-    })
-    const relink = links.map(
-      ([path, target]) => `mkdir -p ${quote(dirname(path))}; ln -sfn -- ${quote(target)} ${quote(path)}\n`
-    )
-    await runScript(this.#jail, relink.join('') + installScript(copy), { name: 'unpacking its files' })
+    if (!isReceived) await receive(this.#jail, args, copy)
+    await runScript(this.#jail, installScript(copy), { name: 'unpacking its files' })
   }
 
   async run(script: string): Promise<void> {
@@ -46,7 +42,10 @@ export class JailLayer implements Layer {
   }
 
   send(): TreeSender {
-    return senderOf(this.#start([], ['send', '/', ...skipped]))
+    const { pid, staging } = this.#jail
+    if (staging === null) return senderOf(startInJail(pid, [], ['send', '/', ...skipped]))
+    // No path in the jail leads to the upper layer.
+    return senderOf(startInJail(pid, [], ['send', 'upper', ...skipped], `/proc/self/fd/${staging}`))
   }
 
   freeze(): Promise<void> {
@@ -67,9 +66,25 @@ export class JailLayer implements Layer {
   async endedFrozen(): Promise<boolean> {
     return (await this.#frozen?.end.promise) === true
   }
+}
 
-  #start(groups: readonly string[], args: readonly string[]): ChildProcess {
-    const options = { stdio: 'pipe', cwd: '/' } as const
-    return spawnInGroups(groups, copyTreePath, ['--in', `/proc/${this.#jail.pid}`, ...args], options)
-  }
+async function receive(
+  { pid, groups }: Pick<Jail, 'pid' | 'groups'>,
+  args: readonly string[],
+  copy: IncomingCopy
+): Promise<void> {
+  // The files count towards the memory of the machine.
+  await receiveTree(startInJail(pid, groups, args), copy.stream).catch((error: unknown) => {
+    const message = `its files could not be unpacked: ${errorData(error).message}`
+    throw new ViolinError('boot-failed', message, 'try again')
+  })
+}
+
+function startInJail(
+  pid: number,
+  groups: readonly string[],
+  args: readonly string[],
+  cwd: string = '/'
+): ChildProcess {
+  return spawnInGroups(groups, copyTreePath, ['--in', `/proc/${pid}`, ...args], { stdio: 'pipe', cwd })
 }

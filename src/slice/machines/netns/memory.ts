@@ -23,8 +23,8 @@ const restoreTimeoutMs = 15_000
 /** Longest time for which a machine that moves is stopped on its former host. */
 export const frozenMs: number = 40_000
 
-/** Mount point of criu and the images while the programs are restored. */
-const mount = '/.memory'
+/** Mount point of criu and the images while the programs are restored. /dev is outside of the root's overlay. */
+const mount = '/dev/.memory'
 /** The loader of programs, whose folder also contains criu's libraries. */
 const loader = process.arch === 'arm64' ? '/lib/ld-linux-aarch64.so.1' : '/lib64/ld-linux-x86-64.so.2'
 

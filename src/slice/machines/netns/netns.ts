@@ -30,13 +30,14 @@ import { type Jail, type ProgramContext, runInside, runScript, stepTimeoutMs } f
 import { startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
-import { JailLayer } from './layer.ts'
+import { findRootKind, prepareRoot } from './image-root.ts'
+import { JailLayer, receiveUpper } from './layer.ts'
 import { applyRouteChange, configureNetwork, openNetwork } from './network.ts'
 import { writeNamespaceSettings } from './default-settings.ts'
 import { JailNics } from './nics.ts'
 import { readOutput } from './output.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
-import { linksInRoot, makeTools, userFoldersScript } from './root.ts'
+import { makeTools } from './root.ts'
 import { serveSession } from './session.ts'
 import { MachineNames } from './names.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
@@ -191,26 +192,9 @@ class NetnsMachine extends BaseMachine implements Machine {
     this.#env = environmentOf(entity, this.#program)
     const tools = await sharedTools(dirname(folder), entity.usr)
     if (this.#stopping) return
-    const image = imageFolder(this.#setup)
-    const { name, memoryMiB } = entity
+    const { name } = entity
     const memory = await this.#savedMemory()
-    const limitMiB = limitOf(entity)
-    const jail = await startJail({
-      name,
-      hostname: entity.container?.hostname ?? name,
-      memoryMiB,
-      limitMiB,
-      tools,
-      image,
-      program: this.#program,
-      fileFolders: this.#foldersOf([...entity.files, ...(entity.shared ?? [])].map(({ path }) => path)),
-      memory,
-      kept: this.#setup.kept,
-      sharedHosts: this.#names.sharedFolder,
-      folders: hostFolders(this.#setup),
-      users: entity.users,
-      usr: entity.usr
-    })
+    const jail = await this.#startJail(tools, memory)
     this.#jail = jail
     if (this.#stopping) return jail.kill()
     this.#flushOutput = readOutput(jail, sourcesOf(this.#setup.entity), events)
@@ -219,8 +203,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     void jail.ended.then(endWatch)
     this.layer = new JailLayer(jail)
     const { copy } = this.#setup
-    if (copy !== undefined) await this.layer.receive(copy, this.#linksAddedSince(copy.formerPaths))
-    if (copy?.hasSameBase === true) await this.layer.run(userFoldersScript(image))
+    if (copy !== undefined) await this.layer.install(copy, this.#upperCopy !== undefined)
     await writeNamespaceSettings(jail, name)
     for (const { name } of entity.nics) await this.#nics.add(jail, name)
     const warnings = await this.#configure(jail, memory)
@@ -231,23 +214,43 @@ class NetnsMachine extends BaseMachine implements Machine {
     events.state('running', '', warnings)
   }
 
-  /** Returns the folders that must be writable for these files, for `workdir:` and for `volumes:`. */
-  #foldersOf(paths: readonly string[]): string[] {
-    const { workdir, volumes = [] } = this.#setup.entity.container ?? {}
-    return [...paths.map((path) => dirname(path)), ...(workdir === undefined ? [] : [workdir]), ...volumes]
+  /** The copy that becomes the upper layer of its image. Any other copy is added to the mounted root. */
+  get #upperCopy(): MachineSetup['copy'] {
+    const { copy, entity } = this.#setup
+    return entity.image.hash !== null && copy?.hasSameBase === true ? copy : undefined
   }
 
-  /** A new file of the topology replaces the mount of its folder by mounts and links. An earlier copy lacks those links. */
-  #linksAddedSince(formerPaths: readonly string[]): [path: string, target: string][] {
-    const linksWith = (paths: readonly string[]): Map<string, string> =>
-      linksInRoot(imageFolder(this.#setup), {
-        program: this.#program,
-        fileFolders: this.#foldersOf(paths)
-      })
-    const former = linksWith(formerPaths)
-    return [...linksWith(this.#setup.entity.files.map(({ path }) => path))].filter(
-      ([path]) => !former.has(path)
-    )
+  async #startJail(tools: string, memory: SavedMemory | null): Promise<Jail> {
+    const { entity, folder, kept } = this.#setup
+    const { name, memoryMiB, users, usr } = entity
+    const stored = imageFolder(this.#setup)
+    using whileRunning = new DisposableStack()
+    const image =
+      stored === null
+        ? null
+        : whileRunning.use(
+            await prepareRoot(stored, users === true, folder, await findRootKind(dirname(folder)))
+          )
+    const copy = this.#upperCopy
+    const options = {
+      name,
+      hostname: entity.container?.hostname ?? name,
+      memoryMiB,
+      limitMiB: limitOf(entity),
+      tools,
+      image,
+      copy: copy?.content,
+      memory,
+      kept,
+      sharedHosts: this.#names?.sharedFolder,
+      folders: hostFolders(this.#setup),
+      users,
+      usr
+    }
+    const jail = await startJail(options, copy && ((staged) => receiveUpper(staged, copy)))
+    const resources = whileRunning.move()
+    void jail.ended.then(() => resources.dispose())
+    return jail
   }
 
   /** Configures the vNICs and mounts /sys. */
@@ -308,9 +311,7 @@ class NetnsMachine extends BaseMachine implements Machine {
     await this.#awaitCheck(jail, 'command', commandCheck(entity, program))
     if (entity.container?.ready !== undefined) events.state('booting', readyNotice)
     await this.#awaitCheck(jail, 'ready', readyScript(entity))
-    return warningsFrom(
-      [...earlyWarnings, problem, ownersWarning(jail), warnings, programWarnings].join('\n')
-    )
+    return warningsFrom([...earlyWarnings, problem, warnings, programWarnings].join('\n'))
   }
 
   /** Runs a check of the start, and repeats it while the program cannot start. */
@@ -416,12 +417,6 @@ function sourcesOf({ run, start }: MachineSetup['entity']): OutputSource[] {
   if (run !== '') sources.push('script')
   if (start !== undefined) sources.push('service')
   return sources
-}
-
-function ownersWarning({ unowned }: Jail): string {
-  return unowned === ''
-    ? ''
-    : `too many files in /usr have owners, so ${unowned} and others lack theirs; use \`driver: uml\``
 }
 
 function limitOf(entity: SpecEntity): number | null {

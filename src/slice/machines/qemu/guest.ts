@@ -4,10 +4,10 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { SessionCommand } from '#core/base/session.ts'
 import type { Layer, MachineSetup } from '../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
+import type { ErofsDisk } from '../virtual/erofs/disk.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import type { Sessions } from '../virtual/sessions.ts'
 import type { Commands } from './commands.ts'
-import type { FolderDisk } from './erofs.ts'
 import type { Pauses } from './saving/pauses.ts'
 import type { GuestState, SavedMachine } from './saving/saved-folder.ts'
 import type { SessionPorts } from './session-ports.ts'
@@ -27,7 +27,7 @@ export interface PreparedGuest {
   readonly jailOptions?: readonly string[]
   readonly argv: readonly string[]
   /** The disk to serve at `imageFd`. */
-  readonly image?: FolderDisk
+  readonly image?: ErofsDisk
   /** The overlay of a disk image, unless it is kept. */
   readonly ownOverlay?: string
   connect(connections: Connections, lifecycle: Lifecycle): Guest

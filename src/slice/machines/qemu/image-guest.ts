@@ -37,8 +37,8 @@ const bootModules: ReadonlySet<string> = new Set(['erofs.ko', 'virtio_blk.ko', '
 /** Root of the 9P export in the jail. */
 const foldersExport = '/export/folders'
 
-/** Writes the initrd of a machine. Throws ViolinError. */
-export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> {
+/** Writes the initrd of a machine. `savedLayout`: as for {@link imageAsDisk}. Throws ViolinError. */
+export async function prepareImage(setup: MachineSetup, savedLayout: string | null): Promise<PreparedGuest> {
   const { folder, images } = setup
   const disk = setup.kept ?? setup.bindStore
   const system = join(images, 'tiny', tinyNames.current)
@@ -73,7 +73,7 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
       ? ['--proc', '/proc', '--remount-ro', '/proc']
       : [],
     argv: hardware(setup, folders.length > 0),
-    image: await imageAsDisk(setup),
+    image: imageAsDisk(setup, savedLayout),
     connect: (connections, lifecycle) => new ImageGuest(setup, connections, lifecycle, haltMs)
   }
 }

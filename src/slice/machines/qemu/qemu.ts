@@ -282,7 +282,8 @@ class QemuMachine extends BaseMachine implements Machine {
     setup.events.state('booting', '')
     const saved = setup.saved === undefined ? null : await verifySaved(setup.saved, setup)
     const disk = imageDisk(setup)
-    const prepared = await (disk === null ? prepareImage(setup) : prepareDisk(setup, disk))
+    const layout = saved?.platform.layout ?? null
+    const prepared = await (disk === null ? prepareImage(setup, layout) : prepareDisk(setup, disk))
     this.#ramMiB =
       saved === null ? ramOf(setup.entity, await portQueueSize()) : (saved.ramMiB ?? setup.entity.memoryMiB)
     if (saved !== null)

@@ -4,7 +4,6 @@
  * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` or binds can also write its disk,
  * and one with `shared:` these folders.
  */
-import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
 import { jailedKernelCommand } from '#images/kernel-command.ts'
 import { programPath } from '#process/programs.ts'
@@ -47,8 +46,8 @@ function mountsOf(options: KernelOptions): string[] {
   const bind = (source: string, target: string): string[] => ['--ro-bind', source, target]
   return [
     [...bind(initrd, initrdInside), ...bind(sockets, socketsInside)],
-    // The image with its manifest, and the kernel's modules. The guest's script src/guest/root mounts them by hostfs.
-    image === null ? [] : bind(dirname(image), '/image'),
+    // The image with its metadata, and the kernel's modules. The guest's script src/guest/root mounts them by hostfs.
+    image === null ? [] : [...bind(image.stored, '/image'), ...bind(image.metadata, '/metadata')],
     mountsRoot(options) || disk !== undefined ? bind(kernel.modules, '/modules') : [],
     disk === undefined ? [] : ['--bind', disk, diskInside],
     folders.flatMap((one) => [one.isWritable ? '--bind' : '--ro-bind', one.source, one.target])

@@ -4,13 +4,20 @@ import type { KernelBoot } from '#images/kernel-command.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { deviceArguments } from './devices.ts'
 
+export interface ImageFolders {
+  /** The image's folder in the store. */
+  readonly stored: string
+  /** The folder that image-metadata.ts has written. */
+  readonly metadata: string
+}
+
 export interface KernelOptions {
   readonly kernel: MachineKernel
   readonly initrd: string
   /** Called when the guest's kernel kills programs for lack of memory. */
   readonly onMemoryKill: (programs: number) => void
-  /** Folder of the image with its root file system; null: the initrd is the root. */
-  readonly image: string | null
+  /** Null: the initrd is the root. */
+  readonly image: ImageFolders | null
   /** Folder of the devices' sockets. */
   readonly sockets: string
   /** The disk for changed files; absent: they are in memory. */

@@ -8,7 +8,7 @@ import { SerialQueue } from '#core/async/serial-queue.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { findHostFault } from '#core/run/start-failure.ts'
-import { machineKernel } from '#images/find-kernel.ts'
+import { type MachineKernel, machineKernel, mountsImages, standardKernel } from '#images/find-kernel.ts'
 import type { SessionCommand } from '#core/base/session.ts'
 import type { SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import { lanMtu } from '#core/spec/words.ts'
@@ -32,8 +32,9 @@ import { hostFolders } from '../stored-files.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
 import { nicDevices, nicSocket, ownInterrupts, plugCommands, unplugCommands } from './devices.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
+import { type ImageMetadata, imageMetadata, writeMetadata } from './image-metadata.ts'
 import { startJail } from './jail.ts'
-import type { KernelProcess, StartKernel } from './kernel.ts'
+import type { ImageFolders, KernelProcess, StartKernel } from './kernel.ts'
 import { startWithoutJail } from './without-jail.ts'
 import { pauseScript, resumeScript } from '../virtual/pause.ts'
 import { PausedProcesses } from '../paused-processes.ts'
@@ -51,6 +52,8 @@ const bootTimeoutMs = 90_000
 const haltTimeoutMs = 3_000
 /** Further time for a guest to write its disk. */
 const diskSyncMs = 20_000
+const oldKernelWarning =
+  "it runs Debian's slower kernel, because this host's own kernel lacks EROFS; run `violin kernel build` again"
 
 /** Starts an entity of driver `uml`. The machine dies with the calling thread, which must be the main one. */
 export const startUml: StartMachine = (setup) => new UmlMachine(setup, startJail)
@@ -73,6 +76,8 @@ class UmlMachine extends BaseMachine implements Machine {
   /** The device number of each vNIC. */
   readonly #devices = new Map<string, number>()
   #sockets = ''
+  /** This reference keeps the metadata cached for other machines with the same image. */
+  #metadata: ImageMetadata | null = null
   #paused: PausedProcesses | null = null
   /** The agent handles one upload at a time. */
   readonly #requests = new SerialQueue()
@@ -166,10 +171,27 @@ class UmlMachine extends BaseMachine implements Machine {
       entityArchive({ ...this.#setup, program, plugScript, folders: hostFolders(this.#setup) }),
       initrd
     )
+    const image = await this.#prepareImage()
     this.#consoles = useConsoles()
     if (!this.#lifecycle.isBooting) return
     const sockets = this.#createSockets(this.#consoles)
-    this.#process = this.#boot(initrd, sockets)
+    this.#process = this.#boot(initrd, image, sockets)
+  }
+
+  async #prepareImage(): Promise<ImageFolders | null> {
+    const stored = imageFolder(this.#setup)
+    if (stored === null) return null
+    const metadata = join(this.#setup.folder, 'metadata')
+    this.#metadata = imageMetadata(stored)
+    await writeMetadata(this.#metadata, metadata)
+    return { stored, metadata }
+  }
+
+  #chooseKernel(hasImage: boolean): MachineKernel {
+    const kernel = machineKernel(this.#setup.images)
+    if (!hasImage || mountsImages(kernel)) return kernel
+    this.#lifecycle.warnAtStart(oldKernelWarning)
+    return standardKernel(this.#setup.images)
   }
 
   /** Creates the sockets of the machine's devices and passes them to the workers. Returns their folder. */
@@ -212,10 +234,9 @@ class UmlMachine extends BaseMachine implements Machine {
     return device
   }
 
-  #boot(initrd: string, sockets: string): KernelProcess {
+  #boot(initrd: string, image: ImageFolders | null, sockets: string): KernelProcess {
     const { memoryMiB } = this.#setup.entity
-    const image = imageFolder(this.#setup)
-    const kernel = machineKernel(this.#setup.images)
+    const kernel = this.#chooseKernel(image !== null)
     let killed = 0
     const onMemoryKill = (programs: number): void =>
       this.#setup.events.killed((killed += programs), memoryMiB)

@@ -14,7 +14,7 @@ import { loadLibc } from '#process/libc.ts'
 import { spawn } from '#process/spawn.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { machineNiceness, untilEnded, watchConsole } from '../virtual/process.ts'
-import { bootOf, type KernelOptions, type KernelProcess } from './kernel.ts'
+import { bootOf, type ImageFolders, type KernelOptions, type KernelProcess } from './kernel.ts'
 import { commandKernelIn } from './mconsole.ts'
 
 type LinkedFolder = Pick<HostFolder, 'source' | 'target'>
@@ -72,13 +72,13 @@ export function startWithoutJail(options: KernelOptions): KernelProcess {
   }
 }
 
-/** Returns the folders that src/guest/root mounts for the image with this root. */
-function foldersOfImage(root: string | null): LinkedFolder[] {
-  if (root === null) return []
-  const image = dirname(root)
+/** Returns the folders that src/guest/root mounts for an image. */
+function foldersOfImage(image: ImageFolders | null): LinkedFolder[] {
+  if (image === null) return []
   return [
-    { source: image, target: '/image' },
-    { source: join(dirname(image), unjailedModules), target: '/modules' }
+    { source: image.stored, target: '/image' },
+    { source: image.metadata, target: '/metadata' },
+    { source: join(dirname(image.stored), unjailedModules), target: '/modules' }
   ]
 }
 

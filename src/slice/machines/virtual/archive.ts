@@ -77,6 +77,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     ),
     text('violin/env', environmentScript(entity, input.program))
   ]
+  if (input.program !== null) scripts.push(text('violin/container', ''))
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (program !== null) scripts.push(programEntry(entity, program))
   const check = startupWait(entity, program) + commandCheck(entity, program)

@@ -37,7 +37,7 @@ export class Lifecycle {
   #phase: 'booting' | 'waiting' | 'up' | 'running' | 'stopping' | 'failed' = 'booting'
   #deadline: StallTimer | undefined
   #reports: Reports = { warnings: [], down: [] }
-  #earlyWarnings: readonly string[] = []
+  readonly #earlyWarnings: string[] = []
   #isChecking = false
 
   constructor(setup: MachineSetup, host: LifecycleHost) {
@@ -106,7 +106,7 @@ export class Lifecycle {
     this.#deadline?.cancel()
     this.#phase = 'waiting'
     try {
-      this.#earlyWarnings = await this.#setup.beforePrograms()
+      this.#earlyWarnings.push(...(await this.#setup.beforePrograms()))
     } catch (error: unknown) {
       return this.fail(errorData(error).message)
     }
@@ -167,6 +167,11 @@ export class Lifecycle {
   #diskFull(isDiskFull: boolean): void {
     this.#reports = { ...this.#reports, isDiskFull }
     this.#setup.events.diskFull(isDiskFull)
+  }
+
+  /** Adds a warning that the machine reports when it is running. */
+  warnAtStart(warning: string): void {
+    this.#earlyWarnings.push(warning)
   }
 
   /** Replaces the warnings of a running machine. */

@@ -12,6 +12,7 @@ import { imageNameOf } from '#core/spec/image-reference.ts'
 import { ImageStore } from '#images/store.ts'
 import type { ImageBuild } from '#importer/formats/compose/image-build.ts'
 import { dockerArchive, layerOf } from '../../../images/saved-image.ts'
+import { storedFile } from '../../../images/stored-files.ts'
 import { fileNeeds } from '../../../support/abilities.ts'
 
 await fileNeeds('the guest system')
@@ -69,7 +70,7 @@ async function setUp(t: TestContext, ...programs: readonly string[]) {
     calls: (verb: string) => read('calls').match(new RegExp(`^\\w+ ${verb} .*`, 'gm')) ?? [],
     version: async (image = api.image) => {
       const hash = await store.find(imageNameOf(image))
-      return hash && readFileSync(join(store.rootOf(hash), 'version'), 'utf8')
+      return hash && String(storedFile(store.folderOf(hash), 'version'))
     }
   }
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { announceArchitecture, type ImageNeeds, imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import { announcements } from '#core/spec/capabilities.ts'
+import { layeredFormat } from '#core/spec/image.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
 import { entity, host, id, lan, rank, topology } from '../../topologies.ts'
 
@@ -37,6 +38,18 @@ test('a refusal names the architectures', () => {
   assert.throws(() => hostsFor(needs, {}, hosts.slice(1)), {
     message: /^no host can run web \(pi is arm64, /,
     remedy
+  })
+})
+
+test('a host of release 0.6.0 gets no machine with a layered image', () => {
+  const protocols = records.pc.map((one) => (one.name === 'image' ? { ...one, versions: [3] } : one))
+  const both = [host('old', { images: imageSupportOf({ protocols }) }), ...hosts]
+  const layered = { architecture: 'amd64', format: layeredFormat } as const
+  assert.deepEqual(hostsFor({ ...layered, format: 2 }, { on: 'old' }, both), new Set([id('old')]))
+  assert.deepEqual(hostsFor(layered, {}, both), new Set([id('pc')]))
+  assert.throws(() => hostsFor(layered, { on: 'old' }, both), {
+    message: /old, which runs release 0\.6\.0/,
+    remedy: /^upgrade VIOLIN there/
   })
 })
 

@@ -35,14 +35,14 @@ export async function runningPlatform(
   return { version: `${Number(major)}.${Number(minor)}`, machineType, layout, ...ownPart(setup) }
 }
 
-/** Returns the platform that a machine would get now. Throws ViolinError. */
-export async function presentPlatform(setup: PlatformSetup): Promise<Platform> {
+/** Returns the platform that a saved machine would get now. Throws ViolinError. */
+export async function presentPlatform(setup: PlatformSetup, saved: Platform): Promise<Platform> {
   const ask = (...argv: string[]): Promise<string> => runInJail({ program: qemuProgram, argv, mounts: [] })
   const [about, machines] = await Promise.all([ask('-version'), ask('-machine', 'help')])
   return {
     version: /version (\d+\.\d+)/.exec(about)?.[1] ?? 'unknown',
     machineType: /^pc .*\(alias of (\S+)\)/m.exec(machines)?.[1] ?? 'unknown',
-    layout: imageDisk(setup) === null ? (await imageAsDisk(setup)).layout : null,
+    layout: imageDisk(setup) === null ? imageAsDisk(setup, saved.layout).layout : null,
     ...ownPart(setup)
   }
 }

@@ -118,7 +118,7 @@ export async function checkSaved(folder: string, setup: PlatformSetup): Promise<
       `the memory of ${name} was saved by another release of VIOLIN`,
       'install that release again, or take a new checkpoint'
     )
-  assertSameHost(name, saved.platform, await presentPlatform(setup))
+  assertSameHost(name, saved.platform, await presentPlatform(setup, saved.platform))
   return saved
 }
 
