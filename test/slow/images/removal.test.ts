@@ -54,6 +54,7 @@ test('an image stays while a checkpoint needs it, also in the trash', async () =
 
 test("a machine cannot damage VIOLIN's own programs, so it starts again", async () => {
   await inside(home, 'net/x', 'sh', '-c', 'chmod 644 /usr/bin/ls; rm -rf /usr/lib/violin; true')
+  assert.equal(await inside(home, 'net/x', 'cat', '/version'), 'second')
   await home.violin('restart', 'net/x')
   assert.equal(await inside(home, 'net/x', 'cat', '/version'), 'second')
 })
