@@ -6,7 +6,7 @@
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, relative, resolve } from 'node:path'
+import { dirname, join, relative, resolve } from 'node:path'
 import { hashOfSource } from './native-sources.ts'
 
 const root = resolve(import.meta.dirname, '..')
@@ -25,7 +25,7 @@ for (const name of globSync('src/**/*.c', { cwd: root })) {
   const hash = hashOfSource(source)
   for (const [arch, compiler] of Object.entries(compilers)) {
     // These are for User-Mode Linux, which runs only on x86-64.
-    if (name.startsWith('src/images/') && arch !== 'x64') continue
+    if (dirname(name) === 'src/images' && arch !== 'x64') continue
     const library = source.replace(/\.c$/, `-${arch}.so`)
     const output = scratch === null ? library : join(scratch, 'library.so')
     execFileSync(compiler, [...flags, `-DSOURCE_HASH="${hash}"`, '-o', output, source], { stdio: 'inherit' })

@@ -15,7 +15,7 @@ import { ownFolder, toolsFolder } from '../layout.ts'
 import { imageError } from './errors.ts'
 import { TreeBuilder } from './tree-builder.ts'
 
-const busybox = `${ownFolder}/busybox`
+const busyboxPath = `/${ownFolder}/busybox`
 
 /** The scripts that boot a virtual machine write to these from outside the image, where a link would point elsewhere. */
 const realFolders = ['etc', 'usr', 'usr/lib']
@@ -28,12 +28,15 @@ const removedPaths = ['violin', ...['fstab', 'hostname', 'hosts', 'resolv.conf']
 /** Names in /lib that become links to /usr/lib, in images whose /lib is a separate folder. */
 const ownLinks = ['violin', 'modules']
 
-/** `layers`: the image's own, lowest first. `commands`: those of busybox. Throws ViolinError `refused`. */
-export function guestLayer(
-  layers: readonly FolderNode[],
-  program: FileNode,
-  commands: readonly string[]
-): FolderNode {
+export interface Busybox {
+  readonly program: FileNode
+  /** The program of run-busybox.c. */
+  readonly standIn: FileNode
+  readonly commands: readonly string[]
+}
+
+/** `layers`: the image's own, lowest first. Throws ViolinError `refused`. */
+export function guestLayer(layers: readonly FolderNode[], busybox: Busybox): FolderNode {
   const image = stackLayers(layers)
   const layer = new TopLayer(image)
   for (const path of realFolders)
@@ -55,8 +58,7 @@ export function guestLayer(
   const lib = resolve(image, 'lib')
   if (lib?.node.kind === 'folder' && lib.path !== 'usr/lib')
     for (const name of ownLinks) layer.putLink(`lib/${name}`, `/usr/lib/${name}`)
-  layer.put(busybox, program)
-  addCommands(layer, image, commands)
+  addCommands(layer, image, busybox)
   return layer.root
 }
 
@@ -68,17 +70,20 @@ function foldersWithWhiteouts(layers: readonly FolderNode[]): Set<string> {
 }
 
 /** Adds all commands in a folder for the machine's scripts, and in /usr/bin those that the image lacks. */
-function addCommands(layer: TopLayer, image: FolderNode, commands: readonly string[]): void {
+function addCommands(layer: TopLayer, image: FolderNode, { program, standIn, commands }: Busybox): void {
+  layer.put(`${ownFolder}/busybox`, program)
   for (const name of commands) {
-    layer.putLink(`${toolsFolder}/${name}`, `/${busybox}`)
+    layer.putLink(`${toolsFolder}/${name}`, busyboxPath)
     const isPresent = ['bin', 'sbin', 'usr/bin', 'usr/sbin'].some(
       (folder) => nodeAt(image, `${folder}/${name}`) !== null
     )
-    if (!isPresent) layer.putLink(`usr/bin/${name}`, `/${busybox}`)
+    if (isPresent) continue
+    // Through a stand-in, the process of a script would get the name of the shell.
+    if (name === 'sh') layer.putLink('usr/bin/sh', busyboxPath)
+    else layer.put(`usr/bin/${name}`, standIn)
   }
   // The scripts start the shell by this path.
-  if (resolve(image, 'bin') !== null && nodeAt(image, 'bin/sh') === null)
-    layer.putLink('bin/sh', `/${busybox}`)
+  if (resolve(image, 'bin') !== null && nodeAt(image, 'bin/sh') === null) layer.putLink('bin/sh', busyboxPath)
 }
 
 /** A layer whose paths follow the links of the image below it. */

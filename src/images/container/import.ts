@@ -28,6 +28,8 @@ import { openArchive, readLayerArchive, UnpackedBytes } from './layer.ts'
 import { type ImageProgram, programOf } from './program.ts'
 import { tooManyEntries } from './tree-builder.ts'
 
+const standInUrl = new URL(`run-busybox-${process.arch}.so`, import.meta.url)
+
 /** Images that `image build` creates. Imported images cannot have these names. */
 export const builtInImages = ['tiny', 'router', 'host'] as const
 
@@ -138,8 +140,11 @@ async function addGuestLayer(
   known: KnownLayers
 ): Promise<LayerRef> {
   await using writer = await LayerWriter.open(staging)
-  const busybox = await writer.addFile(ofRoot(0o755), [await readFile(busyboxPath)])
-  const layer = await writer.finish(guestLayer(trees, busybox, await busyboxCommands()))
+  const program = await writer.addFile(ofRoot(0o755), [await readFile(busyboxPath)])
+  const standIn = await writer.addFile(ofRoot(0o755), [await readFile(standInUrl)])
+  const layer = await writer.finish(
+    guestLayer(trees, { program, standIn, commands: await busyboxCommands() })
+  )
   await known.linkInto(staging, layer.hash)
   return layer
 }

@@ -317,10 +317,10 @@ test('an image gets the commands that it lacks, and keeps its own', async (t) =>
   ])
   assert.equal(String(contentAt(root, 'bin/ls')), 'own')
   for (const path of ['usr/bin/ls', 'etc/fstab']) assert.equal(nodeAt(root, path), null, path)
-  for (const path of ['bin/sh', 'usr/bin/ip', 'usr/lib/violin/bin/ls'])
+  for (const path of ['bin/sh', 'usr/lib/violin/bin/ls'])
     assert.equal(targetAt(root, path), '/usr/lib/violin/busybox', path)
   assert.equal(targetAt(root, 'lib/violin'), '/usr/lib/violin')
-  assert.equal(nodeAt(root, 'usr/lib/violin/busybox')?.kind, 'file')
+  for (const path of ['usr/lib/violin/busybox', 'usr/bin/ip']) assert.equal(nodeAt(root, path)?.kind, 'file')
 })
 
 test('rejects what is damaged, incomplete or for other machines, in one line', async (t) => {

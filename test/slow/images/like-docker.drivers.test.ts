@@ -7,6 +7,7 @@ import { spawn } from 'node:child_process'
 import { chmodSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { busyboxCommands } from '#images/busybox.ts'
 import { systemEnvironment } from '#process/spawn.ts'
 import { outcomeOf } from '#test-mesh/host.ts'
 import { Random } from '../../../sim/random.ts'
@@ -42,6 +43,12 @@ const effects = [
     output: '999\n999\n999\n999\ndenied\n'
   },
   {
+    name: 'a new command replaces no other',
+    service: 'store',
+    script: `printf '#!/bin/sh\\necho own' >/usr/bin/wget; chmod +x /usr/bin/wget; /usr/bin/wget; env echo other`,
+    output: 'own\nother\n'
+  },
+  {
     name: 'a volume has the modes of the image',
     service: 'store',
     script: 'stat -c %a /data/seed; chown -R app /data; su app -c "echo b >>/data/seed"; cat /data/seed',
@@ -67,6 +74,7 @@ const ofMachines = [
   /^'\/((usr\/)?lib\/(violin|modules)|(run|var\/lib)\/violin)\b.*' is unexpected/,
   new RegExp(`^'/(etc/fstab|${devicePath})' is missing`)
 ]
+const suppliedCommands = ['/bin/sh', ...(await busyboxCommands()).map((name) => `/usr/bin/${name}`)]
 const ofVirtualMachines = [...ofMachines, /^'\/(etc\/(fstab|inittab|motd)|run\/utmp|violin(\/.*)?)'/]
 
 const project = mkdtempDisposableSync('/tmp/violin-like-docker-')
@@ -120,8 +128,7 @@ function check(outputs: readonly string[], intended: readonly RegExp[], isFlat =
   const differences = stacks.flatMap(([service, layers], index) => {
     const found = new Map(comparable(outputs[index] ?? ''))
     const expected = expectedTree(layers, isFlat)
-    for (const [path, attributes] of found)
-      if (!expected.has(path) && attributes.includes('target=/usr/lib/violin/busybox')) found.delete(path)
+    for (const path of suppliedCommands) if (!expected.has(path)) found.delete(path)
     return treeDifferences(expected, found)
       .filter((sentence) => !intended.some((pattern) => pattern.test(sentence)))
       .map((sentence) => `${service}: ${sentence}`)

@@ -53,10 +53,15 @@ test('an image stays while a checkpoint needs it, also in the trash', async () =
 })
 
 test("a machine cannot damage VIOLIN's own programs, so it starts again", async () => {
-  await inside(home, 'net/x', 'sh', '-c', 'chmod 644 /usr/bin/ls; rm -rf /usr/lib/violin; true')
+  await inside(home, 'net/x', 'sh', '-c', 'chmod 644 /bin/sh; rm -rf /usr/lib/violin; true')
   assert.equal(await inside(home, 'net/x', 'cat', '/version'), 'second')
   await home.violin('restart', 'net/x')
   assert.equal(await inside(home, 'net/x', 'cat', '/version'), 'second')
+})
+
+test('a command that the image lacks runs under its name, and a file can replace it alone', async () => {
+  const script = `printf '#!/bin/sh\\necho own' >/usr/bin/wget; /usr/bin/wget; /usr/bin/cat /proc/self/comm`
+  assert.equal(await inside(home, 'net/x', 'sh', '-ec', script), 'own\ncat')
 })
 
 test('kept files in the trash fit over any image, so the last image frees all layers', async () => {
