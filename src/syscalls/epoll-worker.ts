@@ -1,7 +1,8 @@
 /** A worker thread that blocks in epoll. Messages alone do not wake it, so each is followed by a write to an eventfd. */
 import { Worker } from 'node:worker_threads'
 import { asError } from '#core/base/errors.ts'
-import { closeEventfd, openEventfd, wake } from './eventfd.ts'
+import { openEventfd, wake } from './eventfd.ts'
+import { close } from './libc.ts'
 
 /** A worker that does not stop within this time is terminated without waiting for its end, because it may hang. */
 const stopMs = 2_000
@@ -31,7 +32,7 @@ export class EpollWorker<Command, Report> {
     this.#worker.once('exit', () => {
       this.#hasEnded = true
       process.removeListener('exit', atExit)
-      closeEventfd(this.#wakeFd)
+      close(this.#wakeFd)
       events.onExit?.()
       this.#exited.resolve()
     })

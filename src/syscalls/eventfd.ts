@@ -1,7 +1,7 @@
 /**
  * eventfd(2): a descriptor with which one thread wakes another thread that is blocked in epoll.
  */
-import { allocate, check, close, errno, libc, readInto, SyscallError, writeFrom } from './libc.ts'
+import { allocate, check, errno, libc, readInto, SyscallError, writeFrom } from './libc.ts'
 
 const EFD_NONBLOCK_CLOEXEC = 0o2000000 | 0o4000
 const IOCB_CMD_POLL = 5
@@ -36,7 +36,7 @@ const drained = allocate(8)
 /** Created by the first signal of a thread. */
 let signaller: Signaller | null = null
 
-/** Opens a non-blocking eventfd. The caller closes it with {@link closeEventfd}. */
+/** Opens a non-blocking eventfd. The caller closes it. */
 export function openEventfd(): number {
   return check(eventfdCall(0, EFD_NONBLOCK_CLOEXEC) as number, 'eventfd')
 }
@@ -100,9 +100,4 @@ class Signaller {
 /** Clears all wake-ups so far. */
 export function drain(fd: number): void {
   readInto(fd, drained.address, 8)
-}
-
-/** Closes an eventfd. */
-export function closeEventfd(fd: number): void {
-  close(fd)
 }

@@ -2,7 +2,7 @@
 import { closeSync, constants, openSync } from 'node:fs'
 import koffi from 'koffi'
 import { Epoll, epollEvents } from './epoll.ts'
-import { allocate, errno, lastErrno, libc } from './libc.ts'
+import { allocate, errno, lastErrno, libc, readInto } from './libc.ts'
 
 const SEEK_END = 2
 /** Time from a message until it is read, so that a flood of them wakes the process less often. */
@@ -15,7 +15,6 @@ const maxRecords = 1_000
 const kernelRecord = /^[0-7],[^;]*;(.*)$/gm
 
 const seekCall = libc.func('int64_t lseek(int fd, int64_t offset, int whence)')
-const readCall = libc.func('int64_t read(int fd, uint64_t buffer, uint64_t size)')
 
 export class KernelLog implements Disposable {
   readonly #fd: number
@@ -51,7 +50,7 @@ export class KernelLog implements Disposable {
   #read(): string[] {
     const messages: string[] = []
     for (let i = 0; i < maxRecords; i++) {
-      const length = readCall(this.#fd, this.#memory.address, maxRecordBytes) as number
+      const length = readInto(this.#fd, this.#memory.address, maxRecordBytes)
       // EPIPE: unread records were overwritten. The next call continues after them.
       if (length < 0 && lastErrno() === errno.EPIPE) continue
       if (length <= 0) break

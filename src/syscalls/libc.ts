@@ -22,29 +22,8 @@ const errnoNames = new Map<number, string>(
   Object.entries(constants.errno).map(([name, value]) => [value, name])
 )
 
-/** Error numbers that callers check, Linux values (errno(3)). */
-export const errno = {
-  EPERM: 1,
-  ENOENT: 2,
-  ESRCH: 3,
-  EINTR: 4,
-  EIO: 5,
-  EBADF: 9,
-  EAGAIN: 11,
-  EFAULT: 14,
-  EEXIST: 17,
-  EINVAL: 22,
-  EPIPE: 32,
-  ENOSYS: 38,
-  ENOTSOCK: 88,
-  EMSGSIZE: 90,
-  EADDRINUSE: 98,
-  ENETUNREACH: 101,
-  ECONNRESET: 104,
-  ENOBUFS: 105,
-  ECONNREFUSED: 111,
-  EHOSTUNREACH: 113
-} as const
+/** Error numbers by name (errno(3)). */
+export const errno: typeof constants.errno = constants.errno
 
 /** A system call failed. `code` is the errno's name, as in Node's own errors. */
 export class SyscallError extends Error {
@@ -89,7 +68,7 @@ const freeCall = libc.func('void free(uint64_t address)')
  */
 export function allocate(size: number): NativeMemory {
   const address = Number(callocCall(1, size))
-  if (address === 0) throw new SyscallError('calloc', constants.errno.ENOMEM)
+  if (address === 0) throw new SyscallError('calloc', errno.ENOMEM)
   const buffer = koffi.view(BigInt(address), size)
   return { address, bytes: new Uint8Array(buffer), view: new DataView(buffer) }
 }
@@ -117,6 +96,17 @@ const writeCall = libc.func('int64_t write(int fd, uint64_t buffer, uint64_t len
 /** Closes a descriptor (close(2)). Never throws: the descriptor is closed even if the call fails. */
 export function close(fd: number): void {
   closeCall(fd)
+}
+
+/** Calls `prepare`, and returns the descriptor. Closes it if that throws. */
+export function prepareDescriptor(fd: number, prepare: (fd: number) => void): number {
+  try {
+    prepare(fd)
+    return fd
+  } catch (error: unknown) {
+    close(fd)
+    throw error
+  }
 }
 
 /** Reads into native memory (read(2)); negative on failure, see {@link lastErrno}. */

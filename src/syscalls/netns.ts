@@ -24,17 +24,7 @@ export function inNetworkNamespace<T>(path: string, make: () => T): T {
 
 /** Does the same for an open namespace descriptor, which the caller closes. */
 export function inNetworkNamespaceFd<T>(target: number, make: () => T): T {
-  const home = openSync('/proc/thread-self/ns/net', 'r')
-  try {
-    check(setnsCall(target, CLONE_NEWNET) as number, 'setns')
-    try {
-      return make()
-    } finally {
-      check(setnsCall(home, CLONE_NEWNET) as number, 'setns back')
-    }
-  } finally {
-    closeSync(home)
-  }
+  return awayFromHome(() => check(setnsCall(target, CLONE_NEWNET) as number, 'setns'), make)
 }
 
 /**
@@ -42,11 +32,20 @@ export function inNetworkNamespaceFd<T>(target: number, make: () => T): T {
  * so nothing remains when this process ends. The caller closes it. Throws SyscallError: EPERM without CAP_SYS_ADMIN.
  */
 export function newNetworkNamespace(): number {
-  const home = openSync('/proc/thread-self/ns/net', 'r')
+  return awayFromHome(() => check(unshareCall(CLONE_NEWNET) as number, 'unshare'), openOwnNamespace)
+}
+
+function openOwnNamespace(): number {
+  return openSync('/proc/thread-self/ns/net', 'r')
+}
+
+/** Runs `make` in the namespace into which `leave` puts this thread, then returns to the previous one. */
+function awayFromHome<T>(leave: () => void, make: () => T): T {
+  const home = openOwnNamespace()
   try {
-    check(unshareCall(CLONE_NEWNET) as number, 'unshare')
+    leave()
     try {
-      return openSync('/proc/thread-self/ns/net', 'r')
+      return make()
     } finally {
       check(setnsCall(home, CLONE_NEWNET) as number, 'setns back')
     }

@@ -3,7 +3,7 @@
  * descriptor. An interface is created in the caller's network namespace, keeps its descriptor when it moves to
  * another one (`ip link set NAME netns …`), and is deleted when the descriptor is closed.
  */
-import { allocate, check, close, free, libc, SyscallError, writeFrom } from './libc.ts'
+import { allocate, check, close, free, libc, prepareDescriptor, SyscallError, writeFrom } from './libc.ts'
 
 const O_RDWR_NONBLOCK_CLOEXEC = 2 | 0o4000 | 0o2000000
 const TUNSETIFF = 0x400454ca
@@ -74,7 +74,7 @@ export function openTap(name: string, { offload = false }: TapOptions = {}): num
 
 /** Does the same for an open /dev/net/tun, in the namespace in which it was opened. Closes it after an error. */
 export function createTap(fd: number, name: string, { offload = false }: TapOptions): number {
-  try {
+  return prepareDescriptor(fd, () => {
     nameRequest(name)
     request.view.setUint16(16, IFF_TAP_NO_PI | (offload ? IFF_VNET_HDR : 0), true)
     check(ioctlCall(fd, TUNSETIFF, request.address) as number, `TUNSETIFF ${name}`)
@@ -83,11 +83,7 @@ export function createTap(fd: number, name: string, { offload = false }: TapOpti
       check(ioctlCall(fd, TUNSETVNETHDRSZ, request.address) as number, `TUNSETVNETHDRSZ ${name}`)
       check(ioctlCall(fd, TUNSETOFFLOAD, TUN_F_ALL_TCP) as number, `TUNSETOFFLOAD ${name}`)
     }
-    return fd
-  } catch (error: unknown) {
-    close(fd)
-    throw error
-  }
+  })
 }
 
 /**

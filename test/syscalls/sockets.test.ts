@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
-import { closeEventfd, drain, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { drain, openEventfd, wake } from '#syscalls/eventfd.ts'
 import { allocate, close, errno, free, SyscallError } from '#syscalls/libc.ts'
 import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { formatEndpoint, formatIp, type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
@@ -164,7 +164,7 @@ test('a wait ends at its deadline or at a wake-up', () => {
     assert.equal(epoll.wait(0), 0)
   } finally {
     epoll.remove(fd)
-    closeEventfd(fd)
+    close(fd)
   }
 })
 

@@ -1,12 +1,12 @@
 /** Opens the mesh's TCP connections: outside the tunnels, with small segments, and through an uplink that works. */
 import { once } from 'node:events'
-import { closeSync } from 'node:fs'
 import { isIP, isIPv4, isIPv6, Socket } from 'node:net'
 import { isOnLink } from '#core/admission/local-addresses.ts'
 import { bypassMark } from '#core/doors/mesh-bypass.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
 import type { OpenSocket } from '#mesh/contract.ts'
 import { backupUplinks, localAddresses } from '#mesh/interfaces.ts'
+import { prepareDescriptor } from '#syscalls/libc.ts'
 import { bindToDevice, openMarkedSocket, openSocket } from '#syscalls/sockets/socket.ts'
 import { limitSegments } from '#syscalls/sockets/tcp.ts'
 import { isMarkingSockets, resolveMember } from './bypass.ts'
@@ -63,13 +63,10 @@ export function meshSocketFor(
 ): Socket {
   const ipv6 = isIPv6(address)
   const fd = isMarkingSockets() ? openMarkedSocket('tcp', ipv6, bypassMark) : openSocket('tcp', ipv6)
-  try {
+  prepareDescriptor(fd, () => {
     limitSegments(fd, maxSegmentBytes)
     if (device !== null) bindToDevice(fd, device)
-  } catch (error: unknown) {
-    closeSync(fd)
-    throw error
-  }
+  })
   return new Socket({ ...options, fd })
 }
 

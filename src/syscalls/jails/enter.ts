@@ -4,10 +4,10 @@
  */
 import { closeSync, openSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { loadLibrary, SyscallError } from '../libc.ts'
+import { errno, loadLibrary, SyscallError } from '../libc.ts'
 import { openUserNamespace } from '../namespace-owner.ts'
 import { socketArguments } from '../sockets/socket.ts'
-import { netlinkProtocol } from './netlink.ts'
+import { AF_NETLINK, netlinkProtocol } from './netlink.ts'
 
 const library = loadLibrary(fileURLToPath(new URL(`enter-${process.arch}.so`, import.meta.url)))
 const networkCall = library?.func('int create_network()')
@@ -20,8 +20,6 @@ const settingsCall = library?.func(
 const tunCall = library?.func('int open_tun_device(int users, int network)')
 const sysfsCall = library?.func('int open_sysfs(int users, int network)')
 const mountCall = library?.func('int attach_mount(int users, int mounts, int detached, const char *path)')
-const ENOSYS = 38
-const AF_NETLINK = 16
 const SOCK_RAW = 3
 
 /** False on processors without a compiled enter.c. */
@@ -97,7 +95,7 @@ function enter(namespace: number, name: string, call: (users: number) => unknown
 }
 
 function resultOf(name: string, returned: unknown): number {
-  const result = (returned ?? -ENOSYS) as number
+  const result = (returned ?? -errno.ENOSYS) as number
   if (result < 0) throw new SyscallError(name, -result)
   return result
 }

@@ -1,6 +1,5 @@
 /** Creates mounts that show other owners than the disk has (mount_setattr(2)). */
-import { closeSync } from 'node:fs'
-import { check, libc } from '../libc.ts'
+import { check, libc, prepareDescriptor } from '../libc.ts'
 
 /** Numbers of the system calls, the same on x86-64 and arm64. */
 const openTreeNumber = 428
@@ -29,7 +28,7 @@ export function openIdmapped(folder: string, users: number): number {
   )
   // struct mount_attr {attr_set, attr_clr, propagation, userns_fd}
   const attributes = BigUint64Array.of(MOUNT_ATTR_RDONLY_NOSUID_NODEV_IDMAP, 0n, MS_PRIVATE, BigInt(users))
-  try {
+  return prepareDescriptor(mount, () => {
     const result = setAttributes(
       setAttributesNumber,
       mount,
@@ -39,9 +38,5 @@ export function openIdmapped(folder: string, users: number): number {
       attributes.byteLength
     )
     check(Number(result), 'mount_setattr')
-    return mount
-  } catch (error: unknown) {
-    closeSync(mount)
-    throw error
-  }
+  })
 }

@@ -3,12 +3,13 @@
  * which is faster, and needs neither compiled code nor a user namespace. The caller closes the descriptors that it gets.
  * All functions throw SyscallError.
  */
-import { close } from '../libc.ts'
+import { close, prepareDescriptor } from '../libc.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '../netns.ts'
 import { openSocket } from '../sockets/socket.ts'
 import { createTap, type InterfaceSettings, openTap, type TapOptions } from '../tap.ts'
 import { createNetwork, openIpSocket, openNetlinkSocket, openTunDevice } from './enter.ts'
-import { configureLink, openOwnRouteSocket } from './rtnetlink.ts'
+import { openOwnNetlinkSocket } from './netlink.ts'
+import { configureLink } from './rtnetlink.ts'
 
 type TapSettings = TapOptions & Required<Pick<InterfaceSettings, 'mac' | 'mtu' | 'txQueueLength'>>
 
@@ -26,7 +27,9 @@ export function openSocketIn(network: number, protocol: 'tcp' | 'udp', ipv6: boo
 }
 
 export function openRouteSocketIn(network: number): number {
-  return isRoot ? inNetworkNamespaceFd(network, openOwnRouteSocket) : openNetlinkSocket(network)
+  return isRoot
+    ? inNetworkNamespaceFd(network, () => openOwnNetlinkSocket('route'))
+    : openNetlinkSocket(network)
 }
 
 /** Creates a TAP whose interface is down. */
@@ -36,11 +39,5 @@ export function openTapIn(network: number, name: string, settings: TapSettings):
   const tap = isRoot
     ? inNetworkNamespaceFd(network, () => openTap(name, settings))
     : createTap(openTunDevice(network), name, settings)
-  try {
-    configureLink(socket, name, settings)
-    return tap
-  } catch (error: unknown) {
-    close(tap)
-    throw error
-  }
+  return prepareDescriptor(tap, () => configureLink(socket, name, settings))
 }

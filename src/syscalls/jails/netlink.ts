@@ -1,7 +1,8 @@
 /** Encodes and exchanges messages of netlink(7). The kernel answers during the send, so no call waits. */
 import { check, errno, lastErrno, libc, SyscallError } from '../libc.ts'
 
-const AF_NETLINK = 16
+export const AF_NETLINK = 16
+const SOCK_RAW_CLOEXEC = 3 | 0o2000000
 const MSG_DONTWAIT = 0x40
 const NLMSG_ERROR = 2
 const NLMSG_DONE = 3
@@ -20,6 +21,7 @@ export const netlinkFlag = {
   append: 0x800
 } as const
 
+const socketCall = libc.func('int socket(int domain, int type, int protocol)')
 const sendCall = libc.func(
   'int64_t sendto(int fd, const void *data, uint64_t length, int flags, const void *to, uint32_t toLength)'
 )
@@ -33,6 +35,11 @@ const received = Buffer.alloc(32_768)
 export interface NetlinkMessage {
   readonly type: number
   readonly body: Buffer
+}
+
+/** Opens a socket for the caller's network namespace. Throws SyscallError. */
+export function openOwnNetlinkSocket(protocol: keyof typeof netlinkProtocol): number {
+  return check(socketCall(AF_NETLINK, SOCK_RAW_CLOEXEC, netlinkProtocol[protocol]) as number, 'socket')
 }
 
 export function message(type: number, flags: number, ...parts: readonly Buffer[]): Buffer {

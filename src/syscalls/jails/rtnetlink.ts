@@ -6,15 +6,12 @@ import {
   exchange,
   message,
   netlinkFlag,
-  netlinkProtocol,
   receiveAll,
   subscribe,
   valuesAt,
   words
 } from './netlink.ts'
 
-const AF_NETLINK = 16
-const SOCK_RAW_CLOEXEC = 3 | 0o2000000
 const RTM_NEWLINK = 16
 const RTM_DELLINK = 17
 const RTM_GETLINK = 18
@@ -59,7 +56,6 @@ const doomedGroup = 1
 const maxVethMtu = 65_535
 
 const ioctlCall = libc.func('int ioctl(int fd, uint64_t request, void *argument)')
-const socketCall = libc.func('int socket(int domain, int type, int protocol)')
 
 /** An interface, by its name and its index. */
 export interface Link {
@@ -77,11 +73,6 @@ interface Prefix {
   readonly family: number
   readonly bytes: Buffer
   readonly length: number
-}
-
-/** Opens a socket for the caller's network namespace. */
-export function openOwnRouteSocket(): number {
-  return check(socketCall(AF_NETLINK, SOCK_RAW_CLOEXEC, netlinkProtocol.route) as number, 'socket')
 }
 
 export function setLinkUp(socket: number, device: string, isUp = true): void {

@@ -3,7 +3,7 @@
  * datagram, with a short text that names it.
  */
 import { chmodSync } from 'node:fs'
-import { check, close, errno, lastErrno, SyscallError } from '../libc.ts'
+import { check, close, errno, lastErrno, prepareDescriptor, SyscallError } from '../libc.ts'
 import { openUnixSocket, UnixMessage } from './unix-message.ts'
 
 const SOCK_DGRAM_NONBLOCK_CLOEXEC = 2 | 0o4000 | 0o2000000
@@ -19,15 +19,10 @@ const message = new UnixMessage(maxDescriptors, textBytes)
  * SyscallError. The caller closes the descriptor and removes the path.
  */
 export function bindDescriptorSocket(path: string, mode: number = 0o600): number {
-  const fd = openDatagramSocket()
-  try {
+  return prepareDescriptor(openDatagramSocket(), (fd) => {
     message.bind(fd, path)
     chmodSync(path, mode)
-    return fd
-  } catch (error: unknown) {
-    close(fd)
-    throw error
-  }
+  })
 }
 
 /** Opens a datagram socket without an address, for {@link sendDatagram}. The caller closes it. */

@@ -1,5 +1,5 @@
 /** Sockets that are created in the network namespace of the calling thread, for Node's own classes. */
-import { check, close, libc } from '../libc.ts'
+import { check, libc, prepareDescriptor } from '../libc.ts'
 import { AF_INET, AF_INET6, type Ip, sockaddrBytes, writeSockaddr } from './socket-address.ts'
 
 const SOCK_NONBLOCK_CLOEXEC = 0o4000 | 0o2000000
@@ -36,50 +36,28 @@ export function socketArguments(
  * only from that interface and from this host itself. Throws SyscallError.
  */
 export function openBoundSocket(protocol: keyof typeof types, ip: Ip, port: number, device?: string): number {
-  const fd = openSocket(protocol, typeof ip === 'string')
-  const setOption = (name: number, value: Uint8Array): number =>
-    check(optionCall(fd, SOL_SOCKET, name, value, value.length) as number, 'setsockopt')
-  try {
+  return prepareDescriptor(openSocket(protocol, typeof ip === 'string'), (fd) => {
     // Connections of an earlier process may still be in TIME-WAIT.
-    if (protocol === 'tcp') setOption(SO_REUSEADDR, Uint8Array.of(1, 0, 0, 0))
+    if (protocol === 'tcp') setOption(fd, SO_REUSEADDR, Uint32Array.of(1))
     if (device !== undefined) bindToDevice(fd, device)
     const address = new Uint8Array(sockaddrBytes)
     check(bindCall(fd, address, writeSockaddr(new DataView(address.buffer), 0, ip, port)) as number, 'bind')
-    return fd
-  } catch (error: unknown) {
-    close(fd)
-    throw error
-  }
+  })
 }
 
 /** Restricts a socket to one interface and its routes. Needs root before Linux 5.7. Throws SyscallError. */
 export function bindToDevice(fd: number, device: string): void {
-  const name = Buffer.from(device)
-  check(optionCall(fd, SOL_SOCKET, SO_BINDTODEVICE, name, name.length) as number, 'setsockopt')
+  setOption(fd, SO_BINDTODEVICE, Buffer.from(device))
 }
 
 /** As {@link openSocket}, restricted to one interface. */
 export function openDeviceSocket(protocol: keyof typeof types, ipv6: boolean, device: string): number {
-  const fd = openSocket(protocol, ipv6)
-  try {
-    bindToDevice(fd, device)
-    return fd
-  } catch (error: unknown) {
-    close(fd)
-    throw error
-  }
+  return prepareDescriptor(openSocket(protocol, ipv6), (fd) => bindToDevice(fd, device))
 }
 
 /** As {@link openSocket}, with a firewall mark on all packets. */
 export function openMarkedSocket(protocol: keyof typeof types, ipv6: boolean, mark: number): number {
-  const fd = openSocket(protocol, ipv6)
-  try {
-    check(optionCall(fd, SOL_SOCKET, SO_MARK, Uint32Array.of(mark), 4) as number, 'setsockopt')
-    return fd
-  } catch (error: unknown) {
-    close(fd)
-    throw error
-  }
+  return prepareDescriptor(openSocket(protocol, ipv6), (fd) => setOption(fd, SO_MARK, Uint32Array.of(mark)))
 }
 
 /** Gives a TCP socket a firewall mark. Ignores other descriptors, and closed ones. */
@@ -87,4 +65,8 @@ export function markIfTcp(fd: number, mark: number): void {
   const protocol = Int32Array.of(0)
   readOptionCall(fd, SOL_SOCKET, SO_PROTOCOL, protocol, Uint32Array.of(4))
   if (protocol[0] === IPPROTO_TCP) optionCall(fd, SOL_SOCKET, SO_MARK, Uint32Array.of(mark), 4)
+}
+
+function setOption(fd: number, name: number, value: Uint8Array | Uint32Array): void {
+  check(optionCall(fd, SOL_SOCKET, name, value, value.byteLength) as number, 'setsockopt')
 }

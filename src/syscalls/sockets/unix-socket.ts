@@ -3,7 +3,16 @@
  * sockets are non-blocking.
  */
 import { chmodSync } from 'node:fs'
-import { allocate, check, close, errno, lastErrno, libc, type NativeMemory, SyscallError } from '../libc.ts'
+import {
+  allocate,
+  check,
+  errno,
+  lastErrno,
+  libc,
+  type NativeMemory,
+  prepareDescriptor,
+  SyscallError
+} from '../libc.ts'
 import { openUnixSocket, UnixMessage } from './unix-message.ts'
 
 const SOCK_STREAM_NONBLOCK_CLOEXEC = 1 | 0o4000 | 0o2000000
@@ -36,26 +45,19 @@ const peer: NativeMemory = allocate(16)
  * closes the descriptor and removes the path.
  */
 export function listenUnix(path: string, mode: number): number {
-  const fd = openUnixSocket(SOCK_STREAM_NONBLOCK_CLOEXEC)
-  try {
+  return prepareDescriptor(openUnixSocket(SOCK_STREAM_NONBLOCK_CLOEXEC), (fd) => {
     message.bind(fd, path)
     // Set the mode before `listen`, so that no connection is accepted with other permissions.
     chmodSync(path, mode)
     check(listenCall(fd, backlog) as number, 'listen')
-    return fd
-  } catch (error: unknown) {
-    close(fd)
-    throw error
-  }
+  })
 }
 
 /** Connects to the socket at `path`. Throws SyscallError. The caller closes the descriptor. */
 export function connectUnix(path: string): number {
-  const fd = openUnixSocket(SOCK_STREAM_NONBLOCK_CLOEXEC)
-  if ((connectCall(fd, message.nameAddress, message.writeName(path)) as number) === 0) return fd
-  const error = new SyscallError(`connect ${path}`, lastErrno())
-  close(fd)
-  throw error
+  return prepareDescriptor(openUnixSocket(SOCK_STREAM_NONBLOCK_CLOEXEC), (fd) => {
+    check(connectCall(fd, message.nameAddress, message.writeName(path)) as number, `connect ${path}`)
+  })
 }
 
 /** Returns the process that opened the other end of a connection; 0 if this process cannot see it. */

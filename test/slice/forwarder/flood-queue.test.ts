@@ -10,7 +10,8 @@ import type { Command } from '#slice/forwarder/base/contract.ts'
 import type { Arena } from '#slice/forwarder/base/port.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
 import type { OpenPort } from '#slice/forwarder/ports/ports.ts'
-import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { openEventfd, wake } from '#syscalls/eventfd.ts'
+import { close } from '#syscalls/libc.ts'
 import { ipv6Frames } from '../../frame/ipv6-frames.ts'
 
 const self = '00112233aabbccdd' as HostKey
@@ -93,7 +94,7 @@ function forward(
       election: { create: (options) => new Election(options), encode: encodeMessage, decode: decodeMessage }
     }
   ).run()
-  closeEventfd(wakeFd)
+  close(wakeFd)
   return { received, longestTurnMs, dropped }
 }
 

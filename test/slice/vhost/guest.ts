@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import type { DescriptorWatcher } from '#slice/forwarder/base/port.ts'
 import { request } from '#slice/vhost/protocol.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
-import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { openEventfd, wake } from '#syscalls/eventfd.ts'
 import { close, SyscallError } from '#syscalls/libc.ts'
 import {
   acceptUnix,
@@ -249,7 +249,7 @@ export class Guest {
   }
 
   [Symbol.dispose](): void {
-    for (const fd of [...this.#kicks, ...this.#others]) closeEventfd(fd)
+    for (const fd of [...this.#kicks, ...this.#others]) close(fd)
     close(this.#fd)
     close(this.#channel)
     closeSync(this.memoryFd)

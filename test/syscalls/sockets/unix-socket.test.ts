@@ -3,7 +3,7 @@ import { closeSync, fstatSync, mkdtempSync, openSync, readdirSync, rmSync, statS
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { closeEventfd, openEventfd } from '#syscalls/eventfd.ts'
+import { openEventfd } from '#syscalls/eventfd.ts'
 import { close } from '#syscalls/libc.ts'
 import {
   acceptUnix,
@@ -47,7 +47,7 @@ test('receives bytes with descriptors of the same files', () => {
     assert.equal(fstatSync(received.descriptors[0] as number).rdev, fstatSync(fd).rdev)
     for (const descriptor of received.descriptors) close(descriptor)
     closeSync(fd)
-    closeEventfd(event)
+    close(event)
   })
 })
 

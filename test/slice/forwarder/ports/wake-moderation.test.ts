@@ -9,7 +9,8 @@ import type { Command } from '#slice/forwarder/base/contract.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
 import type { OpenPort } from '#slice/forwarder/ports/ports.ts'
 import { pauseMicroseconds, WakeModeration } from '#slice/forwarder/ports/wake-moderation.ts'
-import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { openEventfd, wake } from '#syscalls/eventfd.ts'
+import { close } from '#syscalls/libc.ts'
 import { recordTime } from '../../../support/time-limits.ts'
 
 const self = hostKeyOf({ sha256: () => new Uint8Array(32) }, 'host' as HostId)
@@ -68,7 +69,7 @@ function turnInterval(bytes: number): number {
       election: { create: (options) => new Election(options), encode: encodeMessage, decode: decodeMessage }
     }
   ).run()
-  for (const fd of [wakeFd, portFd]) closeEventfd(fd)
+  for (const fd of [wakeFd, portFd]) close(fd)
   const last = times.slice(firstTurns)
   const intervals = last.slice(1).map((time, index) => 1_000 * (time - (last[index] as number)))
   return intervals.toSorted((a, b) => a - b)[intervals.length >> 2] as number
