@@ -45,7 +45,6 @@ const maxTimeoutMs: number = 24 * 3600 * 1000
 
 const name = z.string().min(1).max(256)
 const timeoutMs = z.int().min(0).max(maxTimeoutMs)
-const noFields = z.strictObject({})
 const captured = z.union([z.strictObject({ lan: name }), z.strictObject({ entity: name, nic: name })])
 
 const portNumber = z.int().min(1).max(65_535)
@@ -214,17 +213,15 @@ const faultFields = {
 
 export const machineFault: z.ZodType<MachineFault> = z.strictObject(faultFields)
 
-export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
-  about: noFields,
-  folder: noFields,
-  problems: z.strictObject({ withoutFolder: z.boolean().exactOptional() } satisfies Shape<
-    Request<'problems'>
-  >),
-  hosts: z.strictObject({ maxLoads: z.int().min(0).exactOptional() }),
-  connections: z.strictObject({ hosts: z.array(name).max(maxConnectionHosts) }),
-  checkNetwork: noFields,
-  ping: z.strictObject({ host: name, entity: z.strictObject({ violin: name, name }).exactOptional() }),
-  invite: z.strictObject({
+const requestFields = {
+  about: {},
+  folder: {},
+  problems: { withoutFolder: z.boolean().exactOptional() },
+  hosts: { maxLoads: z.int().min(0).exactOptional() },
+  connections: { hosts: z.array(name).max(maxConnectionHosts) },
+  checkNetwork: {},
+  ping: { host: name, entity: z.strictObject({ violin: name, name }).exactOptional() },
+  invite: {
     // The daemon checks the limits of validity and uses, with readable errors.
     expiresMs: z.number(),
     uses: z.number(),
@@ -233,145 +230,122 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     network: name.exactOptional(),
     ephemeralMs: z.number().exactOptional(),
     withoutNetworkKey: z.boolean().exactOptional()
-  } satisfies Shape<Request<'invite'>>),
-  finishJoin: noFields,
-  cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
-  invites: z.strictObject({ cancel: name.exactOptional() } satisfies Shape<Request<'invites'>>),
-  admins: z.strictObject({ add: name.exactOptional() } satisfies Shape<Request<'admins'>>),
-  previewSetting: z.strictObject({ name, value: z.string().max(65_536).nullable() } satisfies Shape<
-    Request<'previewSetting'>
-  >),
-  reloadSettings: noFields,
-  storedState: noFields,
-  succeed: z.strictObject({ file: z.string().max(4_096), content: recovery } satisfies Shape<
-    Request<'succeed'>
-  >),
-  restoredViolins: noFields,
-  revoke: z.strictObject({
+  },
+  finishJoin: {},
+  cancelInvite: { token: z.string().max(65_536) },
+  invites: { cancel: name.exactOptional() },
+  admins: { add: name.exactOptional() },
+  previewSetting: { name, value: z.string().max(65_536).nullable() },
+  reloadSettings: {},
+  storedState: {},
+  succeed: { file: z.string().max(4_096), content: recovery },
+  restoredViolins: {},
+  revoke: {
     host: name,
     andBelow: z.boolean().exactOptional(),
     undo: z.boolean().exactOptional(),
     dryRun: z.boolean().exactOptional(),
     purge: z.boolean().exactOptional()
-  } satisfies Shape<Request<'revoke'>>),
-  refuse: z.strictObject({
+  },
+  refuse: {
     owner: name,
     undo: z.boolean().exactOptional(),
     everywhere: z.boolean().exactOptional()
-  } satisfies Shape<Request<'refuse'>>),
-  missingFiles: z.strictObject({ hashes: z.array(contentHash).max(maxBatchItems) }),
-  putFiles: z.strictObject({
+  },
+  missingFiles: { hashes: z.array(contentHash).max(maxBatchItems) },
+  putFiles: {
     parts: z
       .array(z.strictObject({ ...storedFields, at: storedFields.bytes, data: bytes }))
       .max(maxBatchItems)
-  }),
-  choosePorts: z.strictObject({ name, ports: z.array(wantedPort).max(specLimits.entities) } satisfies Shape<
-    Request<'choosePorts'>
-  >),
-  plan: z.strictObject({ topology, update } satisfies Shape<Request<'plan'>>),
-  apply: z.strictObject({ topology, update, wait: z.boolean(), timeoutMs } satisfies Shape<Request<'apply'>>),
-  topology: z.strictObject({ name, withOwnLab: z.boolean().exactOptional() } satisfies Shape<
-    Request<'topology'>
-  >),
-  list: noFields,
-  show: z.strictObject({
+  },
+  choosePorts: { name, ports: z.array(wantedPort).max(specLimits.entities) },
+  plan: { topology, update },
+  apply: { topology, update, wait: z.boolean(), timeoutMs },
+  topology: { name, withOwnLab: z.boolean().exactOptional() },
+  list: {},
+  show: {
     name,
     here: z.boolean().exactOptional(),
     brief: z.boolean().exactOptional()
-  } satisfies Shape<Request<'show'>>),
-  watch: z.strictObject({ name } satisfies Shape<Request<'watch'>>),
-  stats: z.strictObject({ name } satisfies Shape<Request<'stats'>>),
-  config: z.strictObject({ name } satisfies Shape<Request<'config'>>),
-  wait: z.strictObject({ name, for: z.enum(['running', 'gone']), timeoutMs } satisfies Shape<
-    Request<'wait'>
-  >),
-  delete: z.strictObject({ name, trash: z.boolean().exactOptional(), timeoutMs } satisfies Shape<
-    Request<'delete'>
-  >),
-  checkpoint: z.strictObject({
+  },
+  watch: { name },
+  stats: { name },
+  config: { name },
+  wait: { name, for: z.enum(['running', 'gone']), timeoutMs },
+  delete: { name, trash: z.boolean().exactOptional(), timeoutMs },
+  checkpoint: {
     violin: name,
     name: name.exactOptional(),
     replace: z.boolean().exactOptional(),
     timeoutMs
-  } satisfies Shape<Request<'checkpoint'>>),
-  checkpoints: z.strictObject({ violin: name } satisfies Shape<Request<'checkpoints'>>),
-  deleteCheckpoint: z.strictObject({ violin: name, name } satisfies Shape<Request<'deleteCheckpoint'>>),
-  rollback: z.strictObject({ violin: name, name: name.exactOptional(), timeoutMs } satisfies Shape<
-    Request<'rollback'>
-  >),
-  trash: z.strictObject({ which: name.exactOptional() } satisfies Shape<Request<'trash'>>),
-  forecastTrash: z.strictObject({
+  },
+  checkpoints: { violin: name },
+  deleteCheckpoint: { violin: name, name },
+  rollback: { violin: name, name: name.exactOptional(), timeoutMs },
+  trash: { which: name.exactOptional() },
+  forecastTrash: {
     violin: name,
     only: z.strictObject({ kind: z.enum(['kept', 'checkpoint']), name: name.exactOptional() }).exactOptional()
-  } satisfies Shape<Request<'forecastTrash'>>),
-  emptyTrash: z.strictObject({ which: name.exactOptional() } satisfies Shape<Request<'emptyTrash'>>),
-  restoreTrash: z.strictObject({
+  },
+  emptyTrash: { which: name.exactOptional() },
+  restoreTrash: {
     id: name,
     violin: name.exactOptional(),
     name: name.exactOptional(),
     timeoutMs
-  } satisfies Shape<Request<'restoreTrash'>>),
-  ...classRequests,
-  readTrash: z.strictObject({ id: name } satisfies Shape<Request<'readTrash'>>),
-  migrate: z.strictObject({ violin: name, lan: name, to: name.exactOptional() } satisfies Shape<
-    Request<'migrate'>
-  >),
-  move: z.strictObject({
+  },
+  readTrash: { id: name },
+  migrate: { violin: name, lan: name, to: name.exactOptional() },
+  move: {
     violin: name,
     entity: name,
     to: name,
     filesOf: topology.exactOptional(),
     discard: z.literal(true).exactOptional(),
     timeoutMs
-  } satisfies Shape<Request<'move'>>),
-  addNic: z.strictObject({
+  },
+  addNic: {
     violin: name,
     entity: name,
     lan: name,
     ip: name.exactOptional(),
     timeoutMs
-  } satisfies Shape<Request<'addNic'>>),
-  removeNic: z.strictObject({ violin: name, entity: name, nic: name, timeoutMs } satisfies Shape<
-    Request<'removeNic'>
-  >),
-  images: noFields,
-  pullImage: z.strictObject({ image: name, from: name.exactOptional() } satisfies Shape<
-    Request<'pullImage'>
-  >),
-  removeImage: z.strictObject({ image: name } satisfies Shape<Request<'removeImage'>>),
-  jetway: z.strictObject({ violin: name, jetway: name, open: z.boolean(), timeoutMs } satisfies Shape<
-    Request<'jetway'>
-  >),
-  setJetwayPermission: z.strictObject({
+  },
+  removeNic: { violin: name, entity: name, nic: name, timeoutMs },
+  images: {},
+  pullImage: { image: name, from: name.exactOptional() },
+  removeImage: { image: name },
+  jetway: { violin: name, jetway: name, open: z.boolean(), timeoutMs },
+  setJetwayPermission: {
     owner: name,
     undo: z.boolean().exactOptional(),
     bridges: z.array(z.string().max(15)).max(64).exactOptional(),
     reach: z.array(z.string().max(18)).max(256).exactOptional()
-  } satisfies Shape<Request<'setJetwayPermission'>>),
-  attach: z.strictObject({
+  },
+  attach: {
     violin: name,
     lan: name,
     ip: name.exactOptional(),
     vhost: name.exactOptional(),
     driver: z.enum(machineDrivers).exactOptional()
-  } satisfies Shape<Request<'attach'>>),
-  networks: noFields,
-  network: z.strictObject({ name } satisfies Shape<Request<'network'>>),
-  networkRules: z.strictObject({ name } satisfies Shape<Request<'networkRules'>>),
-  explainAccess: z.strictObject({
+  },
+  networks: {},
+  network: { name },
+  networkRules: { name },
+  explainAccess: {
     name: name.exactOptional(),
     from: name,
     to: name,
     port: name
-  } satisfies Shape<Request<'explainAccess'>>),
-  createNetwork: z.strictObject({
+  },
+  createNetwork: {
     name,
     subnet: name.exactOptional(),
     approve: z.boolean().exactOptional(),
     ipv6: z.boolean().exactOptional(),
     ...networkOptions
-  } satisfies Shape<Request<'createNetwork'>>),
-  joinNetwork: z.strictObject({
+  },
+  joinNetwork: {
     invitedTo: z
       .string()
       .regex(/^[0-9a-f]{24,64}$/)
@@ -379,30 +353,28 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     name: name.exactOptional(),
     ip: name.exactOptional(),
     ...networkOptions
-  } satisfies Shape<Request<'joinNetwork'>>),
-  leaveNetwork: z.strictObject({ name } satisfies Shape<Request<'leaveNetwork'>>),
-  enableNetworkIpv6: z.strictObject({ name } satisfies Shape<Request<'enableNetworkIpv6'>>),
-  addDevice: z.strictObject({
+  },
+  leaveNetwork: { name },
+  enableNetworkIpv6: { name },
+  addDevice: {
     violin: name,
     name,
     publicKey: z.string().regex(wireGuardKey),
     lan: name.exactOptional(),
     ip: name.exactOptional(),
     ...deviceOptions
-  } satisfies Shape<Request<'addDevice'>>),
-  changeDevice: z.strictObject({ violin: name, name, ...deviceOptions } satisfies Shape<
-    Request<'changeDevice'>
-  >),
-  removeDevice: z.strictObject({ violin: name, name } satisfies Shape<Request<'removeDevice'>>),
-  devices: z.strictObject({ violin: name } satisfies Shape<Request<'devices'>>),
-  openPortal: z.strictObject({
+  },
+  changeDevice: { violin: name, name, ...deviceOptions },
+  removeDevice: { violin: name, name },
+  devices: { violin: name },
+  openPortal: {
     violin: name,
     port: z.int().min(1).max(65_535).exactOptional(),
     announce: z.string().max(300).exactOptional()
-  } satisfies Shape<Request<'openPortal'>>),
-  closePortal: z.strictObject({ violin: name } satisfies Shape<Request<'closePortal'>>),
-  firewalls: noFields,
-  servePages: z.strictObject({
+  },
+  closePortal: { violin: name },
+  firewalls: {},
+  servePages: {
     name,
     settings: z
       .strictObject({
@@ -413,41 +385,31 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
         ])
       })
       .nullable()
-  } satisfies Shape<Request<'servePages'>>),
-  checkPages: noFields,
-  exit: noFields,
-  useExit: z.strictObject({ name, exits: z.array(name).max(64).exactOptional() } satisfies Shape<
-    Request<'useExit'>
-  >),
-  stopExit: noFields,
-  offerExit: z.strictObject({ name, undo: z.boolean().exactOptional() } satisfies Shape<
-    Request<'offerExit'>
-  >),
-  allowExit: z.strictObject({ name, member: name, undo: z.boolean().exactOptional() } satisfies Shape<
-    Request<'allowExit'>
-  >),
-  rename: z.strictObject({ name } satisfies Shape<Request<'rename'>>),
-  offer: z.strictObject({
+  },
+  checkPages: {},
+  exit: {},
+  useExit: { name, exits: z.array(name).max(64).exactOptional() },
+  stopExit: {},
+  offerExit: { name, undo: z.boolean().exactOptional() },
+  allowExit: { name, member: name, undo: z.boolean().exactOptional() },
+  rename: { name },
+  offer: {
     violin: name,
     lan: name,
     to: name,
     withdraw: z.boolean().exactOptional()
-  } satisfies Shape<Request<'offer'>>),
-  share: z.strictObject({
+  },
+  share: {
     name,
     host: name,
     role: z.enum(shareRoles).nullable(),
     purge: z.boolean().exactOptional()
-  } satisfies Shape<Request<'share'>>),
-  answerRole: z.strictObject({ name, accepts: z.boolean() } satisfies Shape<Request<'answerRole'>>),
-  ownership: z.strictObject({ name, isNetwork: z.boolean().exactOptional() } satisfies Shape<
-    Request<'ownership'>
-  >),
-  roles: z.strictObject({ name } satisfies Shape<Request<'roles'>>),
-  detach: z.strictObject({ violin: name.exactOptional(), lan: name.exactOptional() } satisfies Shape<
-    Request<'detach'>
-  >),
-  power: z.strictObject({
+  },
+  answerRole: { name, accepts: z.boolean() },
+  ownership: { name, isNetwork: z.boolean().exactOptional() },
+  roles: { name },
+  detach: { violin: name.exactOptional(), lan: name.exactOptional() },
+  power: {
     violin: name,
     entity: z.union([name, z.array(name).min(1).max(specLimits.entities)]),
     on: z.boolean(),
@@ -455,13 +417,13 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     reset: z.boolean().exactOptional(),
     trash: z.boolean().exactOptional(),
     timeoutMs
-  } satisfies Shape<Request<'power'>>),
-  machineFault: z.strictObject({
+  },
+  machineFault: {
     violin: name,
     entity: name,
     ...faultFields
-  } satisfies Shape<Request<'machineFault'>>),
-  link: z.strictObject({
+  },
+  link: {
     violin: name,
     entity: name,
     nic: name,
@@ -470,31 +432,27 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     down: z.boolean().exactOptional(),
     carrier: z.literal(false).exactOptional(),
     timeoutMs
-  } satisfies Shape<Request<'link'>>),
-  pathFault: z.strictObject({
+  },
+  pathFault: {
     violin: name,
     fault: z.strictObject(wordSchemas(faultWords)),
     timeoutMs
-  } satisfies Shape<Request<'pathFault'>>),
-  heal: z.strictObject({ violin: name, timeoutMs } satisfies Shape<Request<'heal'>>),
-  drain: z.strictObject({
+  },
+  heal: { violin: name, timeoutMs },
+  drain: {
     off: z.boolean(),
     discard: z.literal(true).exactOptional(),
     timeoutMs
-  } satisfies Shape<Request<'drain'>>),
-  logs: z.strictObject({
+  },
+  logs: {
     violin: name,
     machine: name.exactOptional(),
     tail: z.int().nonnegative().exactOptional(),
     follow: z.boolean().exactOptional()
-  } satisfies Shape<Request<'logs'>>),
-  events: z.strictObject({ follow: z.boolean(), violin: name.exactOptional() } satisfies Shape<
-    Request<'events'>
-  >),
-  leave: z.strictObject({ stop: z.boolean(), trash: z.boolean().exactOptional() } satisfies Shape<
-    Request<'leave'>
-  >),
-  trace: z.strictObject({
+  },
+  events: { follow: z.boolean(), violin: name.exactOptional() },
+  leave: { stop: z.boolean(), trash: z.boolean().exactOptional() },
+  trace: {
     violin: name,
     from: name,
     to: name,
@@ -502,13 +460,23 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     tcp: z.int().min(1).max(65_535).exactOptional(),
     bytes: z.int().min(minProbeBytes).max(maxProbeBytes).exactOptional(),
     timeoutMs: z.int().min(1_000).max(maxProbeTimeoutMs).exactOptional()
-  } satisfies Shape<Request<'trace'>>),
-  check: z.strictObject({
+  },
+  check: {
     violin: name,
     checks: checks.exactOptional(),
     maxDeadlineMs: timeoutMs.exactOptional()
-  } satisfies Shape<Request<'check'>>),
-  captureHosts: z.strictObject({ violin: name, what: captured } satisfies Shape<Request<'captureHosts'>>)
+  },
+  captureHosts: { violin: name, what: captured }
+} satisfies { [M in Exclude<Method, keyof typeof classRequests>]: Shape<Request<M>> }
+
+export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
+  ...strictObjects(requestFields),
+  ...classRequests
+}
+
+function strictObjects<Shapes extends Record<string, z.ZodRawShape>>(shapes: Shapes) {
+  const schemas = Object.entries(shapes).map(([key, shape]) => [key, z.strictObject(shape)])
+  return Object.fromEntries(schemas) as { [Key in keyof Shapes]: z.ZodObject<Shapes[Key], z.core.$strict> }
 }
 
 const sessionTarget = { violin: name, entity: name, host: name.exactOptional() }
