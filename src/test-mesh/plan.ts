@@ -105,10 +105,7 @@ export function isOnLoopback({ hosts }: LabPlan): boolean {
 export function hostNamed(lab: LabPlan, name: string): HostPlan {
   const found = lab.hosts.find((host) => host.name === name)
   if (found !== undefined) return found
-  const names = nearestNames(
-    name,
-    lab.hosts.map((host) => host.name)
-  )
+  const names = nearestNames(name, lab.hosts)
   throw new ViolinError('usage', `the test mesh ${lab.name} has no host ${name}`, `choose one of ${names}`)
 }
 

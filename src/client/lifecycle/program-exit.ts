@@ -43,10 +43,7 @@ export async function waitForExit(service: Service, target: Target, timeoutMs: n
 function machineIn({ entities }: Show, { violin, entity }: Target): ShowEntity {
   const machine = findByName(entities, entity)
   if (machine !== undefined) return machine
-  const names = nearestNames(
-    entity,
-    entities.map(({ name }) => name)
-  )
+  const names = nearestNames(entity, entities)
   throw new ViolinError('unknown-entity', `${violin} has no machine ${entity}`, `choose one of ${names}`)
 }
 

@@ -56,10 +56,7 @@ export function parseCaptureTarget(show: Show, part: string): CaptureRequest['ca
     throw new ViolinError(
       'unknown-entity',
       `${show.name} has no ${nic === undefined ? 'vLAN' : 'machine'} ${name}`,
-      `choose one of ${nearestNames(
-        name,
-        [...show.entities, ...(nic === undefined ? show.lans : [])].map((one) => one.name)
-      )}`
+      `choose one of ${nearestNames(name, [...show.entities, ...(nic === undefined ? show.lans : [])])}`
     )
   const [only, ...others] = entity.nics
   if (nic === undefined && only !== undefined && others.length === 0) return { entity: name, nic: only.name }

@@ -64,7 +64,8 @@ const maxNearest = 5
 const maxComparedLength = 64
 
 /** Joins the names that can replace an unknown one: all of a few, or else `n45, n145, … (the nearest of 450)`. */
-export function nearestNames(word: string, names: readonly string[]): string {
+export function nearestNames(word: string, choices: readonly (string | { readonly name: string })[]): string {
+  const names = choices.map((choice) => (typeof choice === 'string' ? choice : choice.name))
   if (names.length <= maxListed) return names.join(', ') || 'none'
   const typed = word.slice(0, maxComparedLength).toLowerCase()
   const nearestFirst = names

@@ -128,10 +128,7 @@ export function entityOf(spec: Spec, name: string): SpecEntity {
   throw new ViolinError(
     'unknown-entity',
     `${spec.name} has no machine ${name}`,
-    `choose one of ${nearestNames(
-      name,
-      spec.entities.map((other) => other.name)
-    )}`
+    `choose one of ${nearestNames(name, spec.entities)}`
   )
 }
 
@@ -142,10 +139,7 @@ export function nicOf(entity: SpecEntity, name: string): SpecNic {
   throw new ViolinError(
     'unknown-entity',
     `${entity.name} has no vNIC ${name}`,
-    `it has ${nearestNames(
-      name,
-      entity.nics.map((other) => other.name)
-    )}`
+    `it has ${nearestNames(name, entity.nics)}`
   )
 }
 

@@ -36,10 +36,7 @@ export function addNic(spec: Spec, entity: string, newNic: NicSpec): { spec: Spe
     throw new ViolinError(
       'unknown-lan',
       `${spec.name} has no vLAN ${newNic.lan}`,
-      `choose one of ${nearestNames(
-        newNic.lan,
-        spec.lans.map(({ name }) => name)
-      )}`
+      `choose one of ${nearestNames(newNic.lan, spec.lans)}`
     )
   if (machine.nics.length >= maxNicsPerEntity)
     throw new ViolinError(
@@ -69,10 +66,7 @@ export function removeNic(spec: Spec, entity: string, nic: string): Spec {
     throw new ViolinError(
       'refused',
       `${entity} has no vNIC ${nic}`,
-      `it has ${nearestNames(
-        nic,
-        machine.nics.map(({ name }) => name)
-      )}`
+      `it has ${nearestNames(nic, machine.nics)}`
     )
   return changeNics(spec, machine, (nics) => nics.filter(({ name }) => name !== nic))
 }

@@ -129,10 +129,7 @@ function chooseLan({ name: violin, lans }: Spec, name: string | undefined): Spec
     name === undefined ? `${violin} has ${lans.length} vLANs` : `${violin} has no vLAN ${name}`,
     name === undefined
       ? `name one of them, as in ${violin}/${lans[0]?.name ?? 'LAN'}`
-      : `choose one of ${nearestNames(
-          name,
-          lans.map((one) => one.name)
-        )}`
+      : `choose one of ${nearestNames(name, lans)}`
   )
 }
 

@@ -95,10 +95,7 @@ export function withExit(spec: Spec, member: string, isExit: boolean): Spec {
     throw new ViolinError(
       'unknown-entity',
       `no host of ${spec.name} is named ${member}`,
-      `choose one of ${nearestNames(
-        member,
-        spec.entities.filter(isAttached).map((one) => one.name)
-      )}`
+      `choose one of ${nearestNames(member, spec.entities.filter(isAttached))}`
     )
   const { exit, ...plain } = entity
   if (isExit && exit === undefined && exitsOf(spec).length >= maxExits)

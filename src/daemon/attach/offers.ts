@@ -225,9 +225,6 @@ function assertLan(spec: Spec, lan: string): void {
   throw new ViolinError(
     'unknown-lan',
     `${spec.name} has no vLAN ${lan}`,
-    `choose one of ${nearestNames(
-      lan,
-      spec.lans.map(({ name }) => name)
-    )}`
+    `choose one of ${nearestNames(lan, spec.lans)}`
   )
 }

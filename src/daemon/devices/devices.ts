@@ -295,7 +295,7 @@ function findExit(spec: Spec, name: string): NonNullable<Device['exit']> {
     exits.length === 0 ? `${spec.name} has no exit` : `${name} is no exit of ${spec.name}`,
     exits.length === 0
       ? 'see docs/guides/exit-nodes.md'
-      : `choose one of ${nearestNames(name, [...exits.map((one) => one.name), anyExit])}`
+      : `choose one of ${nearestNames(name, [...exits, anyExit])}`
   )
 }
 

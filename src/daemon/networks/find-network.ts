@@ -109,10 +109,7 @@ function noSuchNetwork(
   all: readonly OfferedNetwork[],
   isAnySilent: boolean
 ): ViolinError {
-  const names = nearestNames(
-    name ?? '',
-    all.map((one) => one.name)
-  )
+  const names = nearestNames(name ?? '', all)
   return new ViolinError(
     'unknown-violin',
     `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,

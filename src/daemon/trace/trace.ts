@@ -158,7 +158,7 @@ export function findSender(violin: ViolinView, name: string, statuses: StatusMap
   const entity = findByName(violin.spec?.entities ?? [], name)
   const see = `see violin show ${violin.name}`
   if (entity === undefined) {
-    const names = nearestNames(name, violin.spec?.entities.map((one) => one.name) ?? [])
+    const names = nearestNames(name, violin.spec?.entities ?? [])
     throw new ViolinError('unknown-entity', `${violin.name} has no machine ${name}`, `choose one of ${names}`)
   }
   if (!isMachine(entity))

@@ -25,7 +25,7 @@ export type SessionParts = Parameters<typeof findRunningHost>[0] & {
 export function entityNamed(violin: ViolinView, machine: string): SpecEntity {
   const entity = violin.spec?.entities.find(({ name }) => name === machine)
   if (entity !== undefined) return entity
-  const entityNames = nearestNames(machine, violin.spec?.entities.map(({ name }) => name) ?? [])
+  const entityNames = nearestNames(machine, violin.spec?.entities ?? [])
   throw new ViolinError('unknown-entity', `${violin.name} has no machine ${machine}`, `it has ${entityNames}`)
 }
 

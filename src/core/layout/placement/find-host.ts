@@ -50,10 +50,7 @@ export function findHost<H extends NamedHost>(nameOrId: string, hosts: readonly 
     )
   const match = matches[0]
   if (match === undefined) {
-    const knownNames = nearestNames(
-      nameOrId,
-      hosts.map(({ name }) => name)
-    )
+    const knownNames = nearestNames(nameOrId, hosts)
     const suggestion = closestMatch(
       nameOrId,
       hosts.map(({ name }) => name)
