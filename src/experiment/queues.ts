@@ -1,20 +1,12 @@
 /** Turns the counters of a link's queues into series: length, sojourn time, rate, drops and marks over time. */
 import type { QueueCounters } from '#api/results.ts'
-import type { LinkDirectionName } from '#core/spec/link.ts'
 import type { Plot } from '#plot/plot.ts'
 import type { Value } from './measured.ts'
 
 /** The length of a queue at a time, and what happened since the sample before. */
-export interface QueueSample {
-  readonly direction: LinkDirectionName
-  readonly frames: number
-  readonly bytes: number
+export interface QueueSample extends Omit<QueueCounters, 'sojournUs'> {
   /** Mean over the frames that left the queue; null: none did. */
   readonly sojournMs: number | null
-  readonly sentFrames: number
-  readonly sentBytes: number
-  readonly drops: number
-  readonly marks: number
 }
 
 export type TimedSample = QueueSample & { readonly atMs: number; readonly step: string }

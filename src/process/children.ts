@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs'
+import type { ChildProcess } from 'node:child_process'
+import { readOrEmpty } from './files/read.ts'
 
 /** Returns the child processes of a process; none if it has ended. */
 export function childrenOf(pid: number): number[] {
@@ -6,10 +7,13 @@ export function childrenOf(pid: number): number[] {
 }
 
 export function childrenOfThread(pid: number, thread: number): number[] {
-  try {
-    const text = readFileSync(`/proc/${pid}/task/${thread}/children`, 'latin1')
-    return text.split(' ').filter(Boolean).map(Number)
-  } catch {
-    return []
-  }
+  return readOrEmpty(`/proc/${pid}/task/${thread}/children`).split(' ').filter(Boolean).map(Number)
+}
+
+/** Resolves when a child has ended, or could not start. With `close`, its output has been read by then. */
+export function whenEnded(child: ChildProcess, event: 'exit' | 'close' = 'exit'): Promise<void> {
+  return new Promise((resolve) => {
+    child.once('error', () => resolve())
+    child.once(event, () => resolve())
+  })
 }

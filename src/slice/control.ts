@@ -2,6 +2,7 @@
  * The server of `control.sock`: answers requests line by line, sends events to daemons that said hello, and turns a
  * connection into a session. The socket's permissions restrict access; a daemon of a lower generation is refused.
  */
+import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
 import { asError, errorData, ViolinError } from '#core/base/errors.ts'
 import type { Duplex } from 'node:stream'
@@ -54,11 +55,7 @@ export class Control {
 
   /** Resolves when daemons can connect. */
   async listening(): Promise<void> {
-    if (this.#server.listening) return
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('listening', resolve)
-      this.#server.once('error', reject)
-    })
+    if (!this.#server.listening) await once(this.#server, 'listening')
   }
 
   /** Sends an event to the daemons of the highest generation. */

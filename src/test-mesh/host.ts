@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
-import { errorData } from '#core/base/errors.ts'
+import { errorData, ignoring } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { runSync, spawn, systemEnvironment } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
@@ -264,12 +264,9 @@ export function violinProgram(): string {
 
 /** Kills a child and its own children, which may keep its output open. */
 function killGroup(child: ChildProcess): void {
-  if (child.pid === undefined || child.exitCode !== null) return
-  try {
-    process.kill(-child.pid, 'SIGKILL')
-  } catch (error: unknown) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
-  }
+  const { pid } = child
+  if (pid === undefined || child.exitCode !== null) return
+  ignoring(['ESRCH'], () => process.kill(-pid, 'SIGKILL'))
 }
 
 /** Waits for the end of a child, and returns its status and output. */

@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { Tasks } from '#api/tasks.ts'
 import { errorFrom, type ErrorData, ViolinError } from '#core/base/errors.ts'
+import { parseJson } from '#core/base/json.ts'
 import { compileCacheFlags } from '#process/compile-cache.ts'
 import { smallHostFlags } from '#process/small-host.ts'
 import { spawn } from '#process/spawn.ts'
@@ -71,7 +72,7 @@ export async function runDaemonTask<T extends keyof Tasks>(
   child.stdin.on('error', () => {})
   child.stdin.end(JSON.stringify(options))
   const answer = await text(child.stdout)
-  const line = parseResult(answer)
+  const line = (parseJson(answer) ?? {}) as { readonly ok?: unknown; readonly error?: ErrorData }
   if (line.error !== undefined) throw errorFrom(line.error)
   if (!('ok' in line))
     throw new ViolinError('internal', `${task} returned no result`, 'run it again with --debug')
@@ -85,12 +86,4 @@ export async function runDaemonTask<T extends keyof Tasks>(
  */
 function nodeFlags(program: Program): readonly string[] {
   return program === 'lab' ? [] : ['--max-semi-space-size=4', '--single-threaded-gc', ...smallHostFlags()]
-}
-
-function parseResult(line: string): { readonly ok?: unknown; readonly error?: ErrorData } {
-  try {
-    return JSON.parse(line) as { ok?: unknown; error?: ErrorData }
-  } catch {
-    return {}
-  }
 }

@@ -43,9 +43,9 @@ export function resolverClients(spec: Spec): (address: string) => boolean {
     if (asking === undefined) return false
     const devices = (): typeof ports =>
       ports.filter(({ entity, hosts }) => withExit.has(entity) && hosts.some((host) => host === asking.key))
-    const isAllowed = decided.get(address) ?? [asking, ...devices()].some(({ key }) => mayUseExit(spec, key))
-    decided.set(address, isAllowed)
-    return isAllowed
+    return decided.getOrInsertComputed(address, () =>
+      [asking, ...devices()].some(({ key }) => mayUseExit(spec, key))
+    )
   }
   clientsBySpec.set(spec, mayAsk)
   return mayAsk

@@ -43,8 +43,7 @@ const ruleSets = new WeakMap<Access, RuleSet>()
  */
 export function canUseRoute(access: Access | undefined, member: SpecEntity, route: string): boolean {
   if (access === undefined) return true
-  const rules = ruleSets.get(access) ?? new RuleSet(access)
-  ruleSets.set(access, rules)
+  const rules = ruleSets.getOrInsertComputed(access, () => new RuleSet(access))
   const ownEnds = [...member.hosts, ...rangesOf(offeredRoutes(member))]
   return rangesOf([route]).some((far) =>
     ownEnds.some((own) => rules.mayConnect(own, far) || rules.mayConnect(far, own))

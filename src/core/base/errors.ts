@@ -2,7 +2,7 @@
  * Defines all errors that users see. Each error states what failed, why, and the remedy. Errors are plain data, so that
  * the same text reaches the user from any process.
  */
-import { parseJson } from './json.ts'
+import { isObject, parseJson } from './json.ts'
 import { printable } from './printable.ts'
 
 /** All error codes with the exit status of the command line (1 refused or failed, 2 wrong usage). */
@@ -142,11 +142,8 @@ export function errorFrom(data: ErrorData): ViolinError {
 /** Parses an error that another process wrote as JSON; null: the text is something else. */
 export function readError(json: string): ViolinError | null {
   const data = parseJson(json)
-  const line = (name: string): unknown =>
-    typeof data === 'object' && data !== null ? Reflect.get(data, name) : undefined
-  const code = line('code')
-  const message = line('message')
-  const remedy = line('remedy')
+  if (!isObject(data)) return null
+  const { code, message, remedy } = data
   if (typeof code !== 'string' || typeof message !== 'string' || typeof remedy !== 'string') return null
   return errorFrom({ code: code as ErrorCode, message, remedy })
 }

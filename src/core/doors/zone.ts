@@ -128,10 +128,11 @@ function hasNamesBelow({ owner }: Zone, name: string): boolean {
 const namesByAddress = new WeakMap<Zone['addresses'], ReadonlyMap<string, string>>()
 
 function nameOf(zone: Zone, { isIpv6: ipv6, first }: Network): string | undefined {
-  const names =
-    namesByAddress.get(zone.addresses) ??
-    new Map([...zone.addresses].flatMap(([name, all]) => all.map((address) => [address, name] as const)))
-  namesByAddress.set(zone.addresses, names)
+  const names = namesByAddress.getOrInsertComputed(
+    zone.addresses,
+    () =>
+      new Map([...zone.addresses].flatMap(([name, all]) => all.map((address) => [address, name] as const)))
+  )
   return names.get(ipv6 ? formatIpv6(first) : formatIpv4(Number(first)))
 }
 

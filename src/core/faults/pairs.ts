@@ -53,8 +53,7 @@ export function conditionsByReceiver(spec: Layout): Map<string, Map<string, Path
     const to = new Set(machinesOf(spec, rule.to))
     const own = conditionsOf(rule)
     for (const receiver of new Set([...to, ...(rule.oneWay ? [] : from)])) {
-      const senders = receivers.get(receiver) ?? new Map<string, PathConditions>()
-      receivers.set(receiver, senders)
+      const senders = receivers.getOrInsertComputed(receiver, () => new Map<string, PathConditions>())
       // A machine can be in both groups.
       const others = new Set([
         ...(to.has(receiver) ? from : []),

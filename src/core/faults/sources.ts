@@ -32,9 +32,7 @@ export class Sources {
 
   seenOn(lan: string): SeenSources {
     const around = this.#natsAround(lan)
-    const seen = this.#seen.get(around[0]) ?? this.#seenFrom(around)
-    this.#seen.set(around[0], seen)
-    return seen
+    return this.#seen.getOrInsertComputed(around[0], () => this.#seenFrom(around))
   }
 
   /** Returns a router with a plain `nat:` that may translate the packets of a sender to a vLAN; undefined: none does. */

@@ -65,8 +65,12 @@ class TableBuilder {
     for (const [name, conditions] of senders) {
       const sender = findByName(this.#spec.entities, name) as SpecEntity
       const key = JSON.stringify(conditions)
-      const group = groups.get(key) ?? { ...conditions, macs: [], routerMacs: [], addresses: [] }
-      groups.set(key, group)
+      const group = groups.getOrInsertComputed(key, () => ({
+        ...conditions,
+        macs: [],
+        routerMacs: [],
+        addresses: []
+      }))
       const macs = sender.nics.filter((nic) => nic.lan === lan).map((nic) => this.#macOf(name, nic.name))
       group[sender.kind === 'router' ? 'routerMacs' : 'macs'].push(...macs)
       const { addresses, unknown } = this.#recognise(sender, lan, receiver.name, senders)

@@ -62,15 +62,16 @@ export function mayJoin({ admit, offers = [] }: Spec, host: HostId): boolean {
 export function entryOf(spec: Spec | null, host: HostId): SpecEntity | undefined {
   if (spec === null) return undefined
   const { entities } = spec
-  const byHost =
-    entries.get(entities) ??
-    new Map(
-      entities
-        .filter(isAttached)
-        .toReversed()
-        .map((entity) => [entity.hosts[0], entity])
-    )
-  entries.set(entities, byHost)
+  const byHost = entries.getOrInsertComputed(
+    entities,
+    () =>
+      new Map(
+        entities
+          .filter(isAttached)
+          .toReversed()
+          .map((entity) => [entity.hosts[0], entity])
+      )
+  )
   return byHost.get(host)
 }
 

@@ -180,26 +180,22 @@ const indexes = new WeakMap<readonly Addressed[], Index>()
 
 /** Returns the entities that routes depend on. They are found once, because every entity needs them. */
 function indexOf(addressed: readonly Addressed[]): Index {
-  const index = indexes.get(addressed) ?? {
+  return indexes.getOrInsertComputed(addressed, () => ({
     byName: new Map(addressed.map((one) => [one.entity.name, one])),
     routers: addressed.filter(({ entity }) => entity.kind === 'router'),
     waysOut: addressed.filter(({ entity }) => isWayOut(entity))
-  }
-  indexes.set(addressed, index)
-  return index
+  }))
 }
 
 const graphs = new WeakMap<readonly Addressed[], RouteGraph>()
 
 function graphOf({ lans }: Topology, addressed: readonly Addressed[]): RouteGraph {
-  const graph =
-    graphs.get(addressed) ??
+  return graphs.getOrInsertComputed(addressed, () =>
     routeGraphOf(
       lans,
       indexOf(addressed).routers.map(({ entity, nics }) => ({ ...entity, nics }))
     )
-  graphs.set(addressed, graph)
-  return graph
+  )
 }
 
 function ownLans(self: string, addressed: readonly Addressed[], ipv6: boolean): NextHops {

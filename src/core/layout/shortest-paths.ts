@@ -87,8 +87,7 @@ const adjacents = new WeakMap<RouteGraph, readonly [Map<string, Adjacent>, Map<s
 
 /** Returns the vLANs that are one router away, each with the address of the first such router. */
 function adjacentLans(graph: RouteGraph, lan: string, ipv6: boolean): Adjacent {
-  let families = adjacents.get(graph)
-  if (families === undefined) adjacents.set(graph, (families = [new Map(), new Map()]))
+  const families = adjacents.getOrInsertComputed(graph, () => [new Map(), new Map()])
   const byLan = families[ipv6 ? 1 : 0]
   const known = byLan.get(lan)
   if (known !== undefined) return known

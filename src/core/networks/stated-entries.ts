@@ -179,12 +179,10 @@ const specsWithoutMembers = new WeakMap<Spec, Spec>()
 
 /** Returns what the entity of a new member depends on, once its addresses are known to be free. */
 function withoutMembers(signed: Spec): Spec {
-  const spec = specsWithoutMembers.get(signed) ?? {
+  return specsWithoutMembers.getOrInsertComputed(signed, () => ({
     ...signed,
     entities: signed.entities.filter((one) => !isAttached(one))
-  }
-  specsWithoutMembers.set(signed, spec)
-  return spec
+  }))
 }
 
 /** Returns the entities of all other hosts. A renamed one is there twice, first with its reserved former name. */

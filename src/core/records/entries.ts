@@ -70,11 +70,9 @@ function confirmedAt(record: EntryRecord, crypto: Crypto): number {
   if (confirmation === null || typeof entry === 'string') return 0
   const { witness, at, signature } = confirmation
   const host = record.chain?.host as HostId
-  const date =
-    verified.get(record) ??
-    (crypto.verify(witness, confirmedBytes(violin, host, entry, at), signature) ? at : 0)
-  verified.set(record, date)
-  return date
+  return verified.getOrInsertComputed(record, () =>
+    crypto.verify(witness, confirmedBytes(violin, host, entry, at), signature) ? at : 0
+  )
 }
 
 function confirmedBytes(

@@ -134,8 +134,7 @@ export function holderNeighbours(
   self: HostId,
   isDead: (host: HostId) => boolean = () => false
 ): readonly HostId[] {
-  const ring = rings.get(holders) ?? [...holders].toSorted((a, b) => (a < b ? -1 : 1))
-  rings.set(holders, ring)
+  const ring = rings.getOrInsertComputed(holders, () => [...holders].toSorted((a, b) => (a < b ? -1 : 1)))
   const ownIndex = ring.indexOf(self)
   if (ownIndex < 0) return []
   if (ring.length <= fullyConnectedHolders) return ring.filter((host) => host !== self)

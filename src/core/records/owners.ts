@@ -14,8 +14,7 @@ import type { Tree } from './tree.ts'
 export function hostsOfOwner(hosts: Tree | null, owner: PublicKey): readonly HostId[] {
   if (hosts === null) return none
   if (hosts.children === null) return ownersIn(hosts).get(owner) ?? none
-  const cached = branches.get(hosts) ?? new Map<PublicKey, readonly HostId[]>()
-  branches.set(hosts, cached)
+  const cached = branches.getOrInsertComputed(hosts, () => new Map<PublicKey, readonly HostId[]>())
   const cachedHosts = cached.get(owner)
   if (cachedHosts !== undefined) return cachedHosts
   const owningHosts = hosts.children.flatMap((child) => hostsOfOwner(child, owner))

@@ -38,9 +38,7 @@ function isMulticast6Router(entity: SpecEntity): boolean {
  * equal paths, the order of the topology decides.
  */
 export function multicastTree(spec: Spec): ReadonlyMap<string, Branches> {
-  const tree = trees.get(spec) ?? treeOf(spec)
-  trees.set(spec, tree)
-  return tree
+  return trees.getOrInsertComputed(spec, () => treeOf(spec))
 }
 
 /** Trees of specs, which are immutable: each router needs the same one. */
@@ -51,9 +49,7 @@ function treeOf(spec: Spec): ReadonlyMap<string, Branches> {
   const routersByLan = new Map<string, { readonly router: SpecEntity; readonly nic: SpecNic }[]>()
   for (const router of routers)
     for (const nic of ipv6Nics(router)) {
-      const routersOnLan = routersByLan.get(nic.lan) ?? []
-      routersOnLan.push({ router, nic })
-      routersByLan.set(nic.lan, routersOnLan)
+      routersByLan.getOrInsert(nic.lan, []).push({ router, nic })
     }
   const tree = new Map<string, SpecNic[]>()
   const reached = new Set<string>()

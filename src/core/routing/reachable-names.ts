@@ -98,9 +98,7 @@ export class ReachableNames {
     const asker = findByName(this.multihomed, machine.name) ?? endpointOf(machine, { entities: [], lans: [] })
     const nics = asker.nics.map((nic) => ({ ...nic, ips: nic.ips.map(isIpv6) }))
     const key = JSON.stringify([asker.isRouter, asker.setsRoutes, asker.gateways, nics])
-    const rows = this.#views.get(key) ?? this.#viewOf(asker)
-    this.#views.set(key, rows)
-    return rows
+    return this.#views.getOrInsertComputed(key, () => this.#viewOf(asker))
   }
 
   #viewOf(asker: Endpoint): readonly NameRow[] {

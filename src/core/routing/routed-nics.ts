@@ -89,8 +89,9 @@ export function isDefaultGateway({ kind, routes }: SpecEntity): boolean {
  */
 export function entityNumber({ entities }: Spec, { name }: SpecEntity): number {
   const rank = ({ kind }: SpecEntity): number => Number(kind !== 'router')
-  const ordered = routersFirst.get(entities) ?? entities.toSorted((a, b) => rank(a) - rank(b))
-  routersFirst.set(entities, ordered)
+  const ordered = routersFirst.getOrInsertComputed(entities, () =>
+    entities.toSorted((a, b) => rank(a) - rank(b))
+  )
   return indexOfName(ordered, name) + 1
 }
 

@@ -107,7 +107,5 @@ function hasCaughtUp(holders: Iterable<HostId>, view: HostView, contact: PeerCon
 }
 
 function claimsOn(name: string, claims: ClaimsByEntity): Map<HostId, PeerClaim> {
-  const entityClaims = claims.get(name) ?? new Map<HostId, PeerClaim>()
-  claims.set(name, entityClaims)
-  return entityClaims
+  return claims.getOrInsertComputed(name, () => new Map<HostId, PeerClaim>())
 }

@@ -71,8 +71,7 @@ export class ClaimLedger {
 
   /** Returns this host's entities of a VIOLIN, by name, to read and to change. */
   entities(violin: ViolinId): Map<string, LedgerEntry> {
-    const entries = this.#entries.get(violin) ?? new Map<string, LedgerEntry>()
-    this.#entries.set(violin, entries)
+    const entries = this.#entries.getOrInsertComputed(violin, () => new Map<string, LedgerEntry>())
     this.#restore(violin, entries)
     return entries
   }
@@ -97,8 +96,7 @@ export class ClaimLedger {
     if (formerClaims !== undefined) restoreFormerClaims(claims, formerClaims, listed, entries, this.#self)
     const inputs = buildClaimInputs(listed, claims, entries, holders, view, contact)
     for (const { name, local } of inputs) if (local === null) entries.delete(name)
-    const ages = this.#ages.get(violin) ?? { generations: new Map(), claims: new Map() }
-    this.#ages.set(violin, ages)
+    const ages = this.#ages.getOrInsertComputed(violin, () => ({ generations: new Map(), claims: new Map() }))
     return inputs.map((input) => {
       const { name, generation, local } = input
       const moved =
@@ -180,8 +178,7 @@ export class ClaimLedger {
         const why = restart === 'never' ? neverRestartsReason : reason
         entries.set(name, { claim, state: restored, reason: why, superseded: 0, supersededBy: null })
       } else if (restored === 'stopped') {
-        const claims = this.#former.get(violin) ?? new Map<string, number>()
-        this.#former.set(violin, claims.set(name, claim))
+        this.#former.getOrInsert(violin, new Map()).set(name, claim)
       }
     }
   }

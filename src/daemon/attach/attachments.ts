@@ -19,17 +19,13 @@ import type { Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { AttachedRow, AttachRow } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
 import { withoutRetryNotice } from '#core/status/reasons.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { usableRoutes } from '../doors/attached.ts'
 import type { Doors } from '../doors/doors.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { assertHasDriver, assertLendsDriver } from '../peers/drivers.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import type { AddedEntity, Offers } from './offers.ts'
-import type { Peers } from '../peers/peers.ts'
 import type { Pointers } from '../status/pointers.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
-import type { Records } from '../records/records.ts'
 import { entityState } from '../status/show.ts'
 import type { HostStatus, Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
@@ -47,18 +43,13 @@ const obstacles = {
   dhcp: ['no DHCP server answers', 'start one on the vLAN, or omit `--ip dhcp`']
 } as const
 
-export interface AttachmentsParts {
-  readonly host: Host
-  readonly records: Records
+export interface AttachmentsParts extends HostParts<'host' | 'records' | 'peers' | 'mesh' | 'eventLog'> {
   readonly doors: Doors
   readonly violins: Violins
   readonly offers: Offers
   readonly pointers: Pointers
-  readonly peers: Peers
-  readonly mesh: Mesh
   readonly statuses: Statuses
   readonly reconciler: Reconciler
-  readonly eventLog: EventLog
 }
 
 export interface AttachRequest {

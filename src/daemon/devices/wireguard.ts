@@ -8,6 +8,7 @@ import { connect } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { doctorRemedy, ViolinError } from '#core/base/errors.ts'
 import { bypassMark } from '#core/doors/mesh-bypass.ts'
+import { whenEnded } from '#process/children.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { deleteInterface } from '../doors/attached.ts'
@@ -167,10 +168,7 @@ function startUserspace(name: string): Implementation {
   let lastLine = ''
   for (const output of [child.stdout, child.stderr])
     output.on('data', (chunk: Buffer) => (lastLine = chunk.toString().trim().split('\n').at(-1) ?? ''))
-  const ended = new Promise<void>((resolve) => {
-    child.once('error', () => resolve())
-    child.once('close', () => resolve())
-  })
+  const ended = whenEnded(child, 'close')
   let isClosed = false
   return {
     broken: new Promise((resolve) => {

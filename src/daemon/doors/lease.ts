@@ -176,10 +176,6 @@ function openHeldFifo(path: string): number | null {
 }
 
 function send(fifo: number, word: 'renew' | 'end'): void {
-  try {
-    writeSync(fifo, `${word}\n`)
-  } catch (error: unknown) {
-    // The holder has exited, so the lease has ended.
-    if ((error as NodeJS.ErrnoException).code !== 'EPIPE') throw error
-  }
+  // EPIPE: the holder has exited, so the lease has ended.
+  ignoring(['EPIPE'], () => writeSync(fifo, `${word}\n`))
 }

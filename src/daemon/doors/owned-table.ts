@@ -6,6 +6,7 @@ import { doctorRemedy, ViolinError } from '#core/base/errors.ts'
 import { exitTableOf } from '#core/doors/exit-rules.ts'
 import { forwardTableOf } from '#core/doors/forward-rules.ts'
 import { lacksOwnedTables } from '#core/doors/jetway-rules.ts'
+import { whenEnded } from '#process/children.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
@@ -77,14 +78,9 @@ export class OwnedTable {
       cwd: '/'
     }) as Keeper
     this.#keeper.stdin.on('error', () => undefined)
-    this.ended = new Promise((resolve) => {
-      const end = (): void => {
-        this.#hasEnded = true
-        this.#onOutput?.()
-        resolve()
-      }
-      this.#keeper.once('error', end)
-      this.#keeper.once('exit', end)
+    this.ended = whenEnded(this.#keeper).then(() => {
+      this.#hasEnded = true
+      this.#onOutput?.()
     })
     this.#keeper.stdout.on('data', (chunk: Buffer) => {
       this.#output = (this.#output + chunk.toString()).slice(-maxBytes)
@@ -180,10 +176,7 @@ export function deleteOnExit(device: string, namespace: number): Pick<Door, 'bro
     cwd: '/'
   }) as ChildProcessByStdio<Writable, null, null>
   keeper.stdin.on('error', () => undefined)
-  const ended = new Promise<void>((resolve) => {
-    keeper.once('error', () => resolve())
-    keeper.once('exit', () => resolve())
-  })
+  const ended = whenEnded(keeper)
   let isClosed = false
   return {
     broken: new Promise((resolve) => {

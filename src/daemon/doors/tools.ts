@@ -1,7 +1,9 @@
 /** Runs programs that set up interfaces and packet filters: iproute2, nftables, conntrack. */
+import { addAbortListener } from 'node:events'
 import { accessSync, constants, existsSync, writeFileSync } from 'node:fs'
 import * as z from 'zod'
 import { doctorRemedy, ViolinError } from '#core/base/errors.ts'
+import { whenEnded } from '#process/children.ts'
 import { programPath } from '#process/programs.ts'
 import { run as runTool, spawn } from '#process/spawn.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
@@ -105,14 +107,8 @@ export async function traceNft(onOutput: (text: string) => void, signal: AbortSi
     text = (text + chunk.toString()).slice(-maxBytes)
     onOutput(text)
   })
-  const end = (): void => void monitor.kill('SIGKILL')
-  signal.addEventListener('abort', end, { once: true })
-  if (signal.aborted) end()
-  await new Promise<void>((resolve) => {
-    monitor.once('error', () => resolve())
-    monitor.once('exit', () => resolve())
-  })
-  signal.removeEventListener('abort', end)
+  using _listener = addAbortListener(signal, () => monitor.kill('SIGKILL'))
+  await whenEnded(monitor)
 }
 
 /** Throws ViolinError `refused` if the parameters of network stacks are read-only. No door is safe without its own. */

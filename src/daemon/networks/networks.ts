@@ -23,7 +23,8 @@ import { checkAcceptedDomains } from '#core/names/owner-names.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { JoinNetworkRequest, NetworkOptions } from '#api/contract.ts'
+import type { JoinNetworkRequest } from '#api/contract.ts'
+import type { Request } from '#api/methods.ts'
 import type { Progress } from '#api/results.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
 import { assertNoOverlap, ownRoutes } from '../doors/attached.ts'
@@ -72,14 +73,7 @@ export class Networks {
   }
 
   /** Creates a network and attaches this host. Throws ViolinError. */
-  async *create(
-    request: NetworkOptions & {
-      readonly name: string
-      readonly subnet?: string
-      readonly approve?: boolean
-      readonly ipv6?: boolean
-    }
-  ): AsyncGenerator<Progress, void, void> {
+  async *create(request: Request<'createNetwork'>): AsyncGenerator<Progress, void, void> {
     const { name, approve = false, ipv6 = true } = request
     const { topologies, memberships, violins, host, records } = this.#parts
     assertHasDriver(host, 'tap')

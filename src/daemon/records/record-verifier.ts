@@ -50,10 +50,9 @@ export class RecordVerifier {
 
   async #verifyInThread(bytes: Uint8Array): Promise<[string, Verified]> {
     const hash = hashOf(bytes)
-    const running =
-      this.#running.get(hash) ??
+    const running = this.#running.getOrInsertComputed(hash, () =>
       this.#thread.run('verifyRecord', bytes, this.#root).finally(() => this.#running.delete(hash))
-    this.#running.set(hash, running)
+    )
     return [hash, await running]
   }
 }

@@ -13,6 +13,7 @@ import {
   signedVersionOf
 } from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { parseJsonBytes } from '#store/codecs.ts'
 import { crypto } from '../local/crypto.ts'
 import type { RecordChange } from './record-store.ts'
 
@@ -109,11 +110,7 @@ export class SupersededVersions {
 
 /** Reads a stored version; null: the entry is invalid, and a loss goes unreported. */
 function parseVersion(value: Uint8Array): StoredVersion | null {
-  try {
-    return storedVersion.parse(JSON.parse(new TextDecoder().decode(value)))
-  } catch {
-    return null
-  }
+  return storedVersion.safeParse(parseJsonBytes(value)).data ?? null
 }
 
 /** The known results of {@link contentHash}, which takes a second for the largest VIOLIN. */

@@ -238,9 +238,7 @@ export class Reconciler {
           .catch(() => null) ?? null
       )
     }
-    const status = this.#nextStatuses.get(violin) ?? request()
-    this.#nextStatuses.set(violin, status)
-    return status
+    return this.#nextStatuses.getOrInsertComputed(violin, request)
   }
 
   /** Publishes the state again if its record expires soon. */

@@ -61,11 +61,12 @@ export class RunningViolins {
   }
 
   getOrAdd(violin: ViolinId): Running {
-    const existing = this.#running.get(violin)
-    if (existing !== undefined) return existing
-    const created: Running = { part: null, entities: new Map(), switches: new Map(), error: '' }
-    this.#running.set(violin, created)
-    return created
+    return this.#running.getOrInsertComputed(violin, () => ({
+      part: null,
+      entities: new Map(),
+      switches: new Map(),
+      error: ''
+    }))
   }
 
   delete(violin: ViolinId): void {

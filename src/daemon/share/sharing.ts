@@ -13,20 +13,16 @@ import { grantedHosts } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
-import type { Host } from '../peers/host.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { ownerKeyFor } from '../peers/owner-keys.ts'
-import { findMember, type Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import { findMember } from '../peers/peers.ts'
 import type { Violins } from '../status/violins.ts'
 import type { DryRuns } from '../violins/dry-run/dry-runs.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Leftovers } from './leftovers.ts'
 import type { SharedCopies } from './shared-copies.ts'
 
-export interface SharingParts {
-  readonly host: Host
-  readonly records: Records
-  readonly peers: Peers
+export interface SharingParts extends HostParts<'host' | 'records' | 'peers'> {
   readonly violins: Violins
   readonly changes: ViolinEditor
   readonly copies: SharedCopies

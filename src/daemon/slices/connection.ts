@@ -1,4 +1,5 @@
 /** Sends requests to a slice over its `control.sock`, and receives its events. */
+import { once } from 'node:events'
 import type { ZodType } from 'zod'
 import { connect, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -178,17 +179,12 @@ export async function openSession(path: string, request: SliceSessionRequest | C
   return socket
 }
 
-function connectSocket(path: string): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    const socket = connect(path)
-    socket.once('error', reject)
-    socket.once('connect', () => {
-      socket.off('error', reject)
-      // Ignore errors: each is followed by `close`, which is handled.
-      socket.on('error', () => undefined)
-      resolve(socket)
-    })
-  })
+async function connectSocket(path: string): Promise<Socket> {
+  const socket = connect(path)
+  // Ignore later errors: each is followed by `close`, which is handled.
+  socket.on('error', () => undefined)
+  await once(socket, 'connect')
+  return socket
 }
 
 function sliceEnded(): ViolinError {

@@ -9,6 +9,7 @@ import { chown, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
+import { whenEnded } from '#process/children.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { findProgram, installRemedy, programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
@@ -108,9 +109,7 @@ export async function freezeMachine(
     stdio: 'ignore',
     cwd: '/'
   })
-  const { promise: ended, resolve } = Promise.withResolvers<boolean>()
-  child.once('error', () => resolve(true))
-  child.once('exit', () => resolve(true))
+  const ended = whenEnded(child).then(() => true)
   while (!existsSync(join(folder, signs.saved)))
     if (await Promise.race([ended, pause(pollMs, false)])) throw await failure(folder)
   return {

@@ -5,22 +5,16 @@ import type { HostId } from '#core/base/ids.ts'
 import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
 import { hasCapability } from '#core/spec/capabilities.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import type { AdmittedHost, AdmittedHosts } from '../peers/admitted-hosts.ts'
 import { accelerationOf, missingDriversOf } from '../peers/drivers.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { type Host, hostBody, type HostState, localMembership } from '../peers/host.ts'
 import type { Loads } from '../peers/loads.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 import type { FrameContacts } from './frame-contacts.ts'
 import { hasBackup } from './mesh-warnings.ts'
 
-interface HostRowParts {
-  readonly host: Host
-  readonly mesh: Mesh
-  readonly records: Records
-  readonly peers: Peers
+interface HostRowParts extends HostParts<'host' | 'mesh' | 'records' | 'peers'> {
   readonly loads: Loads
   readonly admittedHosts: AdmittedHosts
   readonly frameContacts: FrameContacts

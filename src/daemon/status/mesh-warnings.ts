@@ -7,13 +7,9 @@ import { grantedRole } from '#core/records/sharing/access.ts'
 import { keepsAlive } from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { hasCapability } from '#core/spec/capabilities.ts'
-import type { Host } from '../peers/host.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 
-interface Parts {
-  readonly host: Host
-  readonly records: Records
-}
+type Parts = HostParts<'host' | 'records'>
 
 /** Returns the warnings; with `violin`, also that about its owners. */
 export function meshWarnings(parts: Parts, violin?: ViolinView): Diagnosis[] {

@@ -1,28 +1,17 @@
 /** Creates the parts that agree on the keys of trunks and find their paths. */
-import type { Log } from '#core/base/log.ts'
-import type { Mesh } from '#mesh/contract.ts'
 import { isPrivateBeyondUplink } from '#mesh/interfaces.ts'
 import type { Identity } from '../local/identity.ts'
 import type { UdpPorts } from '#syscalls/sockets/udp.ts'
 import { listenPort } from '../local/ports.ts'
-import type { Settings } from '../local/settings.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
+import type { HostParts } from '../peers/host-parts.ts'
 import { DatagramRelay } from '../relay/datagram-relay.ts'
 import type { Programs } from '../slices/program-copy.ts'
-import type { Slices } from '../slices/slices.ts'
 import { watchForRestore } from './restored-machine.ts'
 import { TrunkAgreement } from './trunks.ts'
 
-interface Needs {
+interface Needs extends HostParts<'records' | 'slices' | 'mesh' | 'peers' | 'settings' | 'log'> {
   readonly identity: Identity
-  readonly records: Records
-  readonly slices: Slices
-  readonly mesh: Mesh
-  readonly peers: Peers
-  readonly settings: Settings
   readonly programs: Programs
-  readonly log: Log
 }
 
 /** Creates the parts; `cleanup` closes them. */

@@ -292,10 +292,10 @@ export class Source {
 
   /** Returns the pair of a key from a map, or from a map merged into it. */
   #find(map: YAMLMap, name: string): Pair | undefined {
-    const pairs =
-      this.#pairs.get(map) ??
-      new Map(map.items.map((pair) => [isScalar(pair.key) ? pair.key.value : null, pair]))
-    this.#pairs.set(map, pairs)
+    const pairs = this.#pairs.getOrInsertComputed(
+      map,
+      () => new Map(map.items.map((pair) => [isScalar(pair.key) ? pair.key.value : null, pair]))
+    )
     const ownPair = pairs.get(name)
     if (ownPair !== undefined) return ownPair
     const merged = map.items.flatMap(({ key, value }) =>

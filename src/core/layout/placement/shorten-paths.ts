@@ -230,8 +230,7 @@ class Search {
 
   #countPorts(name: string, host: HostId, sign: number): void {
     for (const lan of this.#places.lans.get(name) ?? []) {
-      const ports = this.#ports.get(lan) ?? new Map<HostId, number>()
-      this.#ports.set(lan, ports)
+      const ports = this.#ports.getOrInsertComputed(lan, () => new Map<HostId, number>())
       const count = (ports.get(host) ?? 0) + sign
       if (count === 0) ports.delete(host)
       else ports.set(host, count)

@@ -104,11 +104,9 @@ export class Revocations {
   /** Returns the revocation by a senior that covers an author. The recursion ends, because it only asks for seniors. */
   #oustingOf(author: Chain | null): RevocationRecord | null {
     if (author === null) return null
-    const known = this.#oustings.get(author)
-    if (known !== undefined) return known
-    const ousting = this.#covering(author, ({ chain }) => bySeniority(chain, author) < 0)
-    this.#oustings.set(author, ousting)
-    return ousting
+    return this.#oustings.getOrInsertComputed(author, () =>
+      this.#covering(author, ({ chain }) => bySeniority(chain, author) < 0)
+    )
   }
 
   #reachOf(author: Chain | null): Reach {
