@@ -12,10 +12,8 @@ import { pullPolicies, type PullPolicy } from '#client/input/lab-images.ts'
 import { resolveViolin } from '#client/input/names.ts'
 import type { Show } from '#api/results.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
+import type { Argument, FlagsOf } from './command.ts'
 import type { Context } from './context.ts'
-
-/** Flags of commands without flags. */
-export type NoFlags = Readonly<Record<string, never>>
 
 type SwitchFlag = Readonly<{ kind: 'boolean'; optional: true; withNegated: false; brief: string }>
 
@@ -31,8 +29,8 @@ export type ParsedFlag<Value> = Readonly<{
   placeholder: string
   brief: string
 }>
-type TextFlag = ParsedFlag<string>
-type ListFlag = TextFlag & { readonly variadic: true }
+export type TextFlag = ParsedFlag<string>
+export type ListFlag = TextFlag & { readonly variadic: true }
 
 /** Returns an optional flag whose value `parse` reads. */
 export function parsedFlag<Value>(
@@ -53,38 +51,42 @@ export function listFlag(placeholder: string, brief: string): ListFlag {
   return { ...textFlag(placeholder, brief), variadic: true }
 }
 
+export type EnumFlag<Value> = Readonly<{
+  kind: 'enum'
+  values: readonly Value[]
+  optional: true
+  brief: string
+}>
+
+/** Returns an optional flag with one of these values. */
+export function enumFlag<const Value extends string>(
+  values: readonly Value[],
+  brief: string
+): EnumFlag<Value> {
+  return { kind: 'enum', values, optional: true, brief }
+}
+
+/** Returns an argument with any text as its value. */
+export function textArgument(placeholder: string, brief: string): Argument<string> {
+  return { parse: String, placeholder, brief }
+}
+
+/** Returns a {@link textArgument} that can be omitted. */
+export function optionalArgument(
+  placeholder: string,
+  brief: string
+): Argument<string> & { readonly optional: true } {
+  return { ...textArgument(placeholder, brief), optional: true }
+}
+
 export interface JsonFlag {
   readonly json?: boolean
 }
 
 export const jsonFlag: { json: SwitchFlag } = { json: switchFlag('One JSON document on standard output') }
-export interface WideFlag {
-  readonly wide?: boolean
-}
 
 /** Flag for additional tables, so that each table fits a terminal. */
 export const wideFlag = (brief: string): { wide: SwitchFlag } => ({ wide: switchFlag(brief) })
-
-export interface TopologyFlags {
-  readonly set?: readonly (readonly [name: string, value: string])[]
-  readonly driver?: MachineDriver
-}
-
-const driverFlag: {
-  readonly driver: {
-    readonly kind: 'enum'
-    readonly values: readonly MachineDriver[]
-    readonly optional: true
-    readonly brief: string
-  }
-} = {
-  driver: {
-    kind: 'enum',
-    values: machineDrivers,
-    optional: true,
-    brief: 'Driver of machines without a `driver:` of their own'
-  }
-}
 
 /** Flag for images that this host does not have, with the words of Docker Compose. */
 export const pullFlag: {
@@ -121,33 +123,27 @@ export const setFlag = {
 } as const
 
 /** Flags that replace settings of a topology file. */
-export const topologyFlags: typeof setFlag & typeof driverFlag = { ...setFlag, ...driverFlag }
+export const topologyFlags: typeof setFlag & { driver: EnumFlag<MachineDriver> } = {
+  ...setFlag,
+  driver: enumFlag(machineDrivers, 'Driver of machines without a `driver:` of their own')
+}
 
 /** Returns the settings of {@link topologyFlags} for the parser. */
 export function topologySettings({
   set = [],
   driver
-}: TopologyFlags): Pick<ParseOptions, 'variables' | 'driver'> {
+}: FlagsOf<typeof topologyFlags>): Pick<ParseOptions, 'variables' | 'driver'> {
   return { variables: new Map(set), ...(driver === undefined ? {} : { driver }) }
 }
 
-export interface LocalFlag {
-  readonly local?: boolean
-}
 export const localFlag: { local: SwitchFlag } = { local: switchFlag('Run all machines on this host') }
 
-export interface UpdateFlag {
-  readonly update?: boolean
-}
 export const updateFlag: { update: SwitchFlag } = {
   update: switchFlag('Restart machines that keep values or code of an earlier release')
 }
 
 export const yesFlag: { yes: SwitchFlag } = { yes: switchFlag('Do not ask for confirmation') }
 export const noTrashFlag: { 'no-trash': SwitchFlag } = { 'no-trash': switchFlag('Delete the files for good') }
-export interface NoTrashFlag {
-  readonly 'no-trash'?: boolean
-}
 export const listenFlag: { listen: ListFlag } = {
   listen: listFlag('ADDRESS', 'Listen address, as 0.0.0.0:4780 or a multiaddr')
 }
@@ -166,12 +162,6 @@ export const networkKeyFlag: { 'network-key': TextFlag } = {
 }
 
 /** Flags of commands that create the identity of this host. */
-export interface NewHostFlags extends JsonFlag {
-  readonly name?: string
-  readonly listen?: readonly string[]
-  readonly announce?: readonly string[]
-  readonly 'network-key'?: string
-}
 export const newHostFlags: typeof nameFlag & typeof listenFlag & typeof announceFlag & typeof networkKeyFlag =
   {
     ...nameFlag,
@@ -297,16 +287,10 @@ export function problemLines(problem: Diagnosis): readonly Styled[] {
   return [paragraph(what, process.stdout), ...remedy.map((text) => line(text))]
 }
 
-export interface LabRootFlag {
-  readonly labRoot?: string
-}
 export const labRootFlag: { labRoot: TextFlag } = {
   labRoot: textFlag('FOLDER', 'Folder whose files a containerlab file can bind (default: its own)')
 }
 
-export interface ViolinNameFlag {
-  readonly name?: string
-}
 export const violinNameFlag: { name: TextFlag } = {
   name: { ...textFlag('NAME', 'Name of the VIOLIN (default: that of the file or lab)'), parse: violinName }
 }

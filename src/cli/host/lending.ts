@@ -7,14 +7,11 @@ import { listFirst } from '#core/base/list-first.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { isMember } from '#client/base/systemd.ts'
 import { reportParagraph } from '#terminal/print.ts'
+import type { FlagsOf } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import type { JsonFlag } from '../base/flags.ts'
 import { ask, canAsk } from '../base/questions.ts'
 import { findDaemon } from '../base/setup.ts'
-
-export interface LendFlag {
-  readonly lend?: boolean
-}
 
 export const lendFlag = {
   lend: {
@@ -34,7 +31,7 @@ const maxNamed = 5
  */
 export async function chooseLending(
   context: Context,
-  flags: LendFlag & JsonFlag
+  flags: FlagsOf<typeof lendFlag> & JsonFlag
 ): Promise<() => Promise<void>> {
   const { lend } = flags
   if (lend !== undefined) return () => storeChoice(context, lend, flags)
@@ -48,7 +45,10 @@ export async function chooseLending(
 }
 
 /** Applies the flag to a running host. Throws ViolinError. */
-export async function changeLending(context: Context, flags: LendFlag & JsonFlag): Promise<void> {
+export async function changeLending(
+  context: Context,
+  flags: FlagsOf<typeof lendFlag> & JsonFlag
+): Promise<void> {
   if (flags.lend !== undefined) await storeChoice(context, flags.lend, flags)
 }
 

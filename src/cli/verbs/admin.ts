@@ -1,26 +1,17 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag, memberArgument } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { confirm } from '../base/context.ts'
+import { jsonFlag, yesFlag, memberArgument } from '../base/flags.ts'
 
-interface Flags extends JsonFlag {
-  readonly yes?: boolean
-}
-
-export const admin: Command<Context> = buildCommand<Flags, [host?: string], Context>({
+export const admin: Command = defineCommand({
   docs: {
     brief: 'List the admins, or make a member an admin',
     fullDescription:
       'Every admin invites and revokes hosts, whether or not the others still exist. The list begins with the most senior admin, which wins if two revoke each other. Only `violin revoke` ends the role.'
   },
-  parameters: {
-    flags: { ...yesFlag, ...jsonFlag },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ ...memberArgument, brief: 'Name or id of the new admin', optional: true }]
-    }
-  },
+  flags: { ...yesFlag, ...jsonFlag },
+  positional: [{ ...memberArgument, brief: 'Name or id of the new admin', optional: true }],
   async func({ yes = false, json }, host) {
     if (host !== undefined) await confirm(`let ${host} invite and revoke every host, for good?`, yes)
     const admins = await this.service.admins(host === undefined ? {} : { add: host })

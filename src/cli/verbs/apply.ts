@@ -1,9 +1,3 @@
-import {
-  buildCommand,
-  type Command,
-  type TypedCommandParameters,
-  type TypedPositionalParameters
-} from '@stricli/core'
 import type { Plan, Progress, ShowEntity } from '#api/results.ts'
 import { findOtherLab, type PlanRequest, prepareApply } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -13,27 +7,28 @@ import { printable } from '#core/base/printable.ts'
 import { isMachine, isNamespace } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { report, reportLine, reportParagraph } from '#terminal/print.ts'
+import {
+  type Argument,
+  type Command,
+  type CommandDocs,
+  defineCommand,
+  type FlagsOf
+} from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
 import { showProgress } from '#client/base/progress.ts'
-import type { PullPolicy } from '#client/input/lab-images.ts'
 import {
   durationFlag,
-  type JsonFlag,
   jsonFlag,
-  type LabRootFlag,
   labRootFlag,
-  type LocalFlag,
   localFlag,
-  type ViolinNameFlag,
-  violinNameFlag,
+  optionalArgument,
   pullFlag,
-  type TopologyFlags,
   topologyFlags,
   topologySettings,
-  type UpdateFlag,
   updateFlag,
+  violinNameFlag,
   yesFlag
 } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
@@ -41,64 +36,69 @@ import { briefProgress } from '../host/brief-progress.ts'
 import { confirmPorts, outsideQuestion } from '../host/confirm-access.ts'
 import { canAsk } from '../base/questions.ts'
 
-export interface ApplyFlags
-  extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
-  readonly wait: boolean
-  readonly timeout: number
-  readonly pull: PullPolicy
-  readonly yes?: boolean
-}
-
 /** Machines that an error names. */
 const maxNamed = 5
 
-export const fileArgument: TypedPositionalParameters<[file?: string], Context> = {
-  kind: 'tuple',
-  parameters: [
-    {
-      parse: String,
-      optional: true,
-      placeholder: 'FILE',
-      brief: 'Topology, lab, Compose file or - (default: the one here)'
-    }
-  ]
+export const fileArgument: Argument<string> & { readonly optional: true } = optionalArgument(
+  'FILE',
+  'Topology, lab, Compose file or - (default: the one here)'
+)
+
+const applyFlags = {
+  wait: { kind: 'boolean', default: true, brief: 'Wait until all machines run' },
+  timeout: durationFlag('Longest time to wait', '120s'),
+  ...updateFlag,
+  ...pullFlag,
+  ...topologyFlags,
+  ...localFlag,
+  ...violinNameFlag,
+  ...labRootFlag,
+  ...yesFlag,
+  ...jsonFlag
+} as const
+
+/** The steps by which `up` differs from `apply`. */
+interface ExtraSteps {
+  setUp(context: Context): Promise<void>
+  printSummary(context: Context, violin: string): Promise<void>
 }
 
-export const applyParameters: TypedCommandParameters<Readonly<ApplyFlags>, [file?: string], Context> = {
-  flags: {
-    wait: { kind: 'boolean', default: true, brief: 'Wait until all machines run' },
-    timeout: durationFlag('Longest time to wait', '120s'),
-    ...updateFlag,
-    ...pullFlag,
-    ...topologyFlags,
-    ...localFlag,
-    ...violinNameFlag,
-    ...labRootFlag,
-    ...yesFlag,
-    ...jsonFlag
-  },
-  positional: fileArgument
-}
-
-export const apply: Command<Context> = buildCommand<ApplyFlags, [file?: string], Context>({
-  docs: {
-    brief: 'Create or change a VIOLIN to match a topology file',
-    fullDescription:
-      'Create or change a VIOLIN to match a topology file. FILE can also be a Compose file, or a lab of another tool: a Kathará folder, a containerlab file (*.clab.yml), a GNS3 project, a CORE scenario, a GraphML file, or a folder with one of them.'
-  },
-  parameters: applyParameters,
-  async func(flags, file) {
-    await applyFile(this, flags, file)
-  }
+export const apply: Command = applyCommand({
+  brief: 'Create or change a VIOLIN to match a topology file',
+  fullDescription:
+    'Create or change a VIOLIN to match a topology file. FILE can also be a Compose file, or a lab of another tool: a Kathará folder, a containerlab file (*.clab.yml), a GNS3 project, a CORE scenario, a GraphML file, or a folder with one of them.'
 })
+
+export function applyCommand(docs: CommandDocs, extra?: ExtraSteps): Command {
+  return defineCommand({
+    docs,
+    flags: applyFlags,
+    positional: [fileArgument],
+    async func(flags, file) {
+      const violin = await applyFile(this, flags, file, extra && (() => extra.setUp(this)))
+      if (flags.json !== true) await extra?.printSummary(this, violin)
+    }
+  })
+}
 
 /**
  * Applies a file, and returns the name of its VIOLIN. With `setUp`, calls that once before it needs the daemon, builds
  * missing images, and shortens long output. A mistake in the file is reported first. Throws ViolinError.
  */
-export async function applyFile(
+async function applyFile(
   context: Context,
-  { wait, timeout, pull, update, yes = false, json = false, name, labRoot, local, ...settings }: ApplyFlags,
+  {
+    wait,
+    timeout,
+    pull,
+    update,
+    yes = false,
+    json = false,
+    name,
+    labRoot,
+    local,
+    ...settings
+  }: FlagsOf<typeof applyFlags>,
   file: string | undefined,
   setUp?: () => Promise<void>
 ): Promise<string> {

@@ -1,41 +1,28 @@
-import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
-import { buildCommand, type Command } from '@stricli/core'
+import { machineDrivers } from '#core/spec/drivers.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { AttachRow } from '#api/results.ts'
 import { exit } from '#process/program.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { parseTarget } from '#client/streams/session.ts'
-import { type JsonFlag, jsonFlag, lanArgument, textFlag } from '../base/flags.ts'
+import { enumFlag, jsonFlag, lanArgument, textFlag } from '../base/flags.ts'
 
-interface AttachFlags extends JsonFlag {
-  readonly ip?: string
-  readonly vhost?: string
-  readonly driver?: MachineDriver
-}
-
-export const attach: Command<Context> = buildCommand<AttachFlags, [target: string], Context>({
+export const attach: Command = defineCommand({
   docs: {
     brief: 'Connect this host to a vLAN until Ctrl-C',
     fullDescription:
       'Gives this host an interface with an address of the vLAN, and routes to the other vLANs of the VIOLIN. They are removed when the command ends. The daemon must run as root.'
   },
-  parameters: {
-    flags: {
-      ip: textFlag('ADDRESS|dhcp', 'Its address, or `dhcp` (default: the next free one)'),
-      vhost: textFlag('NAME', "Start a vHost instead, on another owner's vLAN"),
-      driver: {
-        kind: 'enum',
-        values: machineDrivers,
-        optional: true,
-        brief: 'Driver of that vHost (default: uml)'
-      },
-      ...jsonFlag
-    },
-    positional: { kind: 'tuple', parameters: [lanArgument] }
+  flags: {
+    ip: textFlag('ADDRESS|dhcp', 'Its address, or `dhcp` (default: the next free one)'),
+    vhost: textFlag('NAME', "Start a vHost instead, on another owner's vLAN"),
+    driver: enumFlag(machineDrivers, 'Driver of that vHost (default: uml)'),
+    ...jsonFlag
   },
+  positional: [lanArgument],
   async func({ ip, vhost, driver, json }, target) {
     // `docker attach` opens a terminal.
     const machine = target.includes('/') ? null : await resolvePart(this.service, target).catch(() => null)
@@ -89,12 +76,10 @@ async function* toProgress(
   }
 }
 
-export const detach: Command<Context> = buildCommand<JsonFlag, [target?: string], Context>({
+export const detach: Command = defineCommand({
   docs: { brief: 'Disconnect this host from one vLAN or all' },
-  parameters: {
-    flags: jsonFlag,
-    positional: { kind: 'tuple', parameters: [{ ...lanArgument, optional: true }] }
-  },
+  flags: jsonFlag,
+  positional: [{ ...lanArgument, optional: true }],
   async func({ json }, target) {
     if (target === '') throw new ViolinError('usage', 'no vLAN given', 'violin detach NAME/LAN')
     const [violin, lan] = target === undefined ? [] : target.includes('/') ? splitTarget(target) : [target]

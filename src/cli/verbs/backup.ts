@@ -1,50 +1,39 @@
 import { resolve } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import { formatMoment } from '#client/base/moment.ts'
 import { isServing } from '#api/client.ts'
 import type { Recovery, RecoverySummary, RestoredViolins } from '#api/recovery.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { startDaemon } from '../base/setup.ts'
 import { isMember } from '#client/base/systemd.ts'
 import { askPassphrase, readPassphrase } from '../base/passphrase.ts'
-import { announceFlag, type JsonFlag, jsonFlag, listenFlag, switchFlag, textFlag } from '../base/flags.ts'
+import { announceFlag, jsonFlag, listenFlag, switchFlag, textArgument, textFlag } from '../base/flags.ts'
 
 const notInFile = 'not in the file: images, and the files of machines (`keep:`, `snapshot:`)'
-
-interface PassphraseFlag extends JsonFlag {
-  readonly 'passphrase-file'?: string
-}
 
 const passphraseFlag = {
   'passphrase-file': textFlag('PATH', 'File with the passphrase in its first line, or - for standard input')
 } as const
 
-const fileArgument = { parse: String, placeholder: 'FILE', brief: 'The recovery file' } as const
+const fileArgument = textArgument('FILE', 'The recovery file')
 
-interface BackupFlags extends PassphraseFlag {
-  readonly encrypt?: boolean
-  readonly force?: boolean
-}
-
-export const backup: Command<Context> = buildCommand<BackupFlags, [file: string], Context>({
+export const backup: Command = defineCommand({
   docs: {
     brief: 'Write the recovery file of this host',
     fullDescription:
       'The file has the keys, settings, private networks, VIOLINs and classes of this host, but no images and no files of machines. The daemon may run or not. Keep the file on another machine.'
   },
-  parameters: {
-    flags: {
-      encrypt: switchFlag('Ask for a passphrase, and encrypt the file'),
-      ...passphraseFlag,
-      force: switchFlag('Replace an existing file'),
-      ...jsonFlag
-    },
-    positional: { kind: 'tuple', parameters: [fileArgument] }
+  flags: {
+    encrypt: switchFlag('Ask for a passphrase, and encrypt the file'),
+    ...passphraseFlag,
+    force: switchFlag('Replace an existing file'),
+    ...jsonFlag
   },
+  positional: [fileArgument],
   async func({ 'passphrase-file': source, encrypt = false, force = false, json = false }, path) {
     const file = absolute(path)
     const passphrase =
@@ -70,21 +59,14 @@ export const backup: Command<Context> = buildCommand<BackupFlags, [file: string]
   }
 })
 
-interface RestoreFlags extends PassphraseFlag {
-  readonly listen?: readonly string[]
-  readonly announce?: readonly string[]
-}
-
-export const restore: Command<Context> = buildCommand<RestoreFlags, [file: string], Context>({
+export const restore: Command = defineCommand({
   docs: {
     brief: 'Restore a lost host, or become its successor',
     fullDescription:
       'In a folder without a host, restores the host of the file and starts its daemon; the old host must be off. On another member of the same mesh, takes over the owner keys, VIOLINs and admin rights of the lost host. Revoke the lost host only afterwards.'
   },
-  parameters: {
-    flags: { ...passphraseFlag, ...listenFlag, ...announceFlag, ...jsonFlag },
-    positional: { kind: 'tuple', parameters: [fileArgument] }
-  },
+  flags: { ...passphraseFlag, ...listenFlag, ...announceFlag, ...jsonFlag },
+  positional: [fileArgument],
   async func({ 'passphrase-file': source, json = false, ...addresses }, path) {
     const file = absolute(path)
     const isSuccessor = isMember(this.dir)

@@ -1,16 +1,14 @@
-import { buildCommand, type Command } from '@stricli/core'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { serveBridge } from '#library/bridge/serve.ts'
 import { Client } from '#library/client.ts'
-import type { NoFlags } from '../base/flags.ts'
 
-export const bridge: Command<Context> = buildCommand<NoFlags, [], Context>({
+export const bridge: Command = defineCommand({
   docs: {
     brief: 'Serve the calls of the Python package',
     fullDescription:
       'Reads calls of the library as JSON lines from standard input, and writes their answers, until the input ends. The Python package starts it once. Ctrl-C does not end it, because that only interrupts a call of the Python program.'
   },
-  parameters: { flags: {} },
+
   async func() {
     // A person at a terminal can end it.
     if (!process.stdin.isTTY) process.on('SIGINT', () => undefined)

@@ -1,46 +1,37 @@
 import { once } from 'node:events'
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { formatCounts } from '#client/streams/capture.ts'
 import { resolvePart } from '#client/input/names.ts'
+import type { Context } from '../base/context.ts'
 import { lanArgument, textFlag, nicArgument } from '../base/flags.ts'
 import { Violin } from '#library/violin.ts'
 
-interface Flags {
-  readonly write?: string
-}
-
-export const capture: Command<Context> = buildCommand<Flags, [target: string], Context>({
+export const capture: Command = defineCommand({
   docs: {
     brief: 'Capture the frames of a vNIC or a vLAN',
     customUsage: ['NAME/MACHINE:NIC [-w FILE]', 'NAME/LAN [-w FILE]'],
     fullDescription:
       'Writes pcapng until Ctrl-C: of a vNIC all frames that its machine sends and receives, of a vLAN each frame once. Only owners and operators of the VIOLIN may capture. To watch live: `violin capture NAME/LAN -w - | wireshark -k -i -`.'
   },
-  parameters: {
-    flags: {
-      write: textFlag('FILE', 'File to write (default: -, standard output)')
-    },
-    aliases: { w: 'write' },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          ...nicArgument,
-          brief: 'A vNIC, or a vLAN as NAME/LAN',
-          async proposeCompletions() {
-            const proposed = await Promise.all([
-              nicArgument.proposeCompletions.call(this),
-              lanArgument.proposeCompletions.call(this)
-            ])
-            return proposed.flat()
-          }
-        }
-      ]
-    }
+  flags: {
+    write: textFlag('FILE', 'File to write (default: -, standard output)')
   },
+  aliases: { w: 'write' },
+  positional: [
+    {
+      ...nicArgument,
+      brief: 'A vNIC, or a vLAN as NAME/LAN',
+      async proposeCompletions(this: Context) {
+        const proposed = await Promise.all([
+          nicArgument.proposeCompletions.call(this),
+          lanArgument.proposeCompletions.call(this)
+        ])
+        return proposed.flat()
+      }
+    }
+  ],
   async func({ write = '-' }, target) {
     if (write === '-' && process.stdout.isTTY)
       throw new ViolinError(
@@ -59,10 +50,10 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
       const running = await new Violin(this.service, violin).capture(
         [entity, ...nic].join(':'),
         write === '-' ? toStandardOutput : write,
-        { onWarning: printNote, finish: finish.signal, signal: abort.signal }
+        { onWarning: reportLine, finish: finish.signal, signal: abort.signal }
       )
-      printNote(`capturing ${target}; Ctrl-C stops`)
-      printNote(`${target}: ${formatCounts(await running.wait())}`)
+      reportLine(`capturing ${target}; Ctrl-C stops`)
+      reportLine(`${target}: ${formatCounts(await running.wait())}`)
     } finally {
       process.off('SIGINT', interrupted).off('SIGTERM', interrupted).off('SIGHUP', interrupted)
     }
@@ -71,8 +62,4 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
 
 async function toStandardOutput(bytes: Uint8Array): Promise<void> {
   if (!process.stdout.write(bytes)) await once(process.stdout, 'drain')
-}
-
-function printNote(text: string): void {
-  reportLine(text)
 }

@@ -1,52 +1,37 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { formatJunit } from '#core/checks/junit.ts'
 import { type CheckReport, maxDeadlineMs } from '#core/spec/check.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
 import { readChecksFile } from '#client/input/checks-file.ts'
 import { resolveViolin } from '#client/input/names.ts'
 import {
-  type JsonFlag,
   jsonFlag,
+  optionalArgument,
   parsedFlag,
   textFlag,
-  type TopologyFlags,
   topologyFlags,
   violinArgument
 } from '../base/flags.ts'
 
-interface Flags extends JsonFlag, Pick<TopologyFlags, 'set'> {
-  readonly junit?: string
-  readonly deadline?: number
-}
-
-export const check: Command<Context> = buildCommand<Flags, [name: string, file?: string], Context>({
+export const check: Command = defineCommand({
   docs: {
     brief: 'Test a running VIOLIN against its checks',
     fullDescription:
       'Runs the `checks:` with which this host applied the VIOLIN, or those of a file. Each is retried until its deadline. The exit status is 1 unless all have passed. Only owners and operators of the VIOLIN may check it.'
   },
-  parameters: {
-    flags: {
-      ...jsonFlag,
-      junit: textFlag('FILE', 'Also write the results as JUnit XML'),
-      deadline: parsedFlag('TIME', 'Shorten longer deadlines; 0s tries each check once', (text) =>
-        Math.min(parseDuration(text), maxDeadlineMs)
-      ),
-      set: topologyFlags.set
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { ...violinArgument, parse: String },
-        { parse: String, optional: true, placeholder: 'FILE', brief: 'A file with `checks:`' }
-      ]
-    }
+  flags: {
+    ...jsonFlag,
+    junit: textFlag('FILE', 'Also write the results as JUnit XML'),
+    deadline: parsedFlag('TIME', 'Shorten longer deadlines; 0s tries each check once', (text) =>
+      Math.min(parseDuration(text), maxDeadlineMs)
+    ),
+    set: topologyFlags.set
   },
+  positional: [{ ...violinArgument, parse: String }, optionalArgument('FILE', 'A file with `checks:`')],
   async func({ json, junit, deadline, set = [] }, name, named) {
     if (set.length > 0 && named === undefined)
       throw new ViolinError('usage', '--set needs a file with checks', 'write violin check NAME FILE --set …')

@@ -1,52 +1,39 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { CheckpointRow } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { warnOfFullTrash } from '#client/base/trash-notice.ts'
-import { confirm, type Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { confirm } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from '../base/flags.ts'
+import {
+  durationFlag,
+  jsonFlag,
+  optionalArgument,
+  switchFlag,
+  violinArgument,
+  yesFlag
+} from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
-interface Flags extends JsonFlag {
-  readonly yes?: boolean
-  readonly timeout: number
-}
-
-interface CheckpointFlags extends Flags {
-  readonly list?: boolean
-  readonly delete?: boolean
-  readonly replace?: boolean
-}
-
-type Arguments = [violin: string, name?: string]
-
 const flags = { ...yesFlag, timeout: durationFlag('Longest time to wait', '10m'), ...jsonFlag }
-const nameArgument = { parse: String, optional: true, placeholder: 'CHECKPOINT' } as const
-const switchFlag = { kind: 'boolean', optional: true, withNegated: false } as const
 
-export const checkpoint: Command<Context> = buildCommand<CheckpointFlags, Arguments, Context>({
+export const checkpoint: Command = defineCommand({
   docs: {
     brief: 'Save the state of a VIOLIN on all hosts at one instant',
     fullDescription:
       'Pauses the machines, and saves the files of those with `keep:`, and the disk and memory of those with `driver: qemu`. `violin rollback` returns to the checkpoint.'
   },
-  parameters: {
-    flags: {
-      list: { ...switchFlag, brief: 'List the checkpoints' },
-      delete: { ...switchFlag, brief: 'Delete the checkpoint' },
-      replace: { ...switchFlag, brief: 'Replace a checkpoint of this name' },
-      ...flags
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        violinArgument,
-        { ...nameArgument, brief: 'Its name (default: v and the version of the VIOLIN)' }
-      ]
-    }
+  flags: {
+    list: switchFlag('List the checkpoints'),
+    delete: switchFlag('Delete the checkpoint'),
+    replace: switchFlag('Replace a checkpoint of this name'),
+    ...flags
   },
+  positional: [
+    violinArgument,
+    optionalArgument('CHECKPOINT', 'Its name (default: v and the version of the VIOLIN)')
+  ],
   async func(
     { list = false, delete: deletes = false, replace = false, yes = false, json = false, timeout },
     violin,
@@ -73,19 +60,14 @@ export const checkpoint: Command<Context> = buildCommand<CheckpointFlags, Argume
   }
 })
 
-export const rollback: Command<Context> = buildCommand<Flags, Arguments, Context>({
+export const rollback: Command = defineCommand({
   docs: {
     brief: 'Return a VIOLIN to a checkpoint',
     fullDescription:
       'Kept files go to the trash, and all other changes in its machines are lost. Machines with `driver: qemu` continue where they were. Those with `keep:` start again with the files of the checkpoint, and all others from their image.'
   },
-  parameters: {
-    flags,
-    positional: {
-      kind: 'tuple',
-      parameters: [violinArgument, { ...nameArgument, brief: 'The checkpoint (default: the last one)' }]
-    }
-  },
+  flags,
+  positional: [violinArgument, optionalArgument('CHECKPOINT', 'The checkpoint (default: the last one)')],
   async func({ yes = false, json = false, timeout }, violin, given) {
     const rows = await this.service.checkpoints({ violin })
     const chosen = rows.findLast((row) => given === undefined || row.name === given)

@@ -1,14 +1,13 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { hasTerminal, runOnTerminal } from '../base/terminal.ts'
-import { entityArgument, type NoFlags } from '../base/flags.ts'
+import { entityArgument } from '../base/flags.ts'
 
-export const consoleVerb: Command<Context> = buildCommand<NoFlags, [target: string], Context>({
+export const consoleVerb: Command = defineCommand({
   docs: { brief: 'Open a terminal in a machine (Ctrl-] leaves)' },
-  parameters: { flags: {}, positional: { kind: 'tuple', parameters: [entityArgument] } },
+  positional: [entityArgument],
   async func(_flags, target) {
     if (!hasTerminal())
       throw new ViolinError('usage', 'a console needs a terminal', 'use `violin exec` in scripts')

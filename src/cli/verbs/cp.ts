@@ -1,36 +1,23 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Service } from '#api/contract.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { escapedOutput, reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import type { NoFlags } from '../base/flags.ts'
-import { resolvePart } from '#client/input/names.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { resolvePart, type Target } from '#client/input/names.ts'
 import { Violin } from '#library/violin.ts'
 import type { CopyOptions } from '#client/streams/copy.ts'
+import { textArgument } from '../base/flags.ts'
 
-interface Remote {
-  readonly violin: string
-  readonly entity: string
-  readonly path: string
-}
-
-export const cp: Command<Context> = buildCommand<NoFlags, [from: string, to: string], Context>({
+export const cp: Command = defineCommand({
   docs: {
     brief: 'Copy files and folders to or from a machine',
     fullDescription:
       'Copies with modes, in either direction: `violin cp FILE NAME/MACHINE:PATH`. An existing file is replaced. A folder from a machine arrives without the links that lead out of it. Write ./a:b for a local file with a colon in its name.'
   },
-  parameters: {
-    flags: {},
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { parse: String, placeholder: 'FROM', brief: 'A local path, or NAME/MACHINE:PATH' },
-        { parse: String, placeholder: 'TO', brief: 'NAME/MACHINE:PATH, or a local path' }
-      ]
-    }
-  },
+  positional: [
+    textArgument('FROM', 'A local path, or NAME/MACHINE:PATH'),
+    textArgument('TO', 'NAME/MACHINE:PATH, or a local path')
+  ],
   async func(_flags, from, to) {
     const source = await remoteOf(this.service, from)
     const target = await remoteOf(this.service, to)
@@ -56,7 +43,10 @@ export const cp: Command<Context> = buildCommand<NoFlags, [from: string, to: str
 })
 
 /** Parses NAME/ENTITY:PATH; null: a local path. A local path with a colon must start with a dot or a slash. */
-async function remoteOf(service: Service, text: string): Promise<Remote | null> {
+async function remoteOf(
+  service: Service,
+  text: string
+): Promise<(Target & { readonly path: string }) | null> {
   const colon = text.indexOf(':')
   if (colon < 0 || /^[./]/.test(text)) return null
   return { ...(await resolvePart(service, text.slice(0, colon))), path: text.slice(colon + 1) || '.' }

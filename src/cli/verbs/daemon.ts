@@ -1,6 +1,6 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { startInBackground } from '#client/base/background.ts'
 import { isStartedByContainer, startInContainer } from '#client/base/container.ts'
@@ -16,31 +16,19 @@ import {
 } from '#client/base/systemd.ts'
 import { announceFlag, listenFlag, switchFlag } from '../base/flags.ts'
 
-interface Flags {
-  readonly detach?: boolean
-  readonly stop?: boolean
-  readonly listen?: readonly string[]
-  readonly announce?: readonly string[]
-}
-
-export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], Context>({
+export const daemon: Command = defineCommand({
   docs: {
     brief: 'Run this host, in the foreground or with --detach; --stop ends it',
     fullDescription:
       'Machines keep running when the daemon ends, and the next daemon adopts them. `violin leave` ends them. Where the systemd service is enabled, --detach starts the service and --stop stops it.'
   },
-  parameters: {
-    flags: {
-      detach: switchFlag('Return when the daemon answers; it logs to daemon.log in its folder'),
-      stop: switchFlag('End the daemon; machines keep running'),
-      ...listenFlag,
-      ...announceFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: parseAction, optional: true, placeholder: 'stop', brief: 'The same as --stop' }]
-    }
+  flags: {
+    detach: switchFlag('Return when the daemon answers; it logs to daemon.log in its folder'),
+    stop: switchFlag('End the daemon; machines keep running'),
+    ...listenFlag,
+    ...announceFlag
   },
+  positional: [{ parse: parseAction, optional: true, placeholder: 'stop', brief: 'The same as --stop' }],
   async func({ detach = false, stop = false, listen = [], announce = [] }, action) {
     if (stop || action === 'stop') {
       if (detach || listen.length + announce.length > 0)

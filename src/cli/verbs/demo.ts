@@ -1,71 +1,51 @@
-import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
+import { type Command, type CommandDocs, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { replaceProcess } from '#client/base/program.ts'
-import { type JsonFlag, jsonFlag, switchFlag, textFlag } from '../base/flags.ts'
-import { type LinkFlags, linkFlags, settingsFrom } from './link.ts'
+import { jsonFlag, optionalArgument, switchFlag, textArgument, textFlag } from '../base/flags.ts'
+import { linkFlags, settingsFrom } from './link.ts'
 
-interface DemoFlags extends JsonFlag {
-  readonly keep?: boolean
-}
-
-export const demo: Command<Context> = buildCommand<DemoFlags, [], Context>({
+export const demo: Command = defineCommand({
   docs: { brief: 'Play Figure 2 of the paper on this computer' },
-  parameters: {
-    flags: {
-      keep: switchFlag('Keep the VIOLIN running and print commands to explore it'),
-      ...jsonFlag
-    }
+  flags: {
+    keep: switchFlag('Keep the VIOLIN running and print commands to explore it'),
+    ...jsonFlag
   },
   func({ keep, json }) {
     replaceProcess('lab', ['demo', ...flag('--keep', keep), ...flag('--json', json)])
   }
 })
 
-interface UpFlags extends JsonFlag {
-  readonly hosts: string
-}
-
-const up: Command<Context> = buildCommand<UpFlags, [], Context>({
+const up = defineCommand({
   docs: {
     brief: 'Start several hosts as one mesh',
     fullDescription:
       'As root, the hosts get network namespaces with delays between them. Where that is not possible, they use loopback ports.'
   },
-  parameters: {
-    flags: {
-      hosts: { kind: 'parsed', parse: String, default: '5', placeholder: 'N', brief: 'Number of hosts' },
-      ...jsonFlag
-    }
+  flags: {
+    hosts: { kind: 'parsed', parse: String, default: '5', placeholder: 'N', brief: 'Number of hosts' },
+    ...jsonFlag
   },
   func({ hosts, json }) {
     replaceProcess('lab', ['up', '--hosts', hosts, ...flag('--json', json)])
   }
 })
 
-interface LabFlags extends JsonFlag {
-  readonly lab?: string
-}
-
 const labFlag = { lab: textFlag('LAB', 'Name of the test mesh, if there are several') }
 
-const link: Command<Context> = buildCommand<LabFlags & LinkFlags, [string?], Context>({
+const link = defineCommand({
   docs: {
     brief: 'Show or change the delay, loss and rate in a test mesh',
     fullDescription:
       'Changes the link between a host and all others, in both directions. Omitted flags keep their values; 0 removes a setting. Without such flags it shows the links. The round trip between two hosts is twice the sum of their delays.'
   },
-  parameters: {
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'HOST', optional: true, brief: 'A host of the test mesh' }]
-    },
-    flags: {
-      ...linkFlags,
-      ...labFlag,
-      ...jsonFlag
-    }
+  flags: {
+    ...linkFlags,
+    ...labFlag,
+    ...jsonFlag
   },
+  positional: [optionalArgument('HOST', 'A host of the test mesh')],
   func({ lab: name, json, ...parameters }, host) {
     const settings = settingsFrom(parameters)
     const isChange = Object.keys(settings).length > 0
@@ -88,19 +68,11 @@ const off = switchCommand('off', {
 })
 const on = switchCommand('on', { brief: 'Switch a host of a test mesh on again' })
 
-function switchCommand(
-  state: 'off' | 'on',
-  docs: { readonly brief: string; readonly fullDescription?: string }
-): Command<Context> {
-  return buildCommand<LabFlags, [string], Context>({
+function switchCommand(state: 'off' | 'on', docs: CommandDocs): Command {
+  return defineCommand({
     docs,
-    parameters: {
-      positional: {
-        kind: 'tuple',
-        parameters: [{ parse: String, placeholder: 'HOST', brief: 'A host of the test mesh' }]
-      },
-      flags: { ...labFlag, ...jsonFlag }
-    },
+    flags: { ...labFlag, ...jsonFlag },
+    positional: [textArgument('HOST', 'A host of the test mesh')],
     func({ lab: name, json }, host) {
       const chosen = name === undefined ? [] : [`--lab=${name}`]
       replaceProcess('lab', [state, ...chosen, ...flag('--json', json), '--', host])
@@ -108,29 +80,13 @@ function switchCommand(
   })
 }
 
-interface DownFlags extends JsonFlag {
-  readonly all?: boolean
-}
-
-const down: Command<Context> = buildCommand<DownFlags, [string?], Context>({
+const down = defineCommand({
   docs: { brief: 'Remove a test mesh' },
-  parameters: {
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          parse: String,
-          placeholder: 'LAB',
-          optional: true,
-          brief: 'Name of the test mesh, if there are several'
-        }
-      ]
-    },
-    flags: {
-      all: switchFlag('Remove all your test meshes'),
-      ...jsonFlag
-    }
+  flags: {
+    all: switchFlag('Remove all your test meshes'),
+    ...jsonFlag
   },
+  positional: [optionalArgument('LAB', 'Name of the test mesh, if there are several')],
   func({ all, json }, name) {
     const names = name === undefined ? [] : ['--', name]
     replaceProcess('lab', ['down', ...flag('--all', all), ...flag('--json', json), ...names])

@@ -1,6 +1,6 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { printJson } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import type { Check } from '#api/results.ts'
@@ -10,32 +10,22 @@ import { version } from '#client/base/version.ts'
 import { checkOf } from '#core/status/problems/check.ts'
 import { profileProblems } from '../host/apparmor.ts'
 import { printCheck, summarize } from '../host/checks.ts'
-import { type JsonFlag, jsonFlag, switchFlag } from '../base/flags.ts'
+import { jsonFlag, switchFlag } from '../base/flags.ts'
 
 /** Exit status of a program that SIGINT ends. */
 const interruptedStatus = 130
 
-interface Flags extends JsonFlag {
-  readonly network?: boolean
-  readonly all?: boolean
-  readonly full?: boolean
-}
-
-export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
+export const doctor: Command = defineCommand({
   docs: {
     brief: 'Check this host and print commands that fix problems',
     fullDescription:
       'Boots a test machine of each driver, and removes it. Prints what needs action. ✔ worked, ! marks a limitation, and ✘ failed: the exit status is then 1.'
   },
-  parameters: {
-    flags: {
-      all: switchFlag('Also print the checks that need no action'),
-      network: switchFlag(
-        'Ask members how they reach this host: kind of NAT, what works, which port to open'
-      ),
-      full: switchFlag('Boot Linux in QEMU also without KVM, which is slow'),
-      ...jsonFlag
-    }
+  flags: {
+    all: switchFlag('Also print the checks that need no action'),
+    network: switchFlag('Ask members how they reach this host: kind of NAT, what works, which port to open'),
+    full: switchFlag('Boot Linux in QEMU also without KVM, which is slow'),
+    ...jsonFlag
   },
   async func({ json, all, network, full = false }) {
     if (network === true) return printChecks(await this.service.checkNetwork({}), json === true)

@@ -1,7 +1,7 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { warnOfFullTrash } from '#client/base/trash-notice.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
@@ -12,55 +12,41 @@ import { findComposeFile } from '#client/input/compose/open.ts'
 import { topologyFilesIn } from '#client/input/topology-file.ts'
 import {
   durationFlag,
-  type JsonFlag,
   jsonFlag,
-  type NoTrashFlag,
   noTrashFlag,
   setFlag,
-  type TopologyFlags,
   violinArgument,
-  type ViolinNameFlag,
   violinNameFlag,
   yesFlag
 } from '../base/flags.ts'
 
-interface Flags extends JsonFlag, NoTrashFlag, ViolinNameFlag, Pick<TopologyFlags, 'set'> {
-  readonly yes?: boolean
-  readonly timeout: number
-}
-
 /** Names that a question or an error lists. */
 const maxNamed = 5
 
-export const down: Command<Context> = buildCommand<Flags, [target?: string], Context>({
+export const down: Command = defineCommand({
   docs: {
     brief: 'Remove a VIOLIN; ask first if it keeps files',
     fullDescription:
       'Deletes a VIOLIN from all hosts. If it has checkpoints, or machines with `keep:` or shared folders, it asks first, and without a terminal it needs --yes. The shared folders of a lab are saved in its folder instead. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
   },
-  parameters: {
-    flags: {
-      ...setFlag,
-      ...violinNameFlag,
-      ...noTrashFlag,
-      ...yesFlag,
-      timeout: durationFlag('Longest time to wait', '60s'),
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          ...violinArgument,
-          // The file is read when the daemon runs.
-          parse: String,
-          optional: true,
-          placeholder: 'NAME|FILE',
-          brief: 'A VIOLIN or its file (default: the one *.violin.yaml here, or your only VIOLIN)'
-        }
-      ]
-    }
+  flags: {
+    ...setFlag,
+    ...violinNameFlag,
+    ...noTrashFlag,
+    ...yesFlag,
+    timeout: durationFlag('Longest time to wait', '60s'),
+    ...jsonFlag
   },
+  positional: [
+    {
+      ...violinArgument,
+      // The file is read when the daemon runs.
+      parse: String,
+      optional: true,
+      placeholder: 'NAME|FILE',
+      brief: 'A VIOLIN or its file (default: the one *.violin.yaml here, or your only VIOLIN)'
+    }
+  ],
   async func({ yes = false, 'no-trash': noTrash, timeout, json = false, set, name: chosen }, given) {
     // Machines run without a daemon, but only a daemon can delete them.
     if (isMember(this.dir)) await ensureDaemon(this)

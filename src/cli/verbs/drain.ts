@@ -1,28 +1,20 @@
-import { buildCommand, type Command } from '@stricli/core'
-import { confirmingDiscard, type Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { confirmingDiscard } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, switchFlag, yesFlag } from '../base/flags.ts'
+import { durationFlag, jsonFlag, switchFlag, yesFlag } from '../base/flags.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
-interface Flags extends JsonFlag {
-  readonly off?: boolean
-  readonly yes?: boolean
-  readonly timeout: number
-}
-
-export const drain: Command<Context> = buildCommand<Flags, [], Context>({
+export const drain: Command = defineCommand({
   docs: {
     brief: 'Move all machines to other hosts and accept no new ones',
     fullDescription:
       'Each machine starts on the next host that may run it, and then stops here. Machines that cannot move are listed and stay.'
   },
-  parameters: {
-    flags: {
-      off: switchFlag('Accept machines again'),
-      ...yesFlag,
-      timeout: durationFlag('Longest time to wait', '120s'),
-      ...jsonFlag
-    }
+  flags: {
+    off: switchFlag('Accept machines again'),
+    ...yesFlag,
+    timeout: durationFlag('Longest time to wait', '120s'),
+    ...jsonFlag
   },
   async func({ off = false, yes = false, timeout, json = false }) {
     await confirmingDiscard(yes, async (permission) =>

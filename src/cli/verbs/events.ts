@@ -1,23 +1,16 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { emphasis, paragraph, print, printJson, printLine, styled } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, violinArgument, switchFlag } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { jsonFlag, violinArgument, switchFlag } from '../base/flags.ts'
 
-interface Flags extends JsonFlag {
-  readonly follow?: boolean
-}
-
-export const events: Command<Context> = buildCommand<Flags, [name?: string], Context>({
+export const events: Command = defineCommand({
   docs: { brief: 'Show the events of this host, or of one VIOLIN on all hosts' },
-  parameters: {
-    flags: {
-      follow: switchFlag('Print new events as they happen'),
-      ...jsonFlag
-    },
-    aliases: { f: 'follow' },
-    positional: { kind: 'tuple', parameters: [{ ...violinArgument, optional: true }] }
+  flags: {
+    follow: switchFlag('Print new events as they happen'),
+    ...jsonFlag
   },
+  aliases: { f: 'follow' },
+  positional: [{ ...violinArgument, optional: true }],
   async func({ follow = false, json }, name) {
     if (follow && name !== undefined)
       throw new ViolinError(

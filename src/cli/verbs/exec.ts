@@ -1,11 +1,11 @@
 import type { Readable } from 'node:stream'
 import { isatty } from 'node:tty'
-import { buildCommand, type Command } from '@stricli/core'
 import { waitForPass } from '#client/lab-folder/pass-requests.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { describeMissing, lackScript, notFoundStatus } from '#core/run/missing-program.ts'
 import { reportLine } from '#terminal/print.ts'
-import { type Context, reportError } from '../base/context.ts'
+import { type Command, defineCommand, type FlagsOf } from '../base/command.ts'
+import { reportError } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { execIn, type Machine } from '#library/exec.ts'
 import { unreachableStatus } from '#client/streams/session.ts'
@@ -14,28 +14,23 @@ import { entityArgument, switchFlag } from '../base/flags.ts'
 
 const explainTimeoutMs = 5_000
 
-interface Flags {
-  readonly interactive?: boolean
-  readonly tty?: boolean
-  readonly 'no-input'?: boolean
+const execFlags = {
+  interactive: switchFlag('Pass on what is typed at the terminal'),
+  tty: switchFlag('Run it on a terminal, if this is one (Ctrl-] leaves)'),
+  'no-input': switchFlag('Read no standard input')
 }
+type Flags = FlagsOf<typeof execFlags>
 
-export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
+export const exec: Command = defineCommand({
   docs: {
     brief: 'Run a command in a machine',
     customUsage: ['[-i | -it | -n] NAME/MACHINE [--] CMD...'],
     fullDescription:
       'Runs a command in a machine, whichever host runs it. The command gets piped standard input, but what is typed only with -i. Without `--`, all words after the first one of CMD belong to it, except --dir and --debug. A command that has a `--` of its own needs one before it. Use -n in a loop that reads lines: `while read h; do violin exec -n net/$h -- uptime; done`. Exits with the status of the command; 125: machine not reached, 126: not executable, 127: not found.'
   },
-  parameters: {
-    flags: {
-      interactive: switchFlag('Pass on what is typed at the terminal'),
-      tty: switchFlag('Run it on a terminal, if this is one (Ctrl-] leaves)'),
-      'no-input': switchFlag('Read no standard input')
-    },
-    aliases: { i: 'interactive', t: 'tty', n: 'no-input' },
-    positional: { kind: 'array', parameter: entityArgument, minimum: 1 }
-  },
+  flags: execFlags,
+  aliases: { i: 'interactive', t: 'tty', n: 'no-input' },
+  positional: { kind: 'array', parameter: entityArgument, minimum: 1 },
   async func(flags, target = '', ...argv) {
     const input = inputOf(flags)
     const onTerminal = flags.tty === true && flags['no-input'] !== true && hasTerminal()

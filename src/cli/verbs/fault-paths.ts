@@ -1,23 +1,11 @@
 /** The subcommands of `violin fault` that concern groups of machines. */
-import { buildCommand, type Command } from '@stricli/core'
 import { resolveViolin } from '#client/input/names.ts'
 import { describePathRule, type PathRule } from '#core/spec/path-rules.ts'
 import { delayOf, partitionOf } from '#library/path-faults.ts'
 import { printJson, printLine } from '#terminal/print.ts'
+import { type Argument, type Command, defineCommand, type FlagsOf } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
-import { durationFlag, type JsonFlag, jsonFlag, switchFlag, textFlag, violinArgument } from '../base/flags.ts'
-
-interface WaitFlags extends JsonFlag {
-  readonly timeout: number
-}
-interface PathFlags extends WaitFlags {
-  readonly oneWay?: boolean
-}
-interface DelayFlags extends PathFlags {
-  readonly jitter?: string
-  readonly loss?: string
-}
-type Groups = [violin: string, from: string[], to: string[]]
+import { durationFlag, jsonFlag, switchFlag, textArgument, textFlag, violinArgument } from '../base/flags.ts'
 
 const waitFlags = { timeout: durationFlag('Longest time to wait', '20s'), ...jsonFlag } as const
 const pathFlags = {
@@ -25,11 +13,7 @@ const pathFlags = {
   ...waitFlags
 } as const
 
-function groupArgument(brief: string): {
-  parse: (text: string) => string[]
-  placeholder: string
-  brief: string
-} {
+function groupArgument(brief: string): Argument<string[]> {
   return { parse: (text) => text.split(','), placeholder: 'GROUP', brief }
 }
 
@@ -41,7 +25,7 @@ const groups = [
 
 async function addFault(
   { service }: Context,
-  flags: WaitFlags,
+  flags: FlagsOf<typeof waitFlags>,
   name: string,
   fault: PathRule
 ): Promise<void> {
@@ -51,47 +35,44 @@ async function addFault(
   else printLine(describePathRule(fault))
 }
 
-export const partition: Command<Context> = buildCommand<PathFlags, Groups, Context>({
+export const partition: Command = defineCommand({
   docs: {
     brief: 'Cut two groups of machines off from each other',
     fullDescription:
       'Drops the packets between two groups of machines, also across routers, until `violin fault heal`. Both groups still reach all other machines.'
   },
-  parameters: { flags: pathFlags, positional: { kind: 'tuple', parameters: groups } },
+  flags: pathFlags,
+  positional: groups,
   func(flags, name, from, to) {
     return addFault(this, flags, name, partitionOf(from, to, flags))
   }
 })
 
-export const delay: Command<Context> = buildCommand<DelayFlags, [...Groups, delay: string], Context>({
+export const delay: Command = defineCommand({
   docs: {
     brief: 'Delay the packets between two groups of machines',
     fullDescription:
       'Adds a delay in each direction between two groups of machines, until `violin fault heal`. It replaces an earlier one between the same groups.'
   },
-  parameters: {
-    flags: {
-      jitter: textFlag('TIME', 'Random variation of the delay'),
-      loss: textFlag('SHARE', 'Share of packets that are lost, such as 1%'),
-      ...pathFlags
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [...groups, { parse: String, placeholder: 'DELAY', brief: 'One-way delay, such as 40ms' }]
-    }
+  flags: {
+    jitter: textFlag('TIME', 'Random variation of the delay'),
+    loss: textFlag('SHARE', 'Share of packets that are lost, such as 1%'),
+    ...pathFlags
   },
+  positional: [...groups, textArgument('DELAY', 'One-way delay, such as 40ms')],
   func(flags, name, from, to, by) {
     return addFault(this, flags, name, delayOf(from, to, by, flags))
   }
 })
 
-export const heal: Command<Context> = buildCommand<WaitFlags, [violin: string], Context>({
+export const heal: Command = defineCommand({
   docs: {
     brief: 'End all faults of a VIOLIN',
     fullDescription:
       'Ends all partitions and delays of `violin fault`, resumes all programs, and resets all clocks. The `delays:` of the topology and the settings of links stay.'
   },
-  parameters: { flags: waitFlags, positional: { kind: 'tuple', parameters: [violinArgument] } },
+  flags: waitFlags,
+  positional: [violinArgument],
   async func({ timeout, json }, name) {
     const result = await this.service.heal({
       violin: await resolveViolin(this.service, name),

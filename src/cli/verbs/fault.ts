@@ -1,9 +1,10 @@
-import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import { resolvePart } from '#client/input/names.ts'
 import { describeFaults, type MachineFault, parseClockOffset } from '#core/status/machine-faults.ts'
 import { printJson, printLine } from '#terminal/print.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
-import { entityArgument, type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { entityArgument, jsonFlag, type JsonFlag, textArgument } from '../base/flags.ts'
 import { delay, heal, partition } from './fault-paths.ts'
 
 async function applyFault(
@@ -22,10 +23,11 @@ function programCommand(
   action: 'pause' | 'kill' | 'resume',
   brief: string,
   fullDescription: string
-): Command<Context> {
-  return buildCommand<JsonFlag, [target: string], Context>({
+): Command {
+  return defineCommand({
     docs: { brief, fullDescription },
-    parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [entityArgument] } },
+    flags: jsonFlag,
+    positional: [entityArgument],
     func(flags, target) {
       return applyFault(this, flags, target, { action })
     }
@@ -50,22 +52,14 @@ const resume = programCommand(
   'Continues a paused program, or starts a killed one. It does not wait for `ready:`.'
 )
 
-const clock = buildCommand<JsonFlag, [target: string, offset: string], Context>({
+const clock = defineCommand({
   docs: {
     brief: 'Step the clock of a machine',
     fullDescription:
       'Sets the clock of a machine to the time of its host plus an offset. Offsets do not add up, and 0 resets the clock. Needs the driver uml or qemu.'
   },
-  parameters: {
-    flags: jsonFlag,
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        entityArgument,
-        { parse: String, placeholder: 'OFFSET', brief: 'Whole seconds, such as +5s, -2h or 0' }
-      ]
-    }
-  },
+  flags: jsonFlag,
+  positional: [entityArgument, textArgument('OFFSET', 'Whole seconds, such as +5s, -2h or 0')],
   func(flags, target, offset) {
     return applyFault(this, flags, target, { action: 'clock', offsetS: parseClockOffset(offset) })
   }

@@ -1,21 +1,16 @@
 import { endDay } from '#core/admission/never.ts'
-import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, type WideFlag, wideFlag } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { jsonFlag, wideFlag } from '../base/flags.ts'
 
-type Flags = JsonFlag & WideFlag
-
-export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
+export const hosts: Command = defineCommand({
   docs: {
     brief: 'List the members of the mesh',
     fullDescription: 'Lists the members of the mesh; * marks this host.'
   },
-  parameters: {
-    flags: { ...wideFlag('Also show architectures, KVM, users, ids and when memberships end'), ...jsonFlag }
-  },
+  flags: { ...wideFlag('Also show architectures, KVM, users, ids and when memberships end'), ...jsonFlag },
   async func({ json, wide = false }) {
     const rows = await this.service.hosts({})
     if (json === true) return printJson(rows)

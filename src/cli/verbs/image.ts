@@ -1,12 +1,13 @@
-import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
+import { defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { pullImage } from '#client/input/pull-container.ts'
-import { type JsonFlag, jsonFlag, textFlag, listFlag, hostFlag } from '../base/flags.ts'
+import { hostFlag, jsonFlag, listFlag, parsedFlag, textArgument, textFlag } from '../base/flags.ts'
 
 const builders = ['tiny', 'router', 'host'] as const
 
@@ -21,13 +22,7 @@ const imageArgument = {
   }
 } as const
 
-interface BuildFlags extends JsonFlag {
-  readonly as?: string
-  readonly with?: readonly string[]
-  readonly copy?: readonly { readonly from: string; readonly to: string }[]
-}
-
-const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builders)[number]], Context>({
+const build = defineCommand({
   docs: {
     brief: 'Build an image from Debian packages',
     fullDescription:
@@ -35,25 +30,13 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
       'host: router plus this program, for a VIOLIN inside a VIOLIN. ' +
       'Add packages and files to make an image of your own: `violin image build router --as course --with python3 --copy ./click:/usr/local/bin/click`. Packages are unpacked; their scripts do not run.'
   },
-  parameters: {
-    flags: {
-      as: textFlag('NAME', 'Name of your own image, or the container image that it replaces'),
-      with: listFlag('PACKAGE', 'A Debian package to add'),
-      copy: {
-        kind: 'parsed',
-        parse: parseCopy,
-        optional: true,
-        variadic: true,
-        placeholder: 'FILE:/PATH',
-        brief: 'A file or folder of this host to add'
-      },
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: parseBuilder, placeholder: 'tiny|router|host', brief: 'The image to build' }]
-    }
+  flags: {
+    as: textFlag('NAME', 'Name of your own image, or the container image that it replaces'),
+    with: listFlag('PACKAGE', 'A Debian package to add'),
+    copy: { ...parsedFlag('FILE:/PATH', 'A file or folder of this host to add', parseCopy), variadic: true },
+    ...jsonFlag
   },
+  positional: [{ parse: parseBuilder, placeholder: 'tiny|router|host', brief: 'The image to build' }],
   async func({ json, as: name, with: packages = [], copy: copies = [] }, image) {
     const isCustom = packages.length + copies.length > 0
     if (isCustom && name === undefined)
@@ -72,11 +55,7 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
   }
 })
 
-interface ImportFlags extends JsonFlag {
-  readonly as?: string
-}
-
-const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string], Context>({
+const importCommand = defineCommand({
   docs: {
     brief: 'Import a container image or a disk image from a file',
     fullDescription:
@@ -85,16 +64,11 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
       'Also takes a disk image for `driver: qemu`: qcow2 or raw, plain or compressed with gzip or zstd. ' +
       'Reads standard input for `-`: `docker save web:1.2 | violin image import -`.'
   },
-  parameters: {
-    flags: {
-      as: textFlag('NAME', 'Name of the image (default: its own, or that of the file)'),
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'FILE', brief: 'The archive, folder or disk, or -' }]
-    }
+  flags: {
+    as: textFlag('NAME', 'Name of the image (default: its own, or that of the file)'),
+    ...jsonFlag
   },
+  positional: [textArgument('FILE', 'The archive, folder or disk, or -')],
   async func({ as: name = null, json }, file) {
     const source = file === '-' ? { file: 'standard input', path: null } : { file, path: file }
     const imported = await runDaemonTask('import', this.dir, { ...source, name })
@@ -107,9 +81,9 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
   }
 })
 
-const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
+const list = defineCommand({
   docs: { brief: 'List the images of this host and the VIOLINs that use them' },
-  parameters: { flags: jsonFlag },
+  flags: jsonFlag,
   async func({ json }) {
     const images = await this.service.images({})
     if (json === true) return printJson(images)
@@ -125,32 +99,27 @@ const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
   }
 })
 
-interface PullFlags extends JsonFlag {
-  readonly from?: string
-}
-
-const pull: Command<Context> = buildCommand<PullFlags, [image: string], Context>({
+const pull = defineCommand({
   docs: {
     brief: 'Fetch an image from other hosts or from a registry',
     fullDescription:
       'Fetches an image from any hosts that have it; every part is checked against the hash of the image. Use --from if hosts have different images with the same name. ' +
       'With a reference such as frrouting/frr:10.2 it fetches a container image: from hosts that have the one with its digest, or else from its registry.'
   },
-  parameters: {
-    flags: {
-      from: hostFlag('The host whose image of that name to fetch'),
-      ...jsonFlag
-    },
-    positional: { kind: 'tuple', parameters: [imageArgument] }
+  flags: {
+    from: hostFlag('The host whose image of that name to fetch'),
+    ...jsonFlag
   },
+  positional: [imageArgument],
   async func({ from, json }, image) {
     await pullImage(this, image, { from, json: json === true })
   }
 })
 
-const remove: Command<Context> = buildCommand<JsonFlag, [image: string], Context>({
+const remove = defineCommand({
   docs: { brief: 'Remove an image that no VIOLIN uses' },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [imageArgument] } },
+  flags: jsonFlag,
+  positional: [imageArgument],
   async func({ json }, image) {
     const removed = await this.service.removeImage({ image })
     if (json === true) return printJson(removed)

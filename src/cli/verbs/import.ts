@@ -1,73 +1,54 @@
 import { existsSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { isMachine, type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
+import { isMachine, machineDrivers } from '#core/spec/drivers.ts'
 import { imagesOf } from '#importer/container.ts'
 import { Notes } from '#importer/foreign.ts'
 import { tooLarge } from '#importer/output/budget.ts'
 import { violinNameOf, writeTopology } from '#importer/output/write.ts'
 import { maxFileBytes } from '#topology/yaml/source.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { reportNotes } from '#client/input/import-notes.ts'
 import { labFolderOf, readSource } from '#client/input/import-source.ts'
 import { UsedFiles } from '#client/input/used-files.ts'
-import { findImages, pullImages, type PullPolicy } from '#client/input/lab-images.ts'
+import { findImages, pullImages } from '#client/input/lab-images.ts'
 import { outsideQuestion } from '../host/confirm-access.ts'
 import { importCompose } from './import-compose.ts'
 import { openComposeFile, openComposeInput, readTopology } from '#client/input/topology-file.ts'
 import { issueCertificates } from '#client/lab-folder/certificates.ts'
 import {
-  type JsonFlag,
-  yesFlag,
+  enumFlag,
   jsonFlag,
-  type LabRootFlag,
   labRootFlag,
   pullFlag,
   switchFlag,
-  textFlag
+  textArgument,
+  textFlag,
+  yesFlag
 } from '../base/flags.ts'
 import { writePrivateFile, writeUserFile, writeUserFolder } from '#client/base/user-file.ts'
 
-interface Flags extends JsonFlag, LabRootFlag {
-  readonly output?: string
-  readonly driver?: MachineDriver
-  readonly force?: boolean
-  readonly yes?: boolean
-  readonly pull: PullPolicy
-}
-
 const fileEnding = '.violin.yaml'
 
-export const importVerb: Command<Context> = buildCommand<Flags, [source: string], Context>({
+export const importVerb: Command = defineCommand({
   docs: {
     brief: 'Convert a lab of another tool',
     fullDescription:
       'Writes a topology file. SOURCE is a Compose file, a Kathará lab (a folder with lab.conf), a containerlab file (*.clab.yml), a GNS3 project (*.gns3, *.gns3project), a CORE scenario (*.xml, *.imn) or a GraphML file. What VIOLIN does not support is listed by kind, and completely with --json. `violin up SOURCE` imports and runs a lab in one step.'
   },
-  parameters: {
-    flags: {
-      output: textFlag('FILE', `The topology file to write (default: NAME${fileEnding} here)`),
-      driver: {
-        kind: 'enum',
-        values: machineDrivers,
-        optional: true,
-        brief: 'Driver of all machines (default: uml)'
-      },
-      force: switchFlag('Overwrite existing files'),
-      ...yesFlag,
-      ...labRootFlag,
-      ...pullFlag,
-      ...jsonFlag
-    },
-    aliases: { o: 'output' },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'SOURCE', brief: 'A folder or file of the lab' }]
-    }
+  flags: {
+    output: textFlag('FILE', `The topology file to write (default: NAME${fileEnding} here)`),
+    driver: enumFlag(machineDrivers, 'Driver of all machines (default: uml)'),
+    force: switchFlag('Overwrite existing files'),
+    ...yesFlag,
+    ...labRootFlag,
+    ...pullFlag,
+    ...jsonFlag
   },
+  aliases: { o: 'output' },
+  positional: [textArgument('SOURCE', 'A folder or file of the lab')],
   async func({ output, driver, force = false, yes = false, pull, labRoot, json = false }, source) {
     const placesOf = (name: string): { file: string; folder: string } => {
       const file = output ?? `${name}${fileEnding}`

@@ -1,14 +1,13 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { isServing } from '#api/client.ts'
 import { startNewHost } from '../base/setup.ts'
-import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from '../base/flags.ts'
+import { jsonFlag, networkKeyOption, newHostFlags } from '../base/flags.ts'
 
-export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
+export const init: Command = defineCommand({
   docs: { brief: "Create this host's identity and a new mesh" },
-  parameters: { flags: { ...newHostFlags, ...jsonFlag } },
+  flags: { ...newHostFlags, ...jsonFlag },
   async func({ json, 'network-key': networkKey, ...options }) {
     const initOptions = { ...options, ...networkKeyOption(networkKey) }
     const founded = await runDaemonTask('init', this.dir, initOptions)

@@ -1,26 +1,14 @@
-import { buildCommand, type Command } from '@stricli/core'
 import qrcode from 'qrcode-terminal'
 import { columnsOf, lines, printJson, printLine, report, reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { maxSlots } from '#core/admission/link.ts'
 import { formatDuration } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { warnOfOpenNetworks } from '../base/open-networks.ts'
 import { readToken } from '../base/token.ts'
-import { type JsonFlag, jsonFlag, parsedFlag, switchFlag, textFlag } from '../base/flags.ts'
+import { enumFlag, jsonFlag, parsedFlag, switchFlag, textFlag } from '../base/flags.ts'
 import { counted } from '#core/base/list-first.ts'
-
-interface Flags extends JsonFlag {
-  readonly network?: string
-  readonly expires?: number
-  readonly uses?: number
-  readonly ephemeral?: number
-  readonly role?: 'member' | 'admin'
-  readonly for?: string
-  readonly cancel?: string
-  readonly 'without-network-key'?: boolean
-}
 
 /** Flags that apply only to new invites. */
 const creationFlags = [
@@ -34,29 +22,22 @@ const creationFlags = [
 ] as const
 const defaultValidityMs = 24 * 3600_000
 
-export const invite: Command<Context> = buildCommand<Flags, [], Context>({
+export const invite: Command = defineCommand({
   docs: { brief: 'Create an invite to the mesh, or cancel one' },
-  parameters: {
-    flags: {
-      expires: parsedFlag('TIME', 'Validity of the invite (default: 24h; at most 366d)', parseDuration),
-      uses: parsedFlag('N', 'Number of hosts that may join with it (default: 1)', parseUses),
-      ephemeral: parsedFlag(
-        'TIME',
-        'Its hosts leave after this absence, and free their name, address and use',
-        parseDuration
-      ),
-      role: {
-        kind: 'enum',
-        values: ['member', 'admin'],
-        optional: true,
-        brief: 'Role of the joining host (default: member)'
-      },
-      network: textFlag('NAME', 'The private network that its hosts join'),
-      for: textFlag('PEERID', 'Only for the host with the id of `violin join --id`'),
-      cancel: textFlag('TOKEN', 'Cancel this invite'),
-      'without-network-key': switchFlag('Omit the network key from the invite'),
-      ...jsonFlag
-    }
+  flags: {
+    expires: parsedFlag('TIME', 'Validity of the invite (default: 24h; at most 366d)', parseDuration),
+    uses: parsedFlag('N', 'Number of hosts that may join with it (default: 1)', parseUses),
+    ephemeral: parsedFlag(
+      'TIME',
+      'Its hosts leave after this absence, and free their name, address and use',
+      parseDuration
+    ),
+    role: enumFlag(['member', 'admin'], 'Role of the joining host (default: member)'),
+    network: textFlag('NAME', 'The private network that its hosts join'),
+    for: textFlag('PEERID', 'Only for the host with the id of `violin join --id`'),
+    cancel: textFlag('TOKEN', 'Cancel this invite'),
+    'without-network-key': switchFlag('Omit the network key from the invite'),
+    ...jsonFlag
   },
   async func(flags) {
     if (flags.cancel !== undefined) {

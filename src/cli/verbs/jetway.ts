@@ -1,47 +1,35 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag, listFlag } from '../base/flags.ts'
-
-interface Flags extends JsonFlag {
-  readonly timeout: number
-  readonly bridge?: readonly string[]
-  readonly reach?: readonly string[]
-}
+import { durationFlag, jetwayArgument, jsonFlag, listFlag } from '../base/flags.ts'
 
 const actions = ['on', 'off', 'allow', 'forbid'] as const
 type JetwayAction = (typeof actions)[number]
 
-export const jetway: Command<Context> = buildCommand<Flags, [word: JetwayAction, target: string], Context>({
+export const jetway: Command = defineCommand({
   docs: {
     brief: 'Connect a vLAN to the real network or disconnect it',
     customUsage: ['on|off NAME/JETWAY', 'allow|forbid OWNER'],
     fullDescription:
       'on and off open and close a jetway of your own VIOLIN. allow and forbid are for the operator of a host: they set whose jetways it accepts, by default none (docs/guides/jetway.md).'
   },
-  parameters: {
-    flags: {
-      timeout: durationFlag('Longest time to wait', '30s'),
-      bridge: listFlag('BRIDGE', 'allow: a bridge that jetways may use'),
-      reach: listFlag('NETWORK', 'allow: a network that jetways may reach, or `host`'),
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          parse: parseAction,
-          placeholder: 'WORD',
-          brief: 'on, off, allow or forbid',
-          proposeCompletions: () => [...actions]
-        },
-        { ...jetwayArgument, placeholder: 'WHAT', brief: 'A jetway as NAME/JETWAY, or an owner' }
-      ]
-    }
+  flags: {
+    timeout: durationFlag('Longest time to wait', '30s'),
+    bridge: listFlag('BRIDGE', 'allow: a bridge that jetways may use'),
+    reach: listFlag('NETWORK', 'allow: a network that jetways may reach, or `host`'),
+    ...jsonFlag
   },
+  positional: [
+    {
+      parse: parseAction,
+      placeholder: 'WORD',
+      brief: 'on, off, allow or forbid',
+      proposeCompletions: () => [...actions]
+    },
+    { ...jetwayArgument, placeholder: 'WHAT', brief: 'A jetway as NAME/JETWAY, or an owner' }
+  ],
   async func({ timeout, bridge = [], reach = [], json }, action, target) {
     if (action === 'on' || action === 'off') {
       const { violin, entity } = await resolvePart(this.service, target, 'jetway')

@@ -1,59 +1,40 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { isServing } from '#api/client.ts'
 import type { Joined, JoinOptions } from '#api/tasks.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine, reportParagraph } from '#terminal/print.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { isStoreLocked } from '#client/base/background.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { ensureDaemon, finishJoin, replaceHost, reportOtherInvite, startNewHost } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
 import {
-  viaFlag,
   jsonFlag,
   networkKeyOption,
-  type NewHostFlags,
   newHostFlags,
-  switchFlag
+  optionalArgument,
+  switchFlag,
+  viaFlag
 } from '../base/flags.ts'
 import { typedCommand } from '../host/typed-command.ts'
 import { reportLending } from '../host/lending.ts'
 
-interface Flags extends NewHostFlags {
-  readonly via?: readonly string[]
-  readonly start?: boolean
-  readonly yes?: boolean
-  readonly id?: boolean
-}
-
-export const join: Command<Context> = buildCommand<Flags, [token?: string], Context>({
+export const join: Command = defineCommand({
   docs: {
     brief: 'Join a mesh with an invite',
     fullDescription:
       'If another host has the name, this host gets it with a number. A member of the mesh only dials the addresses of the invite and of --via, even if the invite is used or has expired. If this host is the only one of another mesh, the command offers to give that mesh up once the invite is accepted. Its VIOLINs then end, and their kept files go to the trash.'
   },
-  parameters: {
-    flags: {
-      start: switchFlag('Also choose a free port, and start the daemon'),
-      ...newHostFlags,
-      ...viaFlag,
-      id: switchFlag('Only print the id of this host, for `violin invite --for`'),
-      yes: switchFlag('Give up a mesh that has only this host, without asking'),
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          parse: String,
-          optional: true,
-          placeholder: 'TOKEN',
-          brief: 'The invite: its text, @FILE, or - for standard input'
-        }
-      ]
-    }
+  flags: {
+    start: switchFlag('Also choose a free port, and start the daemon'),
+    ...newHostFlags,
+    ...viaFlag,
+    id: switchFlag('Only print the id of this host, for `violin invite --for`'),
+    yes: switchFlag('Give up a mesh that has only this host, without asking'),
+    ...jsonFlag
   },
+  positional: [optionalArgument('TOKEN', 'The invite: its text, @FILE, or - for standard input')],
   async func({ json, start = false, yes = false, id: onlyId, 'network-key': networkKey, ...options }, token) {
     if (onlyId === true) {
       const identity = await runDaemonTask('id', this.dir, {})

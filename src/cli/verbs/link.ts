@@ -1,10 +1,10 @@
-import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
+import type { Request } from '#api/methods.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { nearestNames } from '#core/base/suggest.ts'
 import {
   joinLinkSettings,
   type LinkChange,
-  type LinkDirectionName,
   linkDirections,
   linkParameters,
   type LinkParameter,
@@ -14,6 +14,7 @@ import {
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { resolveNic, resolveViolinOrEntity } from '#client/input/names.ts'
@@ -21,19 +22,13 @@ import { readLinkWord } from '#library/link.ts'
 import {
   durationFlag,
   entityArgument,
-  type JsonFlag,
+  enumFlag,
   jsonFlag,
   nicArgument,
   parsedFlag,
   type ParsedFlag,
   switchFlag
 } from '../base/flags.ts'
-
-interface ChangeFlags extends JsonFlag {
-  readonly timeout: number
-}
-export type LinkFlags<Word extends string = LinkParameter> = Readonly<Partial<Record<Word, LinkChange>>>
-type SetFlags = ChangeFlags & LinkFlags<ConditionName | 'seed'> & { readonly direction?: LinkDirectionName }
 
 const changeFlags = { timeout: durationFlag('Longest time to wait', '20s'), ...jsonFlag } as const
 
@@ -56,26 +51,19 @@ export const linkFlags: Readonly<Record<LinkParameter, ParameterFlag>> = {
   seed: seedFlag
 }
 
-const set: Command<Context> = buildCommand<SetFlags, [target: string], Context>({
+const set = defineCommand({
   docs: {
     brief: 'Set delay, loss, rate and more of a link',
     fullDescription:
       'Changes the link of a vNIC in both directions, or in one. Omitted flags keep their values; 0 removes a setting.'
   },
-  parameters: {
-    flags: {
-      ...conditionFlags,
-      seed: seedFlag,
-      direction: {
-        kind: 'enum',
-        values: linkDirections,
-        optional: true,
-        brief: 'Change only the frames that the machine sends, or receives'
-      },
-      ...changeFlags
-    },
-    positional: { kind: 'tuple', parameters: [nicArgument] }
+  flags: {
+    ...conditionFlags,
+    seed: seedFlag,
+    direction: enumFlag(linkDirections, 'Change only the frames that the machine sends, or receives'),
+    ...changeFlags
   },
+  positional: [nicArgument],
   async func({ timeout, json, direction, ...parameters }, target) {
     const settings = settingsFrom(parameters)
     if (Object.keys(settings).length === 0)
@@ -90,20 +78,14 @@ const set: Command<Context> = buildCommand<SetFlags, [target: string], Context>(
   }
 })
 
-const reset: Command<Context> = changeCommand('Remove all settings of a link', { reset: true })
-const down: Command<Context> = buildCommand<
-  ChangeFlags & { readonly carrier?: boolean },
-  [target: string],
-  Context
->({
+const reset = changeCommand('Remove all settings of a link', { reset: true })
+const down = defineCommand({
   docs: { brief: 'Cut the link of a vNIC' },
-  parameters: {
-    flags: {
-      carrier: switchFlag("Also remove the carrier of the machine's interface"),
-      ...changeFlags
-    },
-    positional: { kind: 'tuple', parameters: [nicArgument] }
+  flags: {
+    carrier: switchFlag("Also remove the carrier of the machine's interface"),
+    ...changeFlags
   },
+  positional: [nicArgument],
   func({ carrier, timeout, json }, target) {
     return changeLink(
       this,
@@ -114,19 +96,14 @@ const down: Command<Context> = buildCommand<
     )
   }
 })
-const up: Command<Context> = changeCommand('Restore the link of a vNIC', { down: false })
+const up = changeCommand('Restore the link of a vNIC', { down: false })
 
-const show: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({
+const show = defineCommand({
   docs: { brief: 'Show the links of a VIOLIN, of a machine or of one vNIC' },
-  parameters: {
-    flags: jsonFlag,
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { ...entityArgument, placeholder: 'NAME[/MACHINE[:NIC]]', brief: 'A VIOLIN, a machine or a vNIC' }
-      ]
-    }
-  },
+  flags: jsonFlag,
+  positional: [
+    { ...entityArgument, placeholder: 'NAME[/MACHINE[:NIC]]', brief: 'A VIOLIN, a machine or a vNIC' }
+  ],
   async func({ json }, target) {
     const [owner = '', nic] = target.split(':')
     const { violin: name, entity } = await resolveViolinOrEntity(this.service, owner)
@@ -163,7 +140,9 @@ export const link: RouteMap<Context> = buildRouteMap({
 })
 
 /** Returns the settings that the flags of a command change. */
-export function settingsFrom(flags: LinkFlags<ConditionName | 'seed'>): LinkChange {
+export function settingsFrom(
+  flags: Readonly<Partial<Record<ConditionName | 'seed', LinkChange>>>
+): LinkChange {
   return Object.assign({}, ...Object.values(flags)) as LinkChange
 }
 
@@ -171,10 +150,11 @@ export function settingsFrom(flags: LinkFlags<ConditionName | 'seed'>): LinkChan
 function changeCommand(
   brief: string,
   linkChange: { readonly reset?: boolean; readonly down?: boolean }
-): Command<Context> {
-  return buildCommand<ChangeFlags, [target: string], Context>({
+): Command {
+  return defineCommand({
     docs: { brief },
-    parameters: { flags: changeFlags, positional: { kind: 'tuple', parameters: [nicArgument] } },
+    flags: changeFlags,
+    positional: [nicArgument],
     func({ timeout, json }, target) {
       return changeLink(this, target, linkChange, timeout, json)
     }
@@ -184,12 +164,7 @@ function changeCommand(
 async function changeLink(
   { service }: Context,
   text: string,
-  linkChange: {
-    readonly reset?: boolean
-    readonly down?: boolean
-    readonly carrier?: false
-    readonly set?: LinkChange
-  },
+  linkChange: Pick<Request<'link'>, 'reset' | 'down' | 'carrier' | 'set'>,
   timeoutMs: number,
   json: boolean | undefined
 ): Promise<void> {

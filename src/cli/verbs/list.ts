@@ -1,14 +1,13 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { ListRow } from '#api/results.ts'
 import { revokedHostProblem } from '#core/status/revoked-host.ts'
 import { line, print, printJson, styled, type Styled } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { table } from '#terminal/table.ts'
-import { type JsonFlag, jsonFlag, problemLines } from '../base/flags.ts'
+import { jsonFlag, problemLines } from '../base/flags.ts'
 
-export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
+export const list: Command = defineCommand({
   docs: { brief: 'List the VIOLINs of this host' },
-  parameters: { flags: jsonFlag },
+  flags: jsonFlag,
   async func({ json }) {
     const rows = await this.service.list({})
     if (json === true) return printJson(rows)

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
-import { buildCommand, type Command } from '@stricli/core'
 import type { LogLine } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printableLines } from '#core/base/printable.ts'
 import { reportLine } from '#terminal/print.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import { type LogOptions, printDaemonLog } from '../host/daemon-log.ts'
@@ -11,43 +11,32 @@ import { resolveViolinOrEntity } from '#client/input/names.ts'
 import { defaultLogLines, readLogs } from '#client/streams/machine-log.ts'
 import { entityArgument, switchFlag } from '../base/flags.ts'
 
-interface Flags {
-  readonly follow?: boolean
-  readonly tail: number
-  readonly timestamps?: boolean
-}
-
-export const logs: Command<Context> = buildCommand<Flags, [target?: string], Context>({
+export const logs: Command = defineCommand({
   docs: {
     brief: 'Print the log of the daemon, or the output of machines',
     fullDescription:
       'Without an argument, prints the log of the daemon, also if systemd runs it. For a machine on any host, prints the output of its program, its `run:` script and its services, also from before a restart. For a VIOLIN, prints the lines of all its machines in the order of their times.'
   },
-  parameters: {
-    flags: {
-      follow: switchFlag('Print new lines until Ctrl-C'),
-      tail: {
-        kind: 'parsed',
-        parse: parseCount,
-        default: String(defaultLogLines),
-        placeholder: 'N',
-        brief: 'Lines from the end of each log'
-      },
-      timestamps: switchFlag('Begin each line of a machine with its time')
+  flags: {
+    follow: switchFlag('Print new lines until Ctrl-C'),
+    tail: {
+      kind: 'parsed',
+      parse: parseCount,
+      default: String(defaultLogLines),
+      placeholder: 'N',
+      brief: 'Lines from the end of each log'
     },
-    aliases: { f: 'follow', n: 'tail', t: 'timestamps' },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          ...entityArgument,
-          placeholder: 'NAME[/MACHINE]',
-          brief: 'A machine, or a whole VIOLIN',
-          optional: true
-        }
-      ]
-    }
+    timestamps: switchFlag('Begin each line of a machine with its time')
   },
+  aliases: { f: 'follow', n: 'tail', t: 'timestamps' },
+  positional: [
+    {
+      ...entityArgument,
+      placeholder: 'NAME[/MACHINE]',
+      brief: 'A machine, or a whole VIOLIN',
+      optional: true
+    }
+  ],
   async func({ follow = false, tail, timestamps = false }, target) {
     using interruption = untilInterrupted()
     const options = { lines: tail, follow, signal: interruption.signal }

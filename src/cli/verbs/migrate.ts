@@ -1,36 +1,25 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
-import { confirmingDiscard, type Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { confirmingDiscard } from '../base/context.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { durationFlag, type JsonFlag, jsonFlag, hostFlag, warningLines, yesFlag } from '../base/flags.ts'
+import { durationFlag, hostFlag, jsonFlag, textArgument, warningLines, yesFlag } from '../base/flags.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 
-interface Flags extends JsonFlag {
-  readonly to?: string
-  readonly yes?: boolean
-  readonly timeout: number
-}
-
-export const migrate: Command<Context> = buildCommand<Flags, [target: string], Context>({
+export const migrate: Command = defineCommand({
   docs: {
     brief: "Move a machine, or a vLAN's vSwitch, to another host",
     fullDescription:
       'A machine pauses while its last changes are copied, and starts on the new host with all of its files. Its programs start again, or continue if both hosts can move memory. A vSwitch moves without losing frames.'
   },
-  parameters: {
-    flags: {
-      to: hostFlag('The new host (a vSwitch: default next candidate)'),
-      ...yesFlag,
-      timeout: durationFlag('Longest time to wait for a machine', '120s'),
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'NAME/WHAT', brief: 'A machine or a vLAN of a VIOLIN' }]
-    }
+  flags: {
+    to: hostFlag('The new host (a vSwitch: default next candidate)'),
+    ...yesFlag,
+    timeout: durationFlag('Longest time to wait for a machine', '120s'),
+    ...jsonFlag
   },
+  positional: [textArgument('NAME/WHAT', 'A machine or a vLAN of a VIOLIN')],
   async func({ to, yes = false, timeout, json }, target) {
     const { violin, entity: what } = await resolvePart(this.service, target, 'machine or vLAN')
     const { entities } = await this.service.show({ name: violin, here: true })

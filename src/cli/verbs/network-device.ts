@@ -1,81 +1,49 @@
 import { generateKeyPairSync } from 'node:crypto'
-import { buildCommand, buildRouteMap, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import qrcode from 'qrcode-terminal'
 import { type DeviceOptions, type DeviceRow, type DeviceSettings, wireGuardKey } from '#api/devices.ts'
 import type { Progress } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { lines, print, printJson, printLine, report, reportLine, type Styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
+import { defineCommand, type FlagsOf } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { type JsonFlag, jsonFlag, proposeHosts } from '../base/flags.ts'
+import { hostFlag, jsonFlag, parsedFlag, textArgument, textFlag } from '../base/flags.ts'
 import { reportOwnerOf } from '#client/input/names.ts'
 
 /** Keeps the mapping of a NAT open, so that members can reach an idle device. */
 const keepaliveSeconds = 25
 const noExit = 'none'
 
-interface OutputFlags extends JsonFlag {
-  readonly qr?: boolean
-}
-
-interface OptionFlags extends JsonFlag {
-  readonly portal?: readonly string[]
-  readonly exit?: string
-}
-
-const text = { kind: 'parsed', parse: String, optional: true } as const
 const outputFlags = {
   qr: { kind: 'boolean', optional: true, brief: 'Show a QR code for each portal (default: at a terminal)' },
   ...jsonFlag
 } as const
 const optionFlags = {
   portal: {
-    ...text,
-    variadic: true,
-    placeholder: 'HOST',
-    proposeCompletions: proposeHosts,
-    brief: 'A host through which it can enter, and which sees its traffic (default: this host)'
+    ...hostFlag('A host through which it can enter, and which sees its traffic (default: this host)'),
+    variadic: true
   },
-  exit: {
-    ...text,
-    placeholder: 'MEMBER',
-    brief: `Send all its other traffic through this exit, through \`any\`, or \`${noExit}\``
-  }
+  exit: textFlag('MEMBER', `Send all its other traffic through this exit, through \`any\`, or \`${noExit}\``)
 } as const
-const violinArgument = { parse: String, placeholder: 'NAME', brief: 'A private network, or another VIOLIN' }
-const deviceArgument = { parse: String, placeholder: 'DEVICE', brief: 'Name of the device' }
-const named = { kind: 'tuple', parameters: [violinArgument, deviceArgument] } as const
+type OutputFlags = FlagsOf<typeof outputFlags>
 
-const add = buildCommand<
-  OptionFlags & OutputFlags & { readonly publicKey?: string; readonly ip?: string },
-  [place: string, name: string],
-  Context
->({
+const violinArgument = textArgument('NAME', 'A private network, or another VIOLIN')
+const deviceArgument = textArgument('DEVICE', 'Name of the device')
+
+const add = defineCommand({
   docs: {
     brief: 'Add a device, and print its WireGuard configuration',
     fullDescription: 'Its private key is printed once, and stored nowhere.'
   },
-  parameters: {
-    flags: {
-      publicKey: {
-        ...text,
-        parse: parseKey,
-        placeholder: 'KEY',
-        brief: 'Use a key that the device has created'
-      },
-      ip: { ...text, placeholder: 'ADDRESS', brief: 'Its address (default: the next free one)' },
-      ...optionFlags,
-      ...outputFlags
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { parse: String, placeholder: 'NAME[/LAN]', brief: 'A private network, or a vLAN of another VIOLIN' },
-        deviceArgument
-      ]
-    }
+  flags: {
+    publicKey: parsedFlag('KEY', 'Use a key that the device has created', parseKey),
+    ip: textFlag('ADDRESS', 'Its address (default: the next free one)'),
+    ...optionFlags,
+    ...outputFlags
   },
+  positional: [textArgument('NAME[/LAN]', 'A private network, or a vLAN of another VIOLIN'), deviceArgument],
   async func({ publicKey, ip, ...flags }, place, name) {
     const [, violin = place, lan] = /^([^/]*)\/(.*)$/.exec(place) ?? []
     const keys = publicKey === undefined ? newKeys() : { publicKey, privateKey: null }
@@ -92,16 +60,14 @@ const add = buildCommand<
   }
 })
 
-const set = buildCommand<OptionFlags, [violin: string, name: string], Context>({
+const set = defineCommand({
   docs: { brief: 'Change the portals or the exit of a device' },
-  parameters: {
-    flags: {
-      portal: { ...optionFlags.portal, brief: 'A host through which it can enter; replaces the former ones' },
-      exit: optionFlags.exit,
-      ...jsonFlag
-    },
-    positional: named
+  flags: {
+    portal: { ...optionFlags.portal, brief: 'A host through which it can enter; replaces the former ones' },
+    exit: optionFlags.exit,
+    ...jsonFlag
   },
+  positional: [violinArgument, deviceArgument],
   async func(flags, violin, name) {
     const options = optionsOf(flags)
     if (Object.keys(options).length === 0)
@@ -116,27 +82,30 @@ const set = buildCommand<OptionFlags, [violin: string, name: string], Context>({
   }
 })
 
-const config = buildCommand<JsonFlag, [violin: string, name: string], Context>({
+const config = defineCommand({
   docs: { brief: 'Print the configuration of a device, without its private key' },
-  parameters: { flags: jsonFlag, positional: named },
+  flags: jsonFlag,
+  positional: [violinArgument, deviceArgument],
   async func(flags, violin, name) {
     await reportOwnerOf(this.service, violin)
     await showSettings(this.service.changeDevice({ violin, name }), null, flags, 'asking its portals')
   }
 })
 
-const remove = buildCommand<JsonFlag, [violin: string, name: string], Context>({
+const remove = defineCommand({
   docs: { brief: 'Remove a device, which loses access at once' },
-  parameters: { flags: jsonFlag, positional: named },
+  flags: jsonFlag,
+  positional: [violinArgument, deviceArgument],
   async func({ json }, violin, name) {
     await reportOwnerOf(this.service, violin)
     await showProgress(this.service.removeDevice({ violin, name }), json === true, `removing ${name}`)
   }
 })
 
-const list = buildCommand<JsonFlag, [violin: string], Context>({
+const list = defineCommand({
   docs: { brief: 'List the devices with their portals and last handshakes' },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [violinArgument] } },
+  flags: jsonFlag,
+  positional: [violinArgument],
   async func({ json }, violin) {
     await reportOwnerOf(this.service, violin)
     const rows = await this.service.devices({ violin })
@@ -146,34 +115,21 @@ const list = buildCommand<JsonFlag, [violin: string], Context>({
   }
 })
 
-const open = buildCommand<
-  JsonFlag & { readonly port?: number; readonly announce?: string },
-  [string],
-  Context
->({
+const open = defineCommand({
   docs: {
     brief: 'Let devices enter through this host',
     fullDescription:
       'The owner then chooses the devices, with `--portal`. Run it again to change the options.'
   },
-  parameters: {
-    flags: {
-      port: {
-        ...text,
-        parse: parsePort,
-        placeholder: 'PORT',
-        brief: 'UDP port (default: the first free one from 51820)'
-      },
-      announce: {
-        ...text,
-        placeholder: 'ADDRESS',
-        brief:
-          'Address or name at which devices reach it, with an optional :PORT (default: that of this host)'
-      },
-      ...jsonFlag
-    },
-    positional: { kind: 'tuple', parameters: [violinArgument] }
+  flags: {
+    port: parsedFlag('PORT', 'UDP port (default: the first free one from 51820)', parsePort),
+    announce: textFlag(
+      'ADDRESS',
+      'Address or name at which devices reach it, with an optional :PORT (default: that of this host)'
+    ),
+    ...jsonFlag
   },
+  positional: [violinArgument],
   async func({ json, port, announce }, violin) {
     await reportOwnerOf(this.service, violin)
     const opening = this.service.openPortal({
@@ -185,9 +141,10 @@ const open = buildCommand<
   }
 })
 
-const close = buildCommand<JsonFlag, [violin: string], Context>({
+const close = defineCommand({
   docs: { brief: 'Let no more devices enter through this host' },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [violinArgument] } },
+  flags: jsonFlag,
+  positional: [violinArgument],
   async func({ json }, violin) {
     await reportOwnerOf(this.service, violin)
     await showProgress(this.service.closePortal({ violin }), json === true, 'closing the portal')
@@ -291,7 +248,7 @@ function newKeys(): { readonly publicKey: string; readonly privateKey: string } 
   return { publicKey: base64(x), privateKey: base64(d) }
 }
 
-function optionsOf({ portal: portals, exit }: OptionFlags): DeviceOptions {
+function optionsOf({ portal: portals, exit }: FlagsOf<typeof optionFlags>): DeviceOptions {
   return {
     ...(portals === undefined ? {} : { portals }),
     ...(exit === undefined ? {} : { exit: exit === noExit ? null : exit })

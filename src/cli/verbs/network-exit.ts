@@ -1,76 +1,63 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { buildCommand, buildRouteMap, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import type { ExitRow, ExitUse, Progress } from '#api/results.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { line, reportLine } from '#terminal/print.ts'
+import { defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { findDaemon } from '../base/setup.ts'
 import { describeExitUse } from '#core/status/problems/networks.ts'
-import { type JsonFlag, jsonFlag, networkArgument, switchFlag } from '../base/flags.ts'
+import { jsonFlag, networkArgument, switchFlag, textArgument } from '../base/flags.ts'
 import { reportOwnerOfNetwork } from '#client/input/names.ts'
 
 /** Time for which `off` waits for a daemon to notice it. */
 const daemonTimeoutMs = 5_000
 
-interface UndoFlags extends JsonFlag {
-  readonly undo?: boolean
-}
-
 function undoFlags(brief: string) {
   return { undo: switchFlag(brief), ...jsonFlag } as const
 }
 
-const offer = buildCommand<UndoFlags, [name: string], Context>({
+const offer = defineCommand({
   docs: {
     brief: 'Let other members reach the Internet through this host',
     fullDescription: 'Needs the setting `exit`, IP forwarding, and `violin network exit allow` of an owner.'
   },
-  parameters: {
-    flags: undoFlags('Withdraw the offer'),
-    positional: { kind: 'tuple', parameters: [networkArgument] }
-  },
+  flags: undoFlags('Withdraw the offer'),
+  positional: [networkArgument],
   async func({ undo = false, json = false }, name) {
     await reportOwnerOfNetwork(this.service, name)
     await showProgress(this.service.offerExit({ name, undo }), json, 'changing the exit')
   }
 })
 
-const member = { parse: String, placeholder: 'MEMBER', brief: 'The member that offers to be an exit' }
+const member = textArgument('MEMBER', 'The member that offers to be an exit')
 
-const allow = buildCommand<UndoFlags, [name: string, member: string], Context>({
+const allow = defineCommand({
   docs: {
     brief: 'Allow a member to be an exit of your private network',
     fullDescription: 'An exit can read and change the unencrypted traffic of the members that use it.'
   },
-  parameters: {
-    flags: undoFlags('Withdraw the permission'),
-    positional: { kind: 'tuple', parameters: [networkArgument, member] }
-  },
+  flags: undoFlags('Withdraw the permission'),
+  positional: [networkArgument, member],
   async func({ undo = false, json = false }, name, exit) {
     await reportOwnerOfNetwork(this.service, name)
     await showProgress(this.service.allowExit({ name, member: exit, undo }), json, 'signing the change')
   }
 })
 
-const use = buildCommand<JsonFlag, string[], Context>({
+const use = defineCommand({
   docs: {
     brief: 'Send the Internet traffic of this host through an exit',
     fullDescription:
       'Uses the first of the named exits that works, or any exit. While none works, traffic to the Internet is blocked, also without a daemon and after a reboot. Outgoing connections end now. The LAN and incoming TCP connections, such as an SSH session, keep working.'
   },
-  parameters: {
-    flags: jsonFlag,
-    positional: {
-      kind: 'array',
-      minimum: 1,
-      parameter: {
-        parse: String,
-        placeholder: 'NAME [EXIT]',
-        brief: 'A private network, then its exits in order of preference'
-      }
-    }
+  flags: jsonFlag,
+  positional: {
+    kind: 'array',
+    minimum: 1,
+    parameter: textArgument('NAME [EXIT]', 'A private network, then its exits in order of preference')
   },
   async func({ json = false }, name = '', ...exits) {
     await reportOwnerOfNetwork(this.service, name)
@@ -78,9 +65,9 @@ const use = buildCommand<JsonFlag, string[], Context>({
   }
 })
 
-const off = buildCommand<JsonFlag, [], Context>({
+const off = defineCommand({
   docs: { brief: 'Reach the Internet directly again', fullDescription: 'Also works without a daemon.' },
-  parameters: { flags: jsonFlag },
+  flags: jsonFlag,
   async func({ json = false }) {
     await showProgress(stopExit(this), json, 'removing the routes through the exit')
   }

@@ -1,19 +1,19 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { NetworkRules } from '#api/access.ts'
 import { describeDecision } from '#core/access/explain.ts'
 import { line, lines, paragraph, print, printJson, printLine, styled, type Styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
-import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, networkArgument, warningLines } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { jsonFlag, networkArgument, textArgument, warningLines } from '../base/flags.ts'
 import { reportOwnerOf, reportOwnerOfNetwork } from '#client/input/names.ts'
 
-export const rules: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+export const rules: Command = defineCommand({
   docs: {
     brief: 'Show the access rules, and what they passed and dropped here',
     fullDescription: 'Each host counts the frames that are sent to it and to its devices.'
   },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  flags: jsonFlag,
+  positional: [networkArgument],
   async func({ json }, name) {
     await reportOwnerOfNetwork(this.service, name)
     const shown = await this.service.networkRules({ name })
@@ -22,36 +22,25 @@ export const rules: Command<Context> = buildCommand<JsonFlag, [name: string], Co
   }
 })
 
-const word = (placeholder: string, brief: string) => ({ parse: String, placeholder, brief }) as const
-
-export const explain: Command<Context> = buildCommand<
-  JsonFlag & { readonly network?: string },
-  [from: string, to: string, port: string],
-  Context
->({
+export const explain: Command = defineCommand({
   docs: {
     brief: 'Name the access rule that decides about a connection',
     fullDescription: 'Sends no packet. Exits with 0 if the connection is allowed, and with 1 if it is denied.'
   },
-  parameters: {
-    flags: {
-      network: {
-        ...networkArgument,
-        kind: 'parsed',
-        optional: true,
-        brief: 'The private network (default: the only one)'
-      },
-      ...jsonFlag
+  flags: {
+    network: {
+      ...networkArgument,
+      kind: 'parsed',
+      optional: true,
+      brief: 'The private network (default: the only one)'
     },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        word('FROM', 'Name or address of a member or a device'),
-        word('TO', 'As FROM; also `internet`, or an address behind a router or an exit'),
-        word('PORT', 'Such as 22, 53/udp or icmp')
-      ]
-    }
+    ...jsonFlag
   },
+  positional: [
+    textArgument('FROM', 'Name or address of a member or a device'),
+    textArgument('TO', 'As FROM; also `internet`, or an address behind a router or an exit'),
+    textArgument('PORT', 'Such as 22, 53/udp or icmp')
+  ],
   async func({ json, network }, from, to, port) {
     const name = network === undefined ? {} : { name: network }
     if (network !== undefined) await reportOwnerOfNetwork(this.service, network)
@@ -62,13 +51,13 @@ export const explain: Command<Context> = buildCommand<
   }
 })
 
-export const exportNetwork: Command<Context> = buildCommand<Record<never, never>, [name: string], Context>({
+export const exportNetwork: Command = defineCommand({
   docs: {
     brief: 'Print the file of a private network, to edit its rules and names',
     fullDescription:
       'The file lists no members and no devices: `violin up FILE` keeps them, with their addresses and routes.'
   },
-  parameters: { flags: {}, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  positional: [networkArgument],
   async func(_, name) {
     await reportOwnerOf(this.service, name)
     const topology = await this.service.topology({ name })

@@ -1,11 +1,13 @@
+import type { NetworkOptions } from '#api/contract.ts'
 import { describeFramesOnly } from '#core/status/frames-only.ts'
-import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import type { NetworkMember, NetworkRow, NetworkShow, Progress } from '#api/results.ts'
 import { tokenPrefix } from '#core/admission/text.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { checkAcceptedDomains } from '#core/names/owner-names.ts'
 import { line, print, printJson, printLine, reportLine, styled, type Styled } from '#terminal/print.ts'
 import { milliseconds, table } from '#terminal/table.ts'
+import { defineCommand, type FlagsOf } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { warnOfOpenNetworks } from '../base/open-networks.ts'
 import { describePath } from '../base/path.ts'
@@ -14,32 +16,24 @@ import { assertRoot, dialVia, ensureHost, joinMesh, warnOfOtherName } from '../b
 import { readToken } from '../base/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
 import {
-  problemLines,
   announceFlag,
-  type JsonFlag,
   jsonFlag,
+  listFlag,
   nameFlag,
   networkArgument,
+  problemLines,
   switchFlag,
-  textFlag,
-  listFlag
+  textArgument,
+  textFlag
 } from '../base/flags.ts'
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
-import { changeLending, chooseLending, type LendFlag, lendFlag } from '../host/lending.ts'
+import { changeLending, chooseLending, lendFlag } from '../host/lending.ts'
 import { reportOwnerOf, reportOwnerOfNetwork } from '#client/input/names.ts'
 
 /** Limits of the invite that `create` prints. */
 const inviteUses = 10
 const inviteHours = 24
-
-interface OptionFlags extends JsonFlag, LendFlag {
-  readonly name?: string
-  readonly acceptDomain?: readonly string[]
-  readonly route?: readonly string[]
-  readonly siteToSite?: boolean
-  readonly acceptRoutes?: boolean
-}
 
 const optionFlags = {
   name: { ...nameFlag.name, brief: 'Name of this host, if it is in no mesh yet (default: its hostname)' },
@@ -66,39 +60,28 @@ const optionFlags = {
   ...lendFlag,
   ...jsonFlag
 } as const
+type OptionFlags = FlagsOf<typeof optionFlags>
 
-interface CreateFlags extends OptionFlags {
-  readonly subnet?: string
-  readonly approve?: boolean
-  readonly ipv6?: boolean
-  readonly announce?: readonly string[]
-}
-
-const create: Command<Context> = buildCommand<CreateFlags, [name: string], Context>({
+const create = defineCommand({
   docs: {
     brief: 'Create a private network, and print how others join',
     fullDescription:
       'Creates a mesh and starts its daemon first if this host is in none. The host stays in the private network until `violin network leave`, also after a reboot.'
   },
-  parameters: {
-    flags: {
-      subnet: textFlag('CIDR', 'Subnet of the private network (default: a free /24 of 10.0.0.0/8)'),
-      approve: switchFlag(
-        'Admit each host by `violin offer NAME/lan --to HOST` (default: every member of the mesh can join, since it came by an invite)'
-      ),
-      ipv6: {
-        kind: 'boolean',
-        optional: true,
-        brief: 'Also assign addresses of a random unique local /64 (default: yes)'
-      },
-      ...announceFlag,
-      ...optionFlags
+  flags: {
+    subnet: textFlag('CIDR', 'Subnet of the private network (default: a free /24 of 10.0.0.0/8)'),
+    approve: switchFlag(
+      'Admit each host by `violin offer NAME/lan --to HOST` (default: every member of the mesh can join, since it came by an invite)'
+    ),
+    ipv6: {
+      kind: 'boolean',
+      optional: true,
+      brief: 'Also assign addresses of a random unique local /64 (default: yes)'
     },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'NAME', brief: 'Name of the private network' }]
-    }
+    ...announceFlag,
+    ...optionFlags
   },
+  positional: [textArgument('NAME', 'Name of the private network')],
   async func({ subnet, approve, ipv6, announce = [], ...flags }, name) {
     await assertRoot(this)
     await ensureHost(this, { announce, ...nameOf(flags) }, await chooseLending(this, flags))
@@ -135,37 +118,24 @@ async function printInvite({ service }: Context, name: string, json: boolean): P
   printLine(`violin network join ${created.token}`)
 }
 
-interface JoinFlags extends OptionFlags {
-  readonly via?: readonly string[]
-  readonly ip?: string
-}
-
-const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>({
+const join = defineCommand({
   docs: {
     brief: 'Join a private network permanently',
     fullDescription:
       'With an invite, this host first joins its mesh, and then the network that the invite is for. The daemon finishes a join that is interrupted. Run the command again to wait for that, or to change the options of this host.'
   },
-  parameters: {
-    flags: {
-      via: listFlag('ADDRESS', 'Address of a member, if the known ones or those of the invite do not answer'),
-      ip: textFlag(
-        'ADDRESS',
-        'IPv4 address of this host in the private network (default: the next free one)'
-      ),
-      ...optionFlags
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          ...networkArgument,
-          placeholder: 'NAME|TOKEN',
-          brief: 'The private network, or an invite: its text, @FILE, or -'
-        }
-      ]
-    }
+  flags: {
+    via: listFlag('ADDRESS', 'Address of a member, if the known ones or those of the invite do not answer'),
+    ip: textFlag('ADDRESS', 'IPv4 address of this host in the private network (default: the next free one)'),
+    ...optionFlags
   },
+  positional: [
+    {
+      ...networkArgument,
+      placeholder: 'NAME|TOKEN',
+      brief: 'The private network, or an invite: its text, @FILE, or -'
+    }
+  ],
   async func({ via = [], ip, ...flags }, what) {
     const isInvite = what.startsWith(tokenPrefix) || what.startsWith('@') || what === '-'
     const request = {
@@ -200,12 +170,13 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
   }
 })
 
-const leave: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+const leave = defineCommand({
   docs: {
     brief: 'Leave a private network',
     fullDescription: 'Removes its interface, names and routes. The host stays a member of the mesh.'
   },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  flags: jsonFlag,
+  positional: [networkArgument],
   async func({ json }, name) {
     await reportOwnerOfNetwork(this.service, name)
     const leaving: AsyncIterable<Progress> = this.service.leaveNetwork({ name })
@@ -213,22 +184,23 @@ const leave: Command<Context> = buildCommand<JsonFlag, [name: string], Context>(
   }
 })
 
-const enableIpv6: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+const enableIpv6 = defineCommand({
   docs: {
     brief: 'Give a private network without IPv6 such addresses',
     fullDescription:
       'Run it on an owner. The interface of each member is opened again, which pauses its traffic.'
   },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  flags: jsonFlag,
+  positional: [networkArgument],
   async func({ json }, name) {
     await reportOwnerOf(this.service, name)
     await showProgress(this.service.enableNetworkIpv6({ name }), json === true, `changing ${name}`)
   }
 })
 
-const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
+const list = defineCommand({
   docs: { brief: 'List the private networks that this host is in or can join' },
-  parameters: { flags: jsonFlag },
+  flags: jsonFlag,
   async func({ json }) {
     const rows = await this.service.networks({})
     if (json === true) return printJson(rows)
@@ -245,9 +217,10 @@ const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
   }
 })
 
-const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+const show = defineCommand({
   docs: { brief: 'Show the members of a private network and the paths to them' },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  flags: jsonFlag,
+  positional: [networkArgument],
   async func({ json }, name) {
     await reportOwnerOfNetwork(this.service, name)
     const shown = await this.service.network({ name }).catch(async (error: unknown) => {
@@ -335,12 +308,7 @@ function nameOf({ name }: OptionFlags): { readonly name?: string } {
   return name === undefined ? {} : { name }
 }
 
-function optionsOf(flags: OptionFlags): {
-  readonly routes?: readonly string[]
-  readonly acceptDomains?: readonly string[]
-  readonly siteToSite?: boolean
-  readonly acceptRoutes?: boolean
-} {
+function optionsOf(flags: OptionFlags): NetworkOptions {
   const accepts = flags.acceptRoutes
   return {
     ...(flags.acceptDomain && {

@@ -1,41 +1,36 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { FramePing, HostPing } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { nearestNames } from '#core/base/suggest.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { milliseconds } from '#terminal/table.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { describeFigures, entitySteps } from '../base/entity-path.ts'
 import { resolvePart, type Target } from '#client/input/names.ts'
-import { entityArgument, type JsonFlag, jsonFlag, memberArgument } from '../base/flags.ts'
+import { entityArgument, jsonFlag, memberArgument } from '../base/flags.ts'
 
-export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({
+export const ping: Command = defineCommand({
   docs: {
     brief: 'Send a frame to another host or to a machine, and show its path',
     customUsage: ['[--json] HOST', '[--json] NAME/MACHINE'],
     fullDescription:
       'For a host, sends a frame in each VIOLIN in which both hosts have a port on one vLAN. Access rules treat it as ICMP. If no frame can be sent, the connection of the daemons decides. For a machine, also shows its state, and the path from each vNIC to the vSwitch. If a step fails, it is named, and the exit status is not 0.'
   },
-  parameters: {
-    flags: jsonFlag,
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          parse: (text) => text,
-          placeholder: 'HOST|NAME/MACHINE',
-          brief: 'Name or id of a member, or a machine of a VIOLIN',
-          async proposeCompletions(this: Context) {
-            const [members, entities] = await Promise.all([
-              memberArgument.proposeCompletions.call(this),
-              entityArgument.proposeCompletions.call(this)
-            ])
-            return [...members, ...entities]
-          }
-        }
-      ]
+  flags: jsonFlag,
+  positional: [
+    {
+      parse: String,
+      placeholder: 'HOST|NAME/MACHINE',
+      brief: 'Name or id of a member, or a machine of a VIOLIN',
+      async proposeCompletions(this: Context) {
+        const [members, entities] = await Promise.all([
+          memberArgument.proposeCompletions.call(this),
+          entityArgument.proposeCompletions.call(this)
+        ])
+        return [...members, ...entities]
+      }
     }
-  },
+  ],
   async func({ json }, target) {
     if (target.includes('/')) return pingEntity(this, await resolvePart(this.service, target), json === true)
     let answer: HostPing
@@ -76,10 +71,7 @@ async function pingEntity(
     throw new ViolinError(
       'unknown-entity',
       `${show.name} has no machine ${name}`,
-      `choose one of ${nearestNames(
-        name,
-        show.entities.map((one) => one.name)
-      )}`
+      `choose one of ${nearestNames(name, show.entities)}`
     )
   const isHere = (await service.hosts({})).some((host) => host.self && host.id === entity.hostId)
   const host =

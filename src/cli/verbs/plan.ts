@@ -1,37 +1,24 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { describeClash, readRequest } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { print, printJson, printLine, reportLine, styled } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { formatPlan, formatWiring, isNew } from '#client/base/plan-text.ts'
 import { fileArgument } from './apply.ts'
 import {
-  type JsonFlag,
   jsonFlag,
-  type LabRootFlag,
   labRootFlag,
-  type LocalFlag,
   localFlag,
-  type ViolinNameFlag,
   violinNameFlag,
-  type TopologyFlags,
   topologyFlags,
   topologySettings,
-  type UpdateFlag,
   updateFlag
 } from '../base/flags.ts'
 
-export const plan: Command<Context> = buildCommand<
-  JsonFlag & LabRootFlag & ViolinNameFlag & TopologyFlags & UpdateFlag & LocalFlag,
-  [file?: string],
-  Context
->({
+export const plan: Command = defineCommand({
   docs: { brief: 'Show what `up` would change, and why' },
-  parameters: {
-    flags: { ...updateFlag, ...topologyFlags, ...localFlag, ...violinNameFlag, ...labRootFlag, ...jsonFlag },
-    positional: fileArgument
-  },
+  flags: { ...updateFlag, ...topologyFlags, ...localFlag, ...violinNameFlag, ...labRootFlag, ...jsonFlag },
+  positional: [fileArgument],
   async func({ json, update, name, labRoot, local, ...settings }, file) {
     let outside: readonly string[] = []
     const inherited: string[] = []

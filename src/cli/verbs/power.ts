@@ -1,47 +1,31 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { Lifecycle, type PowerRequest } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { line, printJson, printLine } from '#terminal/print.ts'
 import { warnOfFullTrash } from '#client/base/trash-notice.ts'
+import { type Command, defineCommand, type FlagsOf } from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { ownMachines, resolvePart, resolveViolinOrEntity, type Target } from '#client/input/names.ts'
-import {
-  durationFlag,
-  entityArgument,
-  type JsonFlag,
-  jsonFlag,
-  type NoTrashFlag,
-  noTrashFlag,
-  yesFlag
-} from '../base/flags.ts'
-
-interface Flags extends JsonFlag {
-  readonly timeout: number
-  readonly yes?: boolean
-}
+import { durationFlag, entityArgument, jsonFlag, noTrashFlag, yesFlag } from '../base/flags.ts'
 
 const activities = { stop: 'stopping', start: 'starting', restart: 'restarting' } as const
 
 type Action = keyof typeof activities
 
-const flags = { timeout: durationFlag('Longest time to wait', '120s'), ...jsonFlag }
-export const stop: Command<Context> = powerCommand(
-  'Stop a machine or a VIOLIN; hosts and addresses stay',
-  'stop'
-)
-export const start: Command<Context> = powerCommand('Start a stopped machine or VIOLIN', 'start')
-export const restart: Command<Context> = powerCommand(
+const flags = { ...yesFlag, timeout: durationFlag('Longest time to wait', '120s'), ...jsonFlag }
+type Flags = FlagsOf<typeof flags>
+
+export const stop: Command = powerCommand('Stop a machine or a VIOLIN; hosts and addresses stay', 'stop')
+export const start: Command = powerCommand('Start a stopped machine or VIOLIN', 'start')
+export const restart: Command = powerCommand(
   'Restart a machine or a VIOLIN; only `keep:` keeps files',
   'restart'
 )
 
-export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target: string], Context>({
+export const reset: Command = defineCommand({
   docs: { brief: 'Delete the files of a machine and start it from its image' },
-  parameters: {
-    flags: { ...noTrashFlag, ...yesFlag, ...flags },
-    positional: { kind: 'tuple', parameters: [entityArgument] }
-  },
+  flags: { ...noTrashFlag, ...flags },
+  positional: [entityArgument],
   async func({ yes = false, 'no-trash': noTrash, ...others }, text) {
     const target = await resolvePart(this.service, text)
     if (noTrash !== true)
@@ -59,15 +43,16 @@ export const reset: Command<Context> = buildCommand<Flags & NoTrashFlag, [target
   }
 })
 
-function powerCommand(brief: string, action: Action): Command<Context> {
+function powerCommand(brief: string, action: Action): Command {
   const parameter = {
     ...entityArgument,
     placeholder: 'NAME[/MACHINE]',
     brief: 'A machine, or all machines of a VIOLIN'
   }
-  return buildCommand<Flags, [target: string], Context>({
+  return defineCommand({
     docs: { brief },
-    parameters: { flags: { ...yesFlag, ...flags }, positional: { kind: 'tuple', parameters: [parameter] } },
+    flags,
+    positional: [parameter],
     async func(given, text) {
       const { violin, entity } = await resolveViolinOrEntity(this.service, text)
       if (entity === undefined) return switchViolin(this, violin, action, given)

@@ -1,42 +1,23 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
-import { confirm, type Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { confirm } from '../base/context.ts'
 import { replaceHost, startDaemon } from '../base/setup.ts'
 import { readToken } from '../base/token.ts'
-import {
-  viaFlag,
-  jsonFlag,
-  networkKeyOption,
-  type NewHostFlags,
-  newHostFlags,
-  yesFlag
-} from '../base/flags.ts'
+import { jsonFlag, networkKeyOption, newHostFlags, textArgument, viaFlag, yesFlag } from '../base/flags.ts'
 
-interface Flags extends NewHostFlags {
-  readonly via?: readonly string[]
-  readonly yes?: boolean
-}
-
-export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Context>({
+export const rejoin: Command = defineCommand({
   docs: {
     brief: 'Give the clone of a host an identity of its own',
     fullDescription:
       'Joins with an invite and new keys, and sends nothing with the copied keys, so the original stays as it is. Stops the machines of this host, and deletes its records. Kept files, shared folders and checkpoints go to the trash. Settings and images stay.'
   },
-  parameters: {
-    flags: {
-      ...newHostFlags,
-      ...viaFlag,
-      ...yesFlag,
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { parse: String, placeholder: 'TOKEN', brief: 'The invite: its text, @FILE, or - for standard input' }
-      ]
-    }
+  flags: {
+    ...newHostFlags,
+    ...viaFlag,
+    ...yesFlag,
+    ...jsonFlag
   },
+  positional: [textArgument('TOKEN', 'The invite: its text, @FILE, or - for standard input')],
   async func({ json, yes = false, 'network-key': networkKey, ...options }, text) {
     const token = await readToken(text)
     await confirm(`replace the host in ${this.dir}, and stop its machines?`, yes)

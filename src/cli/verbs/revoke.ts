@@ -1,32 +1,23 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { LeftBehind } from '#api/results.ts'
 import { printJson, printLine, reportLine, reportParagraph } from '#terminal/print.ts'
-import { confirm, type Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, yesFlag, switchFlag, memberArgument } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { confirm } from '../base/context.ts'
+import { jsonFlag, yesFlag, switchFlag, memberArgument } from '../base/flags.ts'
 
-interface Flags extends JsonFlag {
-  readonly yes?: boolean
-  readonly 'and-below'?: boolean
-  readonly undo?: boolean
-  readonly purge?: boolean
-}
-
-export const revoke: Command<Context> = buildCommand<Flags, [host: string], Context>({
+export const revoke: Command = defineCommand({
   docs: {
     brief: 'Remove a host from the mesh for good',
     fullDescription:
       'Run it on any admin, or with the root key in the folder of this host. Known hosts that a revoked admin invited stay members. Hosts that the revoked one admitted to the mesh as a witness are revoked with it, and listed first. So are the VIOLINs, roles, devices, offers and routes that it leaves behind. If `violin hosts` does not list the host, use its id.'
   },
-  parameters: {
-    flags: {
-      'and-below': switchFlag('Also revoke all hosts that it admitted'),
-      undo: switchFlag('End the revocations that this admin signed'),
-      purge: switchFlag('Also remove what it leaves behind; its VIOLINs end'),
-      ...yesFlag,
-      ...jsonFlag
-    },
-    positional: { kind: 'tuple', parameters: [{ ...memberArgument, brief: 'Name or id' }] }
+  flags: {
+    'and-below': switchFlag('Also revoke all hosts that it admitted'),
+    undo: switchFlag('End the revocations that this admin signed'),
+    purge: switchFlag('Also remove what it leaves behind; its VIOLINs end'),
+    ...yesFlag,
+    ...jsonFlag
   },
+  positional: [{ ...memberArgument, brief: 'Name or id' }],
   async func({ yes = false, json, 'and-below': andBelow = false, undo, purge = false }, host) {
     const request = { host, andBelow, ...(undo === true ? { undo } : {}), ...(purge && { purge }) }
     const { others, warnings = [], leftBehind = [] } = await this.service.revoke({ ...request, dryRun: true })

@@ -1,8 +1,7 @@
 import { join } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import { outsideQuestion } from '../host/confirm-access.ts'
 import { resultNames } from '#experiment/results.ts'
@@ -11,50 +10,34 @@ import type { SeriesOutcome } from '#experiment/series.ts'
 import { summaryLegend, summaryTables } from '#experiment/summary-tables.ts'
 import {
   durationFlag,
-  type JsonFlag,
   jsonFlag,
-  type TopologyFlags,
+  switchFlag,
+  textArgument,
+  textFlag,
   topologyFlags,
   topologySettings,
-  switchFlag,
-  textFlag,
   yesFlag
 } from '../base/flags.ts'
 
-interface Flags extends JsonFlag, TopologyFlags {
-  readonly output?: string
-  readonly junit?: string
-  readonly keep?: boolean
-  readonly force?: boolean
-  readonly strict?: boolean
-  readonly yes?: boolean
-  readonly timeout: number
-}
-
-export const run: Command<Context> = buildCommand<Flags, [scenario: string], Context>({
+export const run: Command = defineCommand({
   docs: {
     brief: 'Run an experiment: a topology and timed steps',
     fullDescription:
       'Writes a folder with the output of every command, gathered files, plots, and the files needed to repeat the experiment. It omits env files, earlier results and files outside the folder of the scenario.'
   },
-  parameters: {
-    flags: {
-      output: textFlag('DIR', 'Folder to write (default: NAME.results)'),
-      junit: textFlag('FILE', 'Also write the results of the steps as JUnit XML'),
-      keep: switchFlag('Keep the VIOLIN running'),
-      force: switchFlag('Replace the folder'),
-      strict: switchFlag('Fail unless all hosts kept up, and no path distorted a link'),
-      timeout: durationFlag('Longest time until the VIOLIN runs', '120s'),
-      ...topologyFlags,
-      ...yesFlag,
-      ...jsonFlag
-    },
-    aliases: { o: 'output' },
-    positional: {
-      kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'SCENARIO', brief: 'A scenario file' }]
-    }
+  flags: {
+    output: textFlag('DIR', 'Folder to write (default: NAME.results)'),
+    junit: textFlag('FILE', 'Also write the results of the steps as JUnit XML'),
+    keep: switchFlag('Keep the VIOLIN running'),
+    force: switchFlag('Replace the folder'),
+    strict: switchFlag('Fail unless all hosts kept up, and no path distorted a link'),
+    timeout: durationFlag('Longest time until the VIOLIN runs', '120s'),
+    ...topologyFlags,
+    ...yesFlag,
+    ...jsonFlag
   },
+  aliases: { o: 'output' },
+  positional: [textArgument('SCENARIO', 'A scenario file')],
   async func(
     { output, junit, keep = false, force = false, strict = false, timeout, yes, json, ...flags },
     path

@@ -1,6 +1,5 @@
 import { lstatSync, rmSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
@@ -13,7 +12,7 @@ import { withFileContent, withFrrFile } from '#topology/output/edit.ts'
 import { maxFilesBytes, maxScriptBytes } from '#core/spec/stored-files.ts'
 import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { violinNameIn } from '#client/input/names.ts'
 import type { SavedFolders } from '#client/lab-folder/save-folders.ts'
 import { readOutput } from '#client/streams/entity-output.ts'
@@ -26,14 +25,7 @@ import {
   topologyFilesIn,
   type TopologyPath
 } from '#client/input/topology-file.ts'
-import {
-  type JsonFlag,
-  jsonFlag,
-  setFlag,
-  switchFlag,
-  type TopologyFlags,
-  violinArgument
-} from '../base/flags.ts'
+import { jsonFlag, optionalArgument, setFlag, switchFlag, violinArgument } from '../base/flags.ts'
 import { readFileAt, writeInside, writeUserFile } from '#client/base/user-file.ts'
 import { lifecycleOf } from '../base/lifecycle.ts'
 import { confirmOwner } from './save/confirm-owner.ts'
@@ -56,36 +48,22 @@ interface Saving {
   readonly versions: FormerVersions
 }
 
-export const save: Command<Context> = buildCommand<
-  JsonFlag & Pick<TopologyFlags, 'set'> & { readonly force?: boolean },
-  [name: string, folder?: string],
-  Context
->({
+export const save: Command = defineCommand({
   docs: {
     brief: 'Write changes inside machines back to the topology',
     fullDescription:
       'Writes files that changed inside running machines back to the files of the topology, so that the next `up` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored. For a lab of another tool, saves its shared folders in the folder of the lab.'
   },
-  parameters: {
-    flags: {
-      ...setFlag,
-      ...jsonFlag,
-      force: switchFlag('Use a topology with another name, as after `up --name`')
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        // A file in this place is also the one to save to.
-        { ...violinArgument, parse: String },
-        {
-          parse: String,
-          optional: true,
-          placeholder: 'DIR',
-          brief: 'The topology file or its folder (default: .)'
-        }
-      ]
-    }
+  flags: {
+    ...setFlag,
+    ...jsonFlag,
+    force: switchFlag('Use a topology with another name, as after `up --name`')
   },
+  positional: [
+    // A file in this place is also the one to save to.
+    { ...violinArgument, parse: String },
+    optionalArgument('DIR', 'The topology file or its folder (default: .)')
+  ],
   async func({ json, force, set }, given, folder) {
     const name = await violinNameIn(this.service, given, new Map(set))
     const place = folder ?? (name === given ? '.' : given)

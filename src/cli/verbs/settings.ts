@@ -1,18 +1,17 @@
-import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import type { HostSettings } from '#api/tasks.ts'
 import { errorData, errorFrom, ViolinError } from '#core/base/errors.ts'
 import { print, printJson, printLine, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { defineCommand, type FlagsOf } from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { runDaemonTask } from '#client/base/program.ts'
 import { findDaemon } from '../base/setup.ts'
 import { daemonRemedies } from '#client/base/systemd.ts'
-import { type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
+import { jsonFlag, textArgument, yesFlag } from '../base/flags.ts'
 
-interface ChangeFlags extends JsonFlag {
-  readonly yes?: boolean
-}
+const changeFlags = { ...yesFlag, ...jsonFlag }
 
 /** Machines that a question names. */
 const maxNamed = 5
@@ -29,9 +28,9 @@ const nameArgument = {
 /** Settings that the daemon applies at its next regular check, or for `mdns` at its next start. */
 const delayed: ReadonlySet<string> = new Set(['metrics', 'mapPorts', 'mdns', 'systemdResolved'])
 
-const show: Command<Context> = buildCommand<JsonFlag, [], Context>({
+const show = defineCommand({
   docs: { brief: 'Print all settings, with the defaults of this host' },
-  parameters: { flags: jsonFlag },
+  flags: jsonFlag,
   async func({ json }) {
     const settings = await runDaemonTask('settings', this.dir, {})
     if (json === true) printJson(settings)
@@ -47,9 +46,9 @@ const show: Command<Context> = buildCommand<JsonFlag, [], Context>({
   }
 })
 
-const check: Command<Context> = buildCommand<JsonFlag, [], Context>({
+const check = defineCommand({
   docs: { brief: 'Check settings.json; the exit status is 2 if it is invalid' },
-  parameters: { flags: jsonFlag },
+  flags: jsonFlag,
   async func({ json }) {
     const settings = await runDaemonTask('settings', this.dir, {})
     if (json === true) printJson(settings)
@@ -59,9 +58,10 @@ const check: Command<Context> = buildCommand<JsonFlag, [], Context>({
   }
 })
 
-const get: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+const get = defineCommand({
   docs: { brief: 'Print one setting' },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [nameArgument] } },
+  flags: jsonFlag,
+  positional: [nameArgument],
   async func({ json }, name) {
     const settings = await runDaemonTask('settings', this.dir, {})
     assertValid(settings)
@@ -72,29 +72,19 @@ const get: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
   }
 })
 
-const set: Command<Context> = buildCommand<ChangeFlags, [name: string, value: string], Context>({
+const set = defineCommand({
   docs: { brief: 'Change a setting' },
-  parameters: {
-    flags: { ...yesFlag, ...jsonFlag },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        nameArgument,
-        { parse: String, placeholder: 'VALUE', brief: 'A number, a word, a list with commas, or JSON' }
-      ]
-    }
-  },
+  flags: changeFlags,
+  positional: [nameArgument, textArgument('VALUE', 'A number, a word, a list with commas, or JSON')],
   func(flags, name, value) {
     return change(this, name, value, flags)
   }
 })
 
-const unset: Command<Context> = buildCommand<ChangeFlags, [name: string], Context>({
+const unset = defineCommand({
   docs: { brief: 'Return a setting to its default' },
-  parameters: {
-    flags: { ...yesFlag, ...jsonFlag },
-    positional: { kind: 'tuple', parameters: [nameArgument] }
-  },
+  flags: changeFlags,
+  positional: [nameArgument],
   func(flags, name) {
     return change(this, name, null, flags)
   }
@@ -110,7 +100,7 @@ async function change(
   context: Context,
   name: string,
   value: string | null,
-  { json = false, yes = false }: ChangeFlags
+  { json = false, yes = false }: FlagsOf<typeof changeFlags>
 ): Promise<void> {
   const stops = await findStops(context, { name, value }, yes)
   const losses = `stops ${listFirst(stops, maxNamed)} on this host`

@@ -1,39 +1,27 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
-import { type ShareRole, shareRoles } from '#core/records/format/sharing-body.ts'
+import { shareRoles } from '#core/records/format/sharing-body.ts'
 import { print, printJson } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { showProgress } from '#client/base/progress.ts'
-import { type JsonFlag, jsonFlag, violinArgument, switchFlag, hostFlag } from '../base/flags.ts'
+import { enumFlag, hostFlag, jsonFlag, switchFlag, violinArgument } from '../base/flags.ts'
 
-interface Flags extends JsonFlag {
-  readonly with?: string
-  readonly role?: ShareRole
-  readonly withdraw?: boolean
-  readonly purge?: boolean
-  readonly accept?: boolean
-  readonly decline?: boolean
-}
-
-export const share: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const share: Command = defineCommand({
   docs: {
     brief: 'Give, accept or list the roles in a VIOLIN',
     fullDescription:
       'A viewer sees the VIOLIN. An operator also enters machines, captures frames and changes links. An owner changes everything, gives roles and can delete the VIOLIN. No key is copied. A host must accept its role before it makes changes. Without flags, lists the roles.'
   },
-  parameters: {
-    flags: {
-      with: hostFlag('The other host'),
-      role: { kind: 'enum', values: shareRoles, optional: true, brief: 'Its new role' },
-      withdraw: switchFlag('End its role'),
-      purge: switchFlag('With --withdraw: also remove its devices, offers and routes'),
-      accept: switchFlag('Accept the role of this host'),
-      decline: switchFlag('Give up the role of this host'),
-      ...jsonFlag
-    },
-    positional: { kind: 'tuple', parameters: [violinArgument] }
+  flags: {
+    with: hostFlag('The other host'),
+    role: enumFlag(shareRoles, 'Its new role'),
+    withdraw: switchFlag('End its role'),
+    purge: switchFlag('With --withdraw: also remove its devices, offers and routes'),
+    accept: switchFlag('Accept the role of this host'),
+    decline: switchFlag('Give up the role of this host'),
+    ...jsonFlag
   },
+  positional: [violinArgument],
   async func(
     { with: host, role, withdraw = false, purge = false, accept = false, decline = false, json },
     name

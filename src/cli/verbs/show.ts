@@ -2,7 +2,6 @@ import { describePathRule } from '#core/spec/path-rules.ts'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { endDay } from '#core/admission/never.ts'
 import { describeFramesOnly } from '#core/status/frames-only.ts'
-import { buildCommand, type Command } from '@stricli/core'
 import { describeChange } from '#api/changes.ts'
 import type { DroppedFrames, EntityConfig, Show, ShowLan, Stats, Traffic } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -23,48 +22,31 @@ import {
   styled,
   type Styled
 } from '#terminal/print.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { isLabHost } from '#process/labs-folder.ts'
 import { resolvePart } from '#client/input/names.ts'
 import { describePath, formatLoss } from '../base/path.ts'
-import {
-  problemLines,
-  warningLines,
-  type JsonFlag,
-  jsonFlag,
-  violinArgument,
-  type WideFlag,
-  wideFlag,
-  switchFlag
-} from '../base/flags.ts'
+import { problemLines, warningLines, jsonFlag, violinArgument, wideFlag, switchFlag } from '../base/flags.ts'
 
-interface Flags extends JsonFlag, WideFlag {
-  readonly config?: boolean
-  readonly drops?: boolean
-  readonly stats?: boolean
-  readonly watch?: boolean
-}
-
-export const show: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const show: Command = defineCommand({
   docs: {
     brief: 'Show the machines, addresses and vLANs of a VIOLIN',
     fullDescription:
       'Shows the state of a VIOLIN, its machines with their addresses, and its vLANs with their vSwitches.'
   },
-  parameters: {
-    flags: {
-      ...wideFlag('Also show MAC addresses, kinds, standby hosts, all paths and the ids'),
-      ...jsonFlag,
-      config: switchFlag(
-        'Print the configuration of FRR, nftables and dnsmasq in its machines, or in NAME/MACHINE'
-      ),
-      drops: switchFlag('Show the frames that its hosts dropped, by reason'),
-      stats: switchFlag('Show the bytes, frames and drops of each vNIC, vLAN and trunk'),
-      watch: switchFlag('Print each change of its state until Ctrl-C; with --json one document per line')
-    },
-    positional: { kind: 'tuple', parameters: [violinArgument] }
+  flags: {
+    ...wideFlag('Also show MAC addresses, kinds, standby hosts, all paths and the ids'),
+    ...jsonFlag,
+    config: switchFlag(
+      'Print the configuration of FRR, nftables and dnsmasq in its machines, or in NAME/MACHINE'
+    ),
+    drops: switchFlag('Show the frames that its hosts dropped, by reason'),
+    stats: switchFlag('Show the bytes, frames and drops of each vNIC, vLAN and trunk'),
+    watch: switchFlag('Print each change of its state until Ctrl-C; with --json one document per line')
   },
+  positional: [violinArgument],
   async func({ json, config, drops, stats, watch, wide = false }, name) {
     if (config === true) return showConfig(await configOf(this, name), json === true)
     if (watch === true) return watchChanges(this, name, json === true)

@@ -1,21 +1,20 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { daemonRemedies } from '#client/base/systemd.ts'
 import { printCheck } from '../host/checks.ts'
 import { readStatus, type Status } from '../host/status.ts'
-import { type JsonFlag, jsonFlag } from '../base/flags.ts'
+import { jsonFlag } from '../base/flags.ts'
 import { violinTable } from './list.ts'
 
-export const status: Command<Context> = buildCommand<JsonFlag, [], Context>({
+export const status: Command = defineCommand({
   docs: {
     brief: 'Show this host, its mesh, its VIOLINs and what needs attention',
     fullDescription:
       'Also works without a daemon, and changes nothing. The exit status is 0 even if something needs attention: scripts read `attention` of --json. `violin doctor` also boots test machines.'
   },
-  parameters: { flags: jsonFlag },
+  flags: jsonFlag,
   async func({ json }) {
     const state = await readStatus(this)
     if (json === true) return printJson(state)

@@ -1,25 +1,24 @@
 import { setTimeout } from 'node:timers/promises'
-import { buildCommand, type Command } from '@stricli/core'
 import type { Show, Stats } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { formatRate } from '#picture/rates.ts'
 import { summarize } from '#picture/summary.ts'
 import { columnsOf, emphasis, line, redraw, styled, type Styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
-import { type NoFlags, violinArgument } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { violinArgument } from '../base/flags.ts'
 
 const refreshMs = 1_000
 /** Lines above the table. */
 const headLines = 4
 
-export const top: Command<Context> = buildCommand<NoFlags, [name: string], Context>({
+export const top: Command = defineCommand({
   docs: {
     brief: 'Show the busiest vNICs of a VIOLIN, each second',
     fullDescription:
       'Shows the state of a VIOLIN and the traffic of its vNICs, the busiest first, until Ctrl-C.'
   },
-  parameters: { flags: {}, positional: { kind: 'tuple', parameters: [violinArgument] } },
+  positional: [violinArgument],
   async func(_flags, name) {
     if (!process.stdout.isTTY)
       throw new ViolinError('usage', 'top needs a terminal', `use \`violin show ${name} --stats\` in scripts`)

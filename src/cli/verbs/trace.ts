@@ -1,4 +1,3 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { describeEnd, describeResult, describeWay, hostsOf, rowsOf } from '#core/trace/describe.ts'
 import { minProbeBytes } from '#core/trace/packet.ts'
@@ -7,41 +6,29 @@ import type { Trace, TraceHop } from '#core/trace/result.ts'
 import { columnsOf, print, printJson, printLine } from '#terminal/print.ts'
 import { type Cell, table } from '#terminal/table.ts'
 import { wrap } from '#terminal/wrap.ts'
-import type { Context } from '../base/context.ts'
+import { type Command, defineCommand } from '../base/command.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { resolvePart } from '#client/input/names.ts'
-import { entityArgument, type JsonFlag, jsonFlag, parsedFlag, switchFlag } from '../base/flags.ts'
+import { entityArgument, jsonFlag, parsedFlag, switchFlag } from '../base/flags.ts'
 
-interface Flags extends JsonFlag {
-  readonly ipv6?: boolean
-  readonly tcp?: number
-  readonly size?: number
-  readonly timeout?: number
-}
-
-export const trace: Command<Context> = buildCommand<Flags, [from: string, to: string], Context>({
+export const trace: Command = defineCommand({
   docs: {
     brief: 'Follow a probe from one machine to another, and its reply',
     customUsage: ['[OPTIONS] NAME/MACHINE MACHINE[:NIC]', '[OPTIONS] NAME/MACHINE ADDRESS'],
     fullDescription:
       'Sends one ping, and shows each hop that it takes with the hosts below it. If the probe or its reply is dropped, shows where and why, and the exit status is 1. Only owners and operators of the VIOLIN may trace.'
   },
-  parameters: {
-    flags: {
-      ...jsonFlag,
-      ipv6: switchFlag('Probe the IPv6 address'),
-      tcp: parsedFlag('PORT', 'Open a connection to this port, instead of a ping', readPort),
-      size: parsedFlag('BYTES', `Payload of the probe (default: ${defaultProbeBytes})`, readSize),
-      timeout: parsedFlag('DURATION', 'Time for the reply (default: 5s)', readTimeout)
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { ...entityArgument, brief: 'The machine that sends the probe' },
-        { ...entityArgument, placeholder: 'TARGET', brief: 'A machine, one of its vNICs, or an address' }
-      ]
-    }
+  flags: {
+    ...jsonFlag,
+    ipv6: switchFlag('Probe the IPv6 address'),
+    tcp: parsedFlag('PORT', 'Open a connection to this port, instead of a ping', readPort),
+    size: parsedFlag('BYTES', `Payload of the probe (default: ${defaultProbeBytes})`, readSize),
+    timeout: parsedFlag('DURATION', 'Time for the reply (default: 5s)', readTimeout)
   },
+  positional: [
+    { ...entityArgument, brief: 'The machine that sends the probe' },
+    { ...entityArgument, placeholder: 'TARGET', brief: 'A machine, one of its vNICs, or an address' }
+  ],
   async func({ json, ipv6, tcp, size, timeout }, sender, target) {
     if (tcp !== undefined && size !== undefined)
       throw new ViolinError('usage', '--tcp and --size exclude each other', 'use one of them')

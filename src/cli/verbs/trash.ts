@@ -1,27 +1,24 @@
 import { pipeline } from 'node:stream/promises'
-import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
+import { buildRouteMap, type RouteMap } from '@stricli/core'
 import type { Progress } from '#api/results.ts'
 import type { TrashList } from '#api/trash.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { print, printJson, printLine, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
+import { defineCommand } from '../base/command.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '#client/base/progress.ts'
 import { receiveFolder, rethrow } from '#client/streams/copy.ts'
-import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../base/flags.ts'
+import { durationFlag, jsonFlag, optionalArgument, textArgument, yesFlag } from '../base/flags.ts'
 
 const maxNamed = 5
-const whichArgument = {
-  parse: String,
-  optional: true,
-  placeholder: 'ID|NAME',
-  brief: 'An item, or all items of a VIOLIN (default: all)'
-} as const
+const whichArgument = optionalArgument('ID|NAME', 'An item, or all items of a VIOLIN (default: all)')
 
-const list: Command<Context> = buildCommand<JsonFlag, [which?: string], Context>({
+const list = defineCommand({
   docs: { brief: 'List the trash of this host, and your items on other hosts' },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [whichArgument] } },
+  flags: jsonFlag,
+  positional: [whichArgument],
   async func({ json }, which) {
     const found = await this.service.trash(which === undefined ? {} : { which })
     if (json === true) return printJson(found)
@@ -41,31 +38,17 @@ const list: Command<Context> = buildCommand<JsonFlag, [which?: string], Context>
   }
 })
 
-const restore: Command<Context> = buildCommand<
-  JsonFlag & { readonly timeout: number },
-  [id: string, target?: string],
-  Context
->({
+const restore = defineCommand({
   docs: {
     brief: 'Bring an item back',
     fullDescription:
       'Kept files return to their machine, or to NAME/MACHINE. It restarts, and its present files go to the trash. A checkpoint returns to its VIOLIN, or to NAME/CHECKPOINT. Results return to their class, or to a new CLASS. A shared folder or replaced edits are copied to a new folder, by default ./ID.'
   },
-  parameters: {
-    flags: { timeout: durationFlag('Longest time to wait for the machine', '10m'), ...jsonFlag },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { parse: String, placeholder: 'ID', brief: 'An item of `violin trash`' },
-        {
-          parse: String,
-          optional: true,
-          placeholder: 'TARGET',
-          brief: 'NAME/MACHINE, NAME/CHECKPOINT, CLASS or a new folder'
-        }
-      ]
-    }
-  },
+  flags: { timeout: durationFlag('Longest time to wait for the machine', '10m'), ...jsonFlag },
+  positional: [
+    textArgument('ID', 'An item of `violin trash`'),
+    optionalArgument('TARGET', 'NAME/MACHINE, NAME/CHECKPOINT, CLASS or a new folder')
+  ],
   async func({ timeout, json = false }, id, target) {
     const kind = (await this.service.trash({ which: id })).items.find((item) => item.id === id)?.kind
     const [violin, name] = target?.split(/\/(.*)/) ?? []
@@ -82,16 +65,10 @@ const restore: Command<Context> = buildCommand<
   }
 })
 
-const empty: Command<Context> = buildCommand<
-  JsonFlag & { readonly yes?: boolean },
-  [which?: string],
-  Context
->({
+const empty = defineCommand({
   docs: { brief: 'Delete the items that `violin trash` lists, for good' },
-  parameters: {
-    flags: { ...yesFlag, ...jsonFlag },
-    positional: { kind: 'tuple', parameters: [whichArgument] }
-  },
+  flags: { ...yesFlag, ...jsonFlag },
+  positional: [whichArgument],
   async func({ yes = false, json }, which) {
     if (!yes && !process.stdin.isTTY)
       throw new ViolinError('refused', 'emptying the trash cannot be undone', 'confirm it with --yes')

@@ -1,48 +1,30 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printLine } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import { yesFlag } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { optionalArgument, yesFlag } from '../base/flags.ts'
 import { outsideQuestion } from '../host/confirm-access.ts'
 import { EditedFile } from '#web/ui/edited-file.ts'
 import { serveDashboard, defaultDashboardPort } from '#web/ui/server.ts'
 
-interface Flags {
-  readonly port: number
-  readonly yes?: boolean
-}
-
-export const ui: Command<Context> = buildCommand<Flags, [file?: string], Context>({
+export const ui: Command = defineCommand({
   docs: {
     brief: 'Serve the dashboard for a browser on this host',
     fullDescription:
       'Prints an address for your browser and serves the dashboard until Ctrl-C. From another computer, open a tunnel first: ssh -t -L 4788:127.0.0.1:4788 HOST'
   },
-  parameters: {
-    flags: {
-      port: {
-        kind: 'parsed',
-        parse: parsePort,
-        default: String(defaultDashboardPort),
-        placeholder: 'PORT',
-        brief: 'Port on 127.0.0.1 (0: any free one)'
-      },
-      ...yesFlag
+  flags: {
+    port: {
+      kind: 'parsed',
+      parse: parsePort,
+      default: String(defaultDashboardPort),
+      placeholder: 'PORT',
+      brief: 'Port on 127.0.0.1 (0: any free one)'
     },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        {
-          parse: String,
-          optional: true,
-          placeholder: 'FILE',
-          brief: 'Topology file to edit and save; it need not exist'
-        }
-      ]
-    }
+    ...yesFlag
   },
+  positional: [optionalArgument('FILE', 'Topology file to edit and save; it need not exist')],
   async func({ port, yes }, path) {
     const file = path === undefined ? undefined : new EditedFile(path)
     // Fails before the server starts if no daemon is running.

@@ -1,29 +1,28 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { Show } from '#api/results.ts'
 import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
 import { emphasis, line, print, styled, type Styled } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
+import type { Command } from '../base/command.ts'
 import { ensureHost } from '../base/setup.ts'
 import { maxListed } from '../host/brief-progress.ts'
 import { firstCommand } from '../host/first-command.ts'
 import { typedCommand } from '../host/typed-command.ts'
-import { applyFile, type ApplyFlags, applyParameters } from './apply.ts'
+import { applyCommand } from './apply.ts'
 import { entityTable } from './show.ts'
 
-export const up: Command<Context> = buildCommand<ApplyFlags, [file?: string], Context>({
-  docs: {
+export const up: Command = applyCommand(
+  {
     brief: 'Run a topology file, and set up this host if necessary',
     fullDescription:
       'Creates or changes a VIOLIN to match a topology file, a Compose file, or a lab of Kathará, containerlab, GNS3 or CORE. Unlike `apply`, it first does what is missing: it creates a mesh with this host, starts the daemon or its systemd service, and gets the images `router` and `host` from members or builds them. To use an existing mesh, run `violin join --start TOKEN` first.'
   },
-  parameters: applyParameters,
-  async func(flags, file) {
-    const name = await applyFile(this, flags, file, () => ensureHost(this, { anyPort: true }))
-    if (flags.json === true) return
-    const hasNames = !(await this.service.topology({ name })).entities.some(hasOwnHostsFile)
-    print(summary(await this.service.show({ name }), typedCommand(this.dir), hasNames))
+  {
+    setUp: (context) => ensureHost(context, { anyPort: true }),
+    async printSummary({ service, dir }, name) {
+      const hasNames = !(await service.topology({ name })).entities.some(hasOwnHostsFile)
+      print(summary(await service.show({ name }), typedCommand(dir), hasNames))
+    }
   }
-})
+)
 
 function summary(show: Show, violin: string, hasNames: boolean): Styled {
   const { name, entities } = show

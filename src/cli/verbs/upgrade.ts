@@ -1,27 +1,20 @@
-import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, problemLines, switchFlag } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { jsonFlag, problemLines, switchFlag } from '../base/flags.ts'
 import { compareVersions, olderHostRemedy, runsOlderRelease } from '#core/spec/releases.ts'
 import { counted } from '#core/base/list-first.ts'
 
-interface Flags extends JsonFlag {
-  readonly check?: boolean
-}
-
-export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
+export const upgrade: Command = defineCommand({
   docs: {
     brief: 'Show which hosts run an older release',
     fullDescription:
       'Shows which hosts run an older release than the newest in the mesh. docs/guides/upgrade.md describes how to upgrade them, one by one, while machines keep running.'
   },
-  parameters: {
-    flags: {
-      check: switchFlag('Only look; the package manager installs releases'),
-      ...jsonFlag
-    }
+  flags: {
+    check: switchFlag('Only look; the package manager installs releases'),
+    ...jsonFlag
   },
   async func({ json = false }) {
     const rows = (await this.service.hosts({})).filter(

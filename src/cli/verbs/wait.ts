@@ -1,35 +1,27 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { resolvePart } from '#client/input/names.ts'
 import { waitForExit } from '#client/lifecycle/program-exit.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson } from '#terminal/print.ts'
-import type { Context } from '../base/context.ts'
-import { durationFlag, type JsonFlag, jsonFlag, violinArgument } from '../base/flags.ts'
+import { type Command, defineCommand } from '../base/command.ts'
+import { durationFlag, jsonFlag, violinArgument } from '../base/flags.ts'
 
-interface Flags extends JsonFlag {
-  readonly for: 'running' | 'gone' | 'exit'
-  readonly timeout: number
-}
-
-export const wait: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const wait: Command = defineCommand({
   docs: {
     brief: 'Wait until a VIOLIN runs or is gone, or a program has ended',
     fullDescription:
       'With `--for exit`, waits until the program of NAME/MACHINE has ended, and exits with its status.'
   },
-  parameters: {
-    flags: {
-      for: {
-        kind: 'enum',
-        values: ['running', 'gone', 'exit'],
-        default: 'running',
-        brief: 'The state to wait for'
-      },
-      timeout: durationFlag('Longest time to wait', '60s'),
-      ...jsonFlag
+  flags: {
+    for: {
+      kind: 'enum',
+      values: ['running', 'gone', 'exit'],
+      default: 'running',
+      brief: 'The state to wait for'
     },
-    positional: { kind: 'tuple', parameters: [{ ...violinArgument, placeholder: 'NAME[/MACHINE]' }] }
+    timeout: durationFlag('Longest time to wait', '60s'),
+    ...jsonFlag
   },
+  positional: [{ ...violinArgument, placeholder: 'NAME[/MACHINE]' }],
   async func(flags, name) {
     if (flags.for === 'exit') {
       const ending = waitForExit(this.service, await resolvePart(this.service, name), flags.timeout)

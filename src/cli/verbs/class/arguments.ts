@@ -5,8 +5,19 @@ import type { ResultChoice } from '#core/class/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { Class, Student } from '#core/class/class.ts'
+import type { FlagsOf } from '../../base/command.ts'
 import type { Context } from '../../base/context.ts'
 import { listClasses } from '#store/classes/class-file.ts'
+import {
+  enumFlag,
+  type EnumFlag,
+  listFlag,
+  type ListFlag,
+  parsedFlag,
+  type ParsedFlag,
+  textFlag,
+  type TextFlag
+} from '../../base/flags.ts'
 
 export const classArgument = {
   parse: (text: string): string => text,
@@ -17,54 +28,21 @@ export const classArgument = {
   }
 } as const
 
-export interface StudentFlag {
-  readonly student?: readonly string[]
+export const studentFlag: { student: ListFlag } = {
+  student: listFlag('ID', 'Only this student (default: all)')
 }
 
-export const studentFlag = {
-  student: {
-    kind: 'parsed',
-    parse: (text: string): string => text,
-    optional: true,
-    variadic: true,
-    placeholder: 'ID',
-    brief: 'Only this student (default: all)'
-  }
-} as const
-
-export const checksFlag = {
-  checks: {
-    kind: 'parsed',
-    parse: (text: string): string => text,
-    optional: true,
-    placeholder: 'FILE',
-    brief: 'A file with `checks:`, instead of those of the exercise'
-  }
-} as const
-
-export interface ChoiceFlags {
-  readonly use?: ResultChoice['use']
-  readonly before?: number
+export const checksFlag: { checks: TextFlag } = {
+  checks: textFlag('FILE', 'A file with `checks:`, instead of those of the exercise')
 }
 
-export const choiceFlags = {
-  use: {
-    kind: 'enum',
-    values: ['best', 'last'],
-    optional: true,
-    brief: 'The best stored result, or the last hand-in'
-  },
-  before: {
-    kind: 'parsed',
-    parse: (text: string): number => momentOf(text),
-    optional: true,
-    placeholder: 'DATE',
-    brief: 'A deadline for --use, such as 2027-03-14T18:00'
-  }
-} as const
+export const choiceFlags: { use: EnumFlag<ResultChoice['use']>; before: ParsedFlag<number> } = {
+  use: enumFlag(['best', 'last'], 'The best stored result, or the last hand-in'),
+  before: parsedFlag('DATE', 'A deadline for --use, such as 2027-03-14T18:00', momentOf)
+}
 
 /** Returns null if the flags ask for the present state of the copies. */
-export function choiceOf({ use, before }: ChoiceFlags): ResultChoice | null {
+export function choiceOf({ use, before }: FlagsOf<typeof choiceFlags>): ResultChoice | null {
   return use === undefined && before === undefined ? null : { use: use ?? 'last', beforeMs: before }
 }
 

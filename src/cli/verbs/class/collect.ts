@@ -1,7 +1,6 @@
 import { lstatSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { join, posix } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
@@ -10,20 +9,12 @@ import { TreeFolder } from '#process/trees/tree.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { makeFolder, placeFolder } from '#process/durable.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
-import type { Context } from '../../base/context.ts'
+import { type Command, defineCommand } from '../../base/command.ts'
 import { cannotWrite } from '#client/base/user-file.ts'
 import { assertUpdateFinished } from '#class/update/unfinished.ts'
 import { ownMachines } from '#client/input/names.ts'
-import { durationFlag, type JsonFlag, jsonFlag, textFlag } from '../../base/flags.ts'
-import {
-  type ChoiceFlags,
-  choiceFlags,
-  choiceOf,
-  chooseStudents,
-  classArgument,
-  type StudentFlag,
-  studentFlag
-} from './arguments.ts'
+import { durationFlag, jsonFlag, parsedFlag, textFlag } from '../../base/flags.ts'
+import { choiceFlags, choiceOf, chooseStudents, classArgument, studentFlag } from './arguments.ts'
 import { getCopy, stateOf, type Warn } from '#class/copies.ts'
 import { describeResult, forEachCopy, reportOutcomes } from './outcomes.ts'
 import { packWork } from '#class/pack-work.ts'
@@ -31,37 +22,22 @@ import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { unpackWork, writeWorkFile } from '#class/unpack-work.ts'
 import { configurationPaths } from '#class/work.ts'
 
-interface Flags extends ChoiceFlags, JsonFlag, StudentFlag {
-  readonly output?: string
-  readonly path?: readonly string[]
-  readonly timeout: number
-}
-
-export const collect: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const collect: Command = defineCommand({
   docs: {
     brief: "Copy each student's configurations into a folder",
     fullDescription:
       'Writes FOLDER/STUDENT/MACHINE with the addresses, routes and running configurations of FRR and nftables. `files` in it has the configuration files of these services and of dnsmasq, and those of `files:` below /etc. Existing folders are never replaced. With --use or --before, it writes a stored hand-in instead.'
   },
-  parameters: {
-    flags: {
-      output: textFlag('FOLDER', "Gets the students' folders (default: CLASS.work)"),
-      path: {
-        kind: 'parsed',
-        parse: absolutePath,
-        optional: true,
-        variadic: true,
-        placeholder: 'PATH',
-        brief: 'A further file or folder of each machine'
-      },
-      ...choiceFlags,
-      ...studentFlag,
-      timeout: durationFlag('Longest time to wait for one machine', '60s'),
-      ...jsonFlag
-    },
-    aliases: { o: 'output' },
-    positional: { kind: 'tuple', parameters: [classArgument] }
+  flags: {
+    output: textFlag('FOLDER', "Gets the students' folders (default: CLASS.work)"),
+    path: { ...parsedFlag('PATH', 'A further file or folder of each machine', absolutePath), variadic: true },
+    ...choiceFlags,
+    ...studentFlag,
+    timeout: durationFlag('Longest time to wait for one machine', '60s'),
+    ...jsonFlag
   },
+  aliases: { o: 'output' },
+  positional: [classArgument],
   async func({ output, path = [], student: ids, timeout, json, ...flags }, name) {
     const choice = choiceOf(flags)
     if (choice !== null && path.length > 0)

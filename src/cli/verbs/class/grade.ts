@@ -1,6 +1,5 @@
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import type { Warn } from '#class/copies.ts'
 import { checksOfFile, readCopyChecks } from '#class/exercise.ts'
 import { measureCopy } from '#class/measure.ts'
@@ -21,25 +20,21 @@ import { assertUpdateFinished } from '#class/update/unfinished.ts'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
+import { type Command, defineCommand, type FlagsOf } from '../../base/command.ts'
 import type { Context } from '../../base/context.ts'
-import { type JsonFlag, jsonFlag, parsedFlag, textFlag } from '../../base/flags.ts'
-import {
-  checksFlag,
-  type ChoiceFlags,
-  choiceFlags,
-  choiceOf,
-  chooseStudents,
-  classArgument,
-  type StudentFlag,
-  studentFlag
-} from './arguments.ts'
+import { jsonFlag, parsedFlag, textFlag } from '../../base/flags.ts'
+import { checksFlag, choiceFlags, choiceOf, chooseStudents, classArgument, studentFlag } from './arguments.ts'
 import { describeResult, forEachCopy, throwIfFailed } from './outcomes.ts'
 
-interface Flags extends ChoiceFlags, JsonFlag, StudentFlag {
-  readonly output?: string
-  readonly checks?: string
-  readonly deadline?: number
+const gradeFlags = {
+  output: textFlag('FILE', 'Write the points of each check to this CSV file'),
+  ...choiceFlags,
+  ...checksFlag,
+  deadline: parsedFlag('TIME', 'Retry no check for longer than this', retryTime),
+  ...studentFlag,
+  ...jsonFlag
 }
+type Flags = FlagsOf<typeof gradeFlags>
 
 /** Throws ViolinError if the copy cannot be graded. */
 type Grader = (student: Student, warn: Warn) => Promise<Grade>
@@ -47,24 +42,15 @@ type Grader = (student: Student, warn: Warn) => Promise<Grade>
 /** Copies that are graded at once. A failing check mostly waits for its deadline, and the daemon limits the attempts. */
 const width = 64
 
-export const grade: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const grade: Command = defineCommand({
   docs: {
     brief: 'List the points of all students',
     fullDescription:
       'Runs on each copy the checks of its version, stores the result, and names students who had more points before. A copy that is paused, starting or unreachable is not graded: its points are empty, and the exit status is 1. With --use or --before, it lists stored results instead.'
   },
-  parameters: {
-    flags: {
-      output: textFlag('FILE', 'Write the points of each check to this CSV file'),
-      ...choiceFlags,
-      ...checksFlag,
-      deadline: parsedFlag('TIME', 'Retry no check for longer than this', retryTime),
-      ...studentFlag,
-      ...jsonFlag
-    },
-    aliases: { o: 'output' },
-    positional: { kind: 'tuple', parameters: [classArgument] }
-  },
+  flags: gradeFlags,
+  aliases: { o: 'output' },
+  positional: [classArgument],
   async func(flags, name) {
     const { output, checks, json } = flags
     const stored = await readClass(this.dir, name)

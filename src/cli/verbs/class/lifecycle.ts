@@ -1,15 +1,15 @@
 /** The commands that pause, resume, reset and end the copies of a class. */
-import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { Lifecycle, type PowerRequest } from '#client/lifecycle/lifecycle.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
+import { type Command, defineCommand, type FlagsOf } from '../../base/command.ts'
 import { confirm, type Context } from '../../base/context.ts'
 import { warnOfFullTrash, withTrashNotice } from '#client/base/trash-notice.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { ownMachines } from '#client/input/names.ts'
-import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
-import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
+import { durationFlag, jsonFlag, yesFlag } from '../../base/flags.ts'
+import { chooseStudents, classArgument, studentFlag } from './arguments.ts'
 import { findCopy, getCopy } from '#class/copies.ts'
 import { startCopy } from '#class/start-copy.ts'
 import { lockClasses } from '#class/lock.ts'
@@ -20,10 +20,13 @@ import { ResultFiles } from '#store/classes/result-files.ts'
 import { forEachCopy, type Outcome, reportOutcomes } from './outcomes.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 
-interface Flags extends JsonFlag, StudentFlag {
-  readonly timeout: number
-  readonly yes?: boolean
+const classFlags = {
+  ...studentFlag,
+  ...yesFlag,
+  timeout: durationFlag('Longest time to wait for one copy', '120s'),
+  ...jsonFlag
 }
+type Flags = FlagsOf<typeof classFlags>
 
 interface Chosen {
   readonly stored: Class
@@ -32,7 +35,7 @@ interface Chosen {
 
 type Work = (context: Context, chosen: Chosen, flags: Flags) => Promise<readonly Outcome[]>
 
-export const pause: Command<Context> = classCommand(
+export const pause: Command = classCommand(
   'Stop the copies; files stay, and running programs end',
   'paused',
   async ({ service }, { stored, students }, { timeout, yes = false }) => {
@@ -43,7 +46,7 @@ export const pause: Command<Context> = classCommand(
   }
 )
 
-export const resume: Command<Context> = classCommand(
+export const resume: Command = classCommand(
   'Start paused copies with their files',
   'running',
   ({ service }, { stored, students }, { timeout }) =>
@@ -52,7 +55,7 @@ export const resume: Command<Context> = classCommand(
     )
 )
 
-export const reset: Command<Context> = classCommand(
+export const reset: Command = classCommand(
   'Delete the work in the copies, and start the exercise again',
   'reset',
   async (context, { stored: { name } }, { timeout, yes = false, json, student: ids }) => {
@@ -76,7 +79,7 @@ export const reset: Command<Context> = classCommand(
   }
 )
 
-export const end: Command<Context> = classCommand(
+export const end: Command = classCommand(
   'Delete the copies, and move their files and results to the trash',
   'deleted',
   async ({ service, dir }, { stored: { name } }, { timeout, yes = false, student: ids }) => {
@@ -109,18 +112,11 @@ export const end: Command<Context> = classCommand(
   }
 )
 
-function classCommand(brief: string, result: string, work: Work): Command<Context> {
-  return buildCommand<Flags, [name: string], Context>({
+function classCommand(brief: string, result: string, work: Work): Command {
+  return defineCommand({
     docs: { brief },
-    parameters: {
-      flags: {
-        ...studentFlag,
-        ...yesFlag,
-        timeout: durationFlag('Longest time to wait for one copy', '120s'),
-        ...jsonFlag
-      },
-      positional: { kind: 'tuple', parameters: [classArgument] }
-    },
+    flags: classFlags,
+    positional: [classArgument],
     async func(flags, name) {
       const stored = await readClass(this.dir, name)
       const students = chooseStudents(stored, flags.student)

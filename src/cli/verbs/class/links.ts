@@ -1,51 +1,44 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { formatCsv } from '#core/base/csv.ts'
 import { formatDuration } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { defaultLinkMs, maxLinkMs } from '#core/class/links.ts'
 import { lines, print, printJson, reportLine } from '#terminal/print.ts'
-import type { Context } from '../../base/context.ts'
+import { type Command, defineCommand, type FlagsOf } from '../../base/command.ts'
 import { parseDuration } from '#client/base/duration.ts'
 import { writeUserFile } from '#client/base/user-file.ts'
-import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
+import { chooseStudents, classArgument, studentFlag } from './arguments.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { type JsonFlag, jsonFlag, parsedFlag, switchFlag, textFlag } from '../../base/flags.ts'
-import { type Address, addressFlag, chooseAddress, storeAddress, urlOf } from '#web/class/address.ts'
+import { jsonFlag, parsedFlag, switchFlag, textFlag } from '../../base/flags.ts'
+import { addressFlag, chooseAddress, storeAddress, urlOf } from '#web/class/address.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { readmitHosts } from './own-hosts.ts'
 
-interface Flags extends StudentFlag, JsonFlag {
-  readonly address?: Address
-  readonly expires?: number
-  readonly output?: string
-  readonly teacher?: boolean
+const linksFlags = {
+  ...addressFlag,
+  expires: parsedFlag(
+    'TIME',
+    `Let the links end after this time (new links: ${formatDuration(defaultLinkMs)})`,
+    readValidity
+  ),
+  output: textFlag('FILE', 'Write the CSV to this file'),
+  ...studentFlag,
+  teacher: switchFlag('Only the teacher’s link, which opens all copies'),
+  ...jsonFlag
 }
+type Flags = FlagsOf<typeof linksFlags>
 
 const columns = ['student', 'name', 'email', 'link', 'expires'] as const
 
-export const links: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const links: Command = defineCommand({
   docs: {
     brief: 'Print the link of each student, as CSV for a mail merge',
     fullDescription:
       'Creates a link for each student who has no valid one and no host in the roster. The links work while `violin class serve` serves the class. The own host of a student regains a withdrawn role.'
   },
-  parameters: {
-    flags: {
-      ...addressFlag,
-      expires: parsedFlag(
-        'TIME',
-        `Let the links end after this time (new links: ${formatDuration(defaultLinkMs)})`,
-        readValidity
-      ),
-      output: textFlag('FILE', 'Write the CSV to this file'),
-      ...studentFlag,
-      teacher: switchFlag('Only the teacher’s link, which opens all copies'),
-      ...jsonFlag
-    },
-    aliases: { o: 'output' },
-    positional: { kind: 'tuple', parameters: [classArgument] }
-  },
+  flags: linksFlags,
+  aliases: { o: 'output' },
+  positional: [classArgument],
   async func(flags, name) {
     const stored = await readClass(this.dir, name)
     const holders = chooseHolders(stored, flags)

@@ -1,21 +1,19 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ResultFiles } from '#store/classes/result-files.ts'
 import { inParallel } from '#core/async/in-parallel.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
+import { type Command, defineCommand } from '../../base/command.ts'
 import type { Context } from '../../base/context.ts'
-import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
+import { jsonFlag } from '../../base/flags.ts'
 import { classArgument } from './arguments.ts'
 import { findCopy, parallelCopies, stateOf } from '#class/copies.ts'
 import { classFolder, listClasses, readClass } from '#store/classes/class-file.ts'
 
-export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Context>({
+export const list: Command = defineCommand({
   docs: { brief: 'List the classes, or the copies of one' },
-  parameters: {
-    flags: jsonFlag,
-    positional: { kind: 'tuple', parameters: [{ ...classArgument, optional: true }] }
-  },
+  flags: jsonFlag,
+  positional: [{ ...classArgument, optional: true }],
   async func({ json }, name) {
     if (name === undefined) return listAll(this, json === true)
     const { students } = await readClass(this.dir, name)

@@ -1,17 +1,16 @@
 import { once } from 'node:events'
 import { resolve } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Link } from '#core/class/links.ts'
 import type { PageSettings } from '#core/class/pages.ts'
 import { readPageSettings } from '#store/classes/page-settings.ts'
 import { printLine, reportLine } from '#terminal/print.ts'
+import { type Command, defineCommand, type FlagsOf } from '../../base/command.ts'
 import type { Context } from '../../base/context.ts'
-import { parsedFlag, switchFlag } from '../../base/flags.ts'
+import { parsedFlag, switchFlag, textFlag } from '../../base/flags.ts'
 import { classArgument } from './arguments.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import {
-  type Address,
   addressFlag,
   chooseAddress,
   formatAddress,
@@ -24,38 +23,28 @@ import { browserWarning, fingerprintOf, loadCertificate } from '#web/class/certi
 import { LinkFiles } from '#class/link-files.ts'
 import { brokerOptionsOf, serveClass } from '#web/class/start.ts'
 
-interface Flags {
-  readonly address?: Address
-  readonly listen?: ReturnType<typeof parseHostAndPort>
-  readonly cert?: string
-  readonly key?: string
-  readonly detach?: boolean
-  readonly stop?: boolean
+const serveFlags = {
+  ...addressFlag,
+  listen: parsedFlag(
+    'IP[:PORT]',
+    'Listen here, as behind a NAT (default: only on --address)',
+    parseHostAndPort
+  ),
+  cert: textFlag('FILE', 'Certificate with its chain, in PEM (default: a self-signed one)'),
+  key: textFlag('FILE', 'Private key of --cert, in PEM'),
+  detach: switchFlag('Let the daemon serve the pages, also after a reboot'),
+  stop: switchFlag('End the serving by the daemon')
 }
+type Flags = FlagsOf<typeof serveFlags>
 
-const file = { kind: 'parsed', parse: String, optional: true, placeholder: 'FILE' } as const
-
-export const serve: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const serve: Command = defineCommand({
   docs: {
     brief: 'Serve the pages of the students and the teacher over HTTPS',
     fullDescription:
       'Prints the teacher’s link and serves the class until Ctrl-C, or with --detach until --stop. `violin class links` prints the links of the students. All links work again after a restart.'
   },
-  parameters: {
-    flags: {
-      ...addressFlag,
-      listen: parsedFlag(
-        'IP[:PORT]',
-        'Listen here, as behind a NAT (default: only on --address)',
-        parseHostAndPort
-      ),
-      cert: { ...file, brief: 'Certificate with its chain, in PEM (default: a self-signed one)' },
-      key: { ...file, brief: 'Private key of --cert, in PEM' },
-      detach: switchFlag('Let the daemon serve the pages, also after a reboot'),
-      stop: switchFlag('End the serving by the daemon')
-    },
-    positional: { kind: 'tuple', parameters: [classArgument] }
-  },
+  flags: serveFlags,
+  positional: [classArgument],
   async func(flags, name) {
     const { dir, service } = this
     await readClass(dir, name)

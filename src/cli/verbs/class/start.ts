@@ -1,5 +1,4 @@
 import { relative, resolve } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { imageSources } from '#client/lifecycle/source.ts'
@@ -13,26 +12,21 @@ import { parseRoster, type Roster } from '#core/class/roster.ts'
 import { findHost } from '#core/layout/placement/find-host.ts'
 import { report, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../../base/context.ts'
+import { type Command, defineCommand, type FlagsOf } from '../../base/command.ts'
 import { assertMeshHasJails } from '#client/input/needs-jail.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
 import { readFileAt } from '#client/base/user-file.ts'
-import type { PullPolicy } from '#client/input/lab-images.ts'
 import { readViolinName } from '#client/input/topology-file.ts'
 import {
   durationFlag,
-  type JsonFlag,
+  hostFlag,
   jsonFlag,
-  type LabRootFlag,
   labRootFlag,
-  type LocalFlag,
   localFlag,
   pullFlag,
-  type TopologyFlags,
+  textArgument,
   topologyFlags,
-  type ViolinNameFlag,
   violinNameFlag,
-  hostFlag,
   yesFlag
 } from '../../base/flags.ts'
 import { outsideQuestion } from '../../host/confirm-access.ts'
@@ -45,48 +39,34 @@ import { forEachCopy, reportOutcomes } from './outcomes.ts'
 import { giveRole, withdrawFormerHosts } from '#class/roles.ts'
 import { listClasses, readClass } from '#store/classes/class-file.ts'
 
-interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinNameFlag {
-  readonly on?: readonly string[]
-  readonly checks?: string
-  readonly pull: PullPolicy
-  readonly timeout: number
-  readonly yes?: boolean
-}
+const startFlags = {
+  name: { ...violinNameFlag.name, brief: 'Name of the class (default: that of the file or lab)' },
+  on: { ...hostFlag("A host for the copies (default: all but the students' own)"), variadic: true },
+  ...localFlag,
+  ...checksFlag,
+  ...topologyFlags,
+  ...labRootFlag,
+  ...pullFlag,
+  timeout: durationFlag('Longest time to wait for one copy', '120s'),
+  ...yesFlag,
+  ...jsonFlag
+} as const
+type Flags = FlagsOf<typeof startFlags>
 
 /** Students that a notice names. */
 const maxNamed = 5
 
-export const start: Command<Context> = buildCommand<Flags, [file: string, roster: string], Context>({
+export const start: Command = defineCommand({
   docs: {
     brief: 'Start a copy for each student who has none',
     fullDescription:
       'Starts a copy of a topology or lab for each row of a roster. Machines keep their files. Existing copies stay as they are, so repeat the command when the roster grows. A host in the column `host` gets the role operator in its copy, and runs no copies.'
   },
-  parameters: {
-    flags: {
-      name: { ...violinNameFlag.name, brief: 'Name of the class (default: that of the file or lab)' },
-      on: { ...hostFlag("A host for the copies (default: all but the students' own)"), variadic: true },
-      ...localFlag,
-      ...checksFlag,
-      ...topologyFlags,
-      ...labRootFlag,
-      ...pullFlag,
-      timeout: durationFlag('Longest time to wait for one copy', '120s'),
-      ...yesFlag,
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        { parse: String, placeholder: 'FILE', brief: 'The exercise: a topology file or a lab' },
-        {
-          parse: String,
-          placeholder: 'ROSTER',
-          brief: 'CSV with the column name, and optionally id and host'
-        }
-      ]
-    }
-  },
+  flags: startFlags,
+  positional: [
+    textArgument('FILE', 'The exercise: a topology file or a lab'),
+    textArgument('ROSTER', 'CSV with the column name, and optionally id and host')
+  ],
   async func(flags, file, rosterFile) {
     const { service, dir } = this
     const roster = parseRoster(readFileAt(rosterFile, 'choose a CSV file with the students'), rosterFile)

@@ -1,11 +1,9 @@
 import { resolve } from 'node:path'
-import { buildCommand, type Command } from '@stricli/core'
 import { lockClasses } from '#class/lock.ts'
 import { endingSettings } from '#class/update/ending-settings.ts'
 import { changesNetwork, type CopyPlan, planUpdate } from '#class/update/plan.ts'
 import { updateCopy } from '#class/update/update.ts'
 import { CopyVersions, readCurrentVersion } from '#class/versions.ts'
-import type { PullPolicy } from '#client/input/lab-images.ts'
 import { formatPlan } from '#client/base/plan-text.ts'
 import { imageSources } from '#client/lifecycle/source.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -16,53 +14,32 @@ import { evictionNotice } from '#core/files/trash.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
 import { report, reportLine, reportParagraph } from '#terminal/print.ts'
-import { confirm, type Context } from '../../base/context.ts'
-import { durationFlag, type JsonFlag, jsonFlag, pullFlag, yesFlag } from '../../base/flags.ts'
+import { type Command, defineCommand } from '../../base/command.ts'
+import { confirm } from '../../base/context.ts'
+import { durationFlag, jsonFlag, optionalArgument, pullFlag, yesFlag } from '../../base/flags.ts'
 import { noticeOnInterrupt } from '../../base/interruption.ts'
 import { outsideQuestion } from '../../host/confirm-access.ts'
-import {
-  assertExists,
-  checksFlag,
-  chooseStudents,
-  classArgument,
-  type StudentFlag,
-  studentFlag
-} from './arguments.ts'
+import { assertExists, checksFlag, chooseStudents, classArgument, studentFlag } from './arguments.ts'
 import { forEachCopy, reportOutcomes } from './outcomes.ts'
-
-interface Flags extends JsonFlag, StudentFlag {
-  readonly checks?: string
-  readonly pull: PullPolicy
-  readonly timeout: number
-  readonly yes?: boolean
-}
 
 /** Students or checks that a line of the plan names. */
 const maxNamed = 5
 
-export const update: Command<Context> = buildCommand<Flags, [name: string, file?: string], Context>({
+export const update: Command = defineCommand({
   docs: {
     brief: 'Give the copies a corrected exercise, and keep the work',
     fullDescription:
       'Shows the plan, and asks. It stores the points and configurations of each copy before it changes that copy. Edited files stay, and typed addresses, routes and rules of FRR and firewalls are set again.'
   },
-  parameters: {
-    flags: {
-      ...checksFlag,
-      ...studentFlag,
-      ...pullFlag,
-      ...yesFlag,
-      timeout: durationFlag('Longest time to wait for one copy', '120s'),
-      ...jsonFlag
-    },
-    positional: {
-      kind: 'tuple',
-      parameters: [
-        classArgument,
-        { parse: String, optional: true, placeholder: 'FILE', brief: 'The exercise, if it has moved' }
-      ]
-    }
+  flags: {
+    ...checksFlag,
+    ...studentFlag,
+    ...pullFlag,
+    ...yesFlag,
+    timeout: durationFlag('Longest time to wait for one copy', '120s'),
+    ...jsonFlag
   },
+  positional: [classArgument, optionalArgument('FILE', 'The exercise, if it has moved')],
   async func({ checks, student: ids, pull, timeout, yes = false, json }, name, file) {
     await this.service.about({})
     await using _lock = await lockClasses(this.dir)

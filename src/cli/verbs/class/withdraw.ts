@@ -1,35 +1,25 @@
-import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printJson, reportLine } from '#terminal/print.ts'
-import type { Context } from '../../base/context.ts'
-import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
+import { type Command, defineCommand } from '../../base/command.ts'
+import { chooseStudents, classArgument, studentFlag } from './arguments.ts'
 import { classFolder, readClass } from '#store/classes/class-file.ts'
-import { type JsonFlag, jsonFlag } from '../../base/flags.ts'
+import { jsonFlag, switchFlag } from '../../base/flags.ts'
 import { LinkFiles } from '#class/link-files.ts'
 import { withdrawHosts } from './own-hosts.ts'
 
-interface Flags extends StudentFlag, JsonFlag {
-  readonly all?: boolean
-  readonly teacher?: boolean
-}
-
-const option = { kind: 'boolean', optional: true, withNegated: false } as const
-
-export const withdraw: Command<Context> = buildCommand<Flags, [name: string], Context>({
+export const withdraw: Command = defineCommand({
   docs: {
     brief: 'Withdraw links, and close their consoles',
     fullDescription:
       'Withdraws links, and closes their consoles. The own host of a student loses its role in the copy. `violin class links` admits the students again.'
   },
-  parameters: {
-    flags: {
-      student: { ...studentFlag.student, brief: 'The link of this student' },
-      all: { ...option, brief: 'The links of all students' },
-      teacher: { ...option, brief: 'The teacher’s link' },
-      ...jsonFlag
-    },
-    positional: { kind: 'tuple', parameters: [classArgument] }
+  flags: {
+    student: { ...studentFlag.student, brief: 'The link of this student' },
+    all: switchFlag('The links of all students'),
+    teacher: switchFlag('The teacher’s link'),
+    ...jsonFlag
   },
+  positional: [classArgument],
   async func({ student = [], all = false, teacher = false, json }, name) {
     if (student.length === 0 && !all && !teacher)
       throw new ViolinError('usage', 'no link was chosen', 'add --student ID, --all or --teacher')
