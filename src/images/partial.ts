@@ -5,8 +5,9 @@
  *     FOLDER/.pull-HASH/LAYER/manifest, content
  */
 import type { Stats } from 'node:fs'
-import { glob, mkdir, readFile, rm, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { type FileHandle, glob, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { nullOn } from '#core/base/errors.ts'
 import {
   contentBytesOf,
   decodeManifest,
@@ -15,6 +16,7 @@ import {
   isImageHash,
   layeredFormat
 } from '#core/spec/image.ts'
+import { tryLock } from '#process/file-lock.ts'
 import { namesIn } from '#process/files/read.ts'
 import { storedBytesOf } from './disk/holes.ts'
 import type { ImageStore } from './store.ts'
@@ -22,6 +24,8 @@ import type { ImageStore } from './store.ts'
 const partialPrefix = '.pull-'
 /** Prefix of folders with the data of builds and downloads, which {@link sweepPartials} removes. */
 export const stagingPrefix = '.new-'
+/** No import resumes. So its folder is garbage as soon as its process no longer locks it. */
+const importPrefix = `${stagingPrefix}import`
 /** Days without progress after which a partial image is removed. Longer than a weekend, when the source may be off. */
 export const keptDays = 7
 const keptMs = keptDays * 24 * 60 * 60 * 1_000
@@ -34,6 +38,35 @@ export interface PartialImage {
   readonly storedBytes: number
   /** Null before its manifest is fetched. */
   readonly totalBytes: number | null
+}
+
+/** Creates the folder of an import, as `store.staging` does. Its disposal removes what the store has not taken. */
+export async function importFolder(store: ImageStore): Promise<{ readonly path: string } & AsyncDisposable> {
+  await using cleanup = new AsyncDisposableStack()
+  let path = await store.staging()
+  cleanup.defer(() => rm(path, { recursive: true, force: true }))
+  // The sweep must never see this name without the lock.
+  if (lock(cleanup.use(await open(path)))) {
+    const locked = join(store.folder, importPrefix + basename(path))
+    await rename(path, locked)
+    path = locked
+  }
+  return Object.assign(cleanup.move(), { path })
+}
+
+/** Returns false also on NFS, which locks no folder. */
+function lock({ fd }: FileHandle): boolean {
+  try {
+    return tryLock(fd)
+  } catch {
+    return false
+  }
+}
+
+async function isAbandonedImport(path: string): Promise<boolean> {
+  if (!basename(path).startsWith(importPrefix)) return false
+  await using folder = await open(path).catch(nullOn('ENOENT'))
+  return folder !== null && lock(folder)
 }
 
 /** Returns the folder of a partial image, and creates it if needed. */
@@ -64,8 +97,8 @@ export async function removePartial(store: ImageStore, image: ImageHash): Promis
 }
 
 /**
- * Removes the data of interrupted builds and pulls after {@link keptDays}, except for images in use. Returns the
- * removed images.
+ * Removes the data of interrupted imports, and after {@link keptDays} that of builds and pulls, except for images in use.
+ * Returns the removed images.
  */
 export async function sweepPartials(
   store: ImageStore,
@@ -81,7 +114,7 @@ export async function sweepPartials(
   }
   for (const name of await namesIn(store.folder)) {
     const path = join(store.folder, name)
-    if (name.startsWith(stagingPrefix) && (await isOld(path)))
+    if (name.startsWith(stagingPrefix) && ((await isAbandonedImport(path)) || (await isOld(path))))
       await rm(path, { recursive: true, force: true })
   }
   const removed: ImageHash[] = []

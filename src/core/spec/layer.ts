@@ -118,28 +118,19 @@ function attributesToWire({ uid, gid, mode, modified, capabilities }: Attributes
 function entryFromWire(value: unknown): LayerEntry {
   const wire = readList(value, 'entry', 2, 5)
   const path = readPath(wire[1])
+  const node = () => ({ path, attributes: readAttributes(wire[2]) })
   switch (`${kinds[readInteger(wire[0], 'kind', 0, kinds.length - 1)]} ${wire.length}`) {
     case 'folder 4':
-      return {
-        kind: 'folder',
-        path,
-        attributes: readAttributes(wire[2]),
-        isOpaque: readBoolean(wire[3], 'opaque')
-      }
+      return { kind: 'folder', ...node(), isOpaque: readBoolean(wire[3], 'opaque') }
     case 'file 5': {
       const at = readInteger(wire[3], 'offset of a file', 0, imageLimits.contentBytes)
       const bytes = readInteger(wire[4], 'length of a file', 0, imageLimits.contentBytes)
-      return { kind: 'file', path, attributes: readAttributes(wire[2]), at, bytes }
+      return { kind: 'file', ...node(), at, bytes }
     }
     case 'link 4':
-      return {
-        kind: 'link',
-        path,
-        attributes: readAttributes(wire[2]),
-        target: readByteText(wire[3], 'target')
-      }
+      return { kind: 'link', ...node(), target: readByteText(wire[3], 'target') }
     case 'pipe 3':
-      return { kind: 'pipe', path, attributes: readAttributes(wire[2]) }
+      return { kind: 'pipe', ...node() }
     case 'hard-link 3':
       return { kind: 'hard-link', path, target: readPath(wire[2]) }
     case 'whiteout 2':

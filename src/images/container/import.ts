@@ -20,6 +20,7 @@ import { KnownLayers, writeDigests } from '../layers/known-layers.ts'
 import { readLayer } from '../layers/stored.ts'
 import { type FolderNode, ofRoot, stackLayers, walk } from '../layers/tree.ts'
 import { LayerWriter } from '../layers/writer.ts'
+import { importFolder } from '../partial.ts'
 import type { ImageStore } from '../store.ts'
 import { type ContainerImage, openImage } from './archive.ts'
 import { imageError, smallerImage } from './errors.ts'
@@ -52,7 +53,8 @@ export async function importImage(
   input: string | AsyncIterable<Uint8Array> = file
 ): Promise<ImportedImage> {
   if (name !== null) checkName(name)
-  const staging = await store.staging()
+  await using folder = await importFolder(store)
+  const staging = folder.path
   try {
     const scratch = join(staging, 'archive')
     await mkdir(scratch)
@@ -77,8 +79,6 @@ export async function importImage(
     return { name: chosen, hash, program }
   } catch (error: unknown) {
     throw importError(file, error)
-  } finally {
-    await rm(staging, { recursive: true, force: true })
   }
 }
 

@@ -1,5 +1,5 @@
 /** Imports a disk image, from which QEMU boots a whole operating system. */
-import { mkdir, open, rm } from 'node:fs/promises'
+import { mkdir, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ByteReader } from '#archive/byte-reader.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -12,6 +12,7 @@ import {
   imageLimits,
   pieceBytes
 } from '#core/spec/image.ts'
+import { importFolder } from '../partial.ts'
 import type { ImageStore } from '../store.ts'
 import { fileMode } from '../tree.ts'
 import { neededBytes } from './extent.ts'
@@ -29,30 +30,27 @@ export async function importDisk(
   report: (text: string) => void
 ): Promise<ImageHash> {
   await using reader = new ByteReader(content)
-  const staging = await store.staging()
-  try {
-    const path = diskPath(format)
-    await mkdir(join(staging, 'root'))
-    await using disk = await open(join(staging, 'root', path), 'ax+')
-    const pieces: Uint8Array[] = []
-    let bytes = 0
-    for (let piece = await reader.upTo(pieceBytes); piece.length > 0; piece = await reader.upTo(pieceBytes)) {
-      if (bytes === 0) checkDiskHeader(format, piece.subarray(0, diskHeaderBytes))
-      if (bytes % reportBytes === 0) report(`reading the disk: ${bytes / 2 ** 20} MiB`)
-      bytes += piece.length
-      if (bytes > imageLimits.diskBytes) throw tooLarge()
-      const hash = hashOfPiece(piece)
-      pieces.push(hash)
-      await (isHole(hash) ? disk.truncate(bytes) : disk.appendFile(piece))
-    }
-    const needed = await neededBytes(disk, format)
-    if (bytes < needed) throw cutOff(format, bytes, needed)
-    await disk.chmod(fileMode(false))
-    const entries = [{ kind: 'file', path, executable: false, bytes }] as const
-    return await store.add(staging, encodeManifest({ format: diskImageFormat, entries, pieces }))
-  } finally {
-    await rm(staging, { recursive: true, force: true })
+  await using folder = await importFolder(store)
+  const staging = folder.path
+  const path = diskPath(format)
+  await mkdir(join(staging, 'root'))
+  await using disk = await open(join(staging, 'root', path), 'ax+')
+  const pieces: Uint8Array[] = []
+  let bytes = 0
+  for (let piece = await reader.upTo(pieceBytes); piece.length > 0; piece = await reader.upTo(pieceBytes)) {
+    if (bytes === 0) checkDiskHeader(format, piece.subarray(0, diskHeaderBytes))
+    if (bytes % reportBytes === 0) report(`reading the disk: ${bytes / 2 ** 20} MiB`)
+    bytes += piece.length
+    if (bytes > imageLimits.diskBytes) throw tooLarge()
+    const hash = hashOfPiece(piece)
+    pieces.push(hash)
+    await (isHole(hash) ? disk.truncate(bytes) : disk.appendFile(piece))
   }
+  const needed = await neededBytes(disk, format)
+  if (bytes < needed) throw cutOff(format, bytes, needed)
+  await disk.chmod(fileMode(false))
+  const entries = [{ kind: 'file', path, executable: false, bytes }] as const
+  return await store.add(staging, encodeManifest({ format: diskImageFormat, entries, pieces }))
 }
 
 function tooLarge(): ViolinError {
