@@ -1,5 +1,5 @@
 /** Decisions about the copies of a machine's files (process/copy/rounds.ts). */
-import { driverTraits } from '../spec/drivers.ts'
+import { driverTraits, isNamespace } from '../spec/drivers.ts'
 import type { SpecEntity } from '../spec/spec.ts'
 
 /** After a round of this length, so little has changed that the machine is frozen. */
@@ -33,6 +33,17 @@ export function copyKeyOf({ image, users, rollback }: SpecEntity): string {
  */
 export const copyContents = ['changes', 'whole-root', 'root-without-usr'] as const
 export type CopyContent = (typeof copyContents)[number]
+
+/** Returns whether the root of a machine is an overlay in this release. */
+export function hasOverlay(entity: SpecEntity): boolean {
+  return isNamespace(entity) && entity.image.hash !== null
+}
+
+/**
+ * For the gate between releases. Release 0.6.0 would take an upper layer for a copy from another image, and so restore deleted
+ * files. With `keep:`, its mounts of the image would hide the changes in /usr.
+ */
+export const lacksOverlays = 'cannot take the files of a `netns` machine with an image'
 
 const baseNames: Readonly<Record<CopyContent, string>> = {
   changes: 'overlay',

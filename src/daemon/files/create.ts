@@ -88,13 +88,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     }),
     (one) => one.close()
   )
-  const renewals = new SliceRenewals({
-    ...common,
-    files,
-    configuredIn,
-    isAlive,
-    folder: join(dir, 'renewed')
-  })
+  const renewals = new SliceRenewals({ ...common, files, isAlive, folder: join(dir, 'renewed') })
   const keptFolder = join(dir, 'kept')
   const store = new KeptStore(keptFolder, slices)
   const notes = cleanup.adopt(openSharedNotes(join(dir, 'shared-notes'), log), (one) => one.close())
@@ -142,7 +136,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
 }
 
 type CommonParts = HostParts<'records' | 'slices' | 'mesh' | 'eventLog' | 'log'> &
-  Pick<MachineFilesParts, 'specOf'> &
+  Pick<MachineFilesParts, 'specOf' | 'configuredIn'> &
   Pick<
     MovedFilesParts,
     'self' | 'onChange' | 'hasDiskImage' | 'limitMiB' | 'nameOf' | 'isLost' | 'isConnected'
@@ -159,6 +153,7 @@ function commonParts(needs: Needs): CommonParts {
     log,
     onChange: runtime.onChange,
     specOf: needs.specOf,
+    configuredIn: runtime.configuredIn,
     hasDiskImage: needs.hasDiskImage,
     limitMiB: () => settings.keptMiB,
     nameOf: (one) => peers.nameOf(one),

@@ -25,6 +25,7 @@ import type { HostParts } from '../peers/host-parts.ts'
 import { keptKindOf, treeFormat } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
 import { openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
+import { assertCanFetch, assertCanSend, type OverlayGateParts } from './overlay-gate.ts'
 import type { SentFiles } from './sent-files.ts'
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
@@ -57,7 +58,7 @@ const filesProtocol = 'kept-files'
 const keptStateProtocol = jsonProtocol('kept-state', stateQuestion, keptState)
 const keptReleaseProtocol = jsonProtocol('kept-release', releaseQuestion, z.boolean())
 
-export interface KeptHandoverParts extends HostParts<'records' | 'mesh' | 'log'> {
+export interface KeptHandoverParts extends HostParts<'mesh' | 'log'>, OverlayGateParts {
   readonly sentFiles: SentFiles
   readonly store: KeptStore
   /** Adds the files to the store if a rollback has prepared them here, or if they have a former name of their machine. */
@@ -122,6 +123,7 @@ export class KeptHandover {
     // An older host would stop the machine, and then send another format.
     if (records.isOlderHost(from))
       throw new ViolinError('refused', `that host ${runsOlderRelease}`, 'see `violin upgrade --check`')
+    assertCanFetch(this.#parts, id.violin, entity, from)
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
     const transfer = randomBytes(8).toString('hex')
@@ -166,6 +168,7 @@ export class KeptHandover {
     const { transfer, claim, isTree: _, ...id } = request
     const { store, claimOf, isUnused, onChange, sentFiles } = this.#parts
     const entity = this.#assertMayRun(id, to)
+    assertCanSend(this.#parts, id.violin, entity, to)
     const hold = { to, transfer }
     const assertMoves = (): void => {
       if (!store.has(id) || claim <= claimOf(id.violin, id.entity))

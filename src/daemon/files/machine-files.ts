@@ -9,14 +9,11 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { maxCopyFactor } from '#core/files/copies.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
-import { isMachine, isNamespace } from '#core/spec/drivers.ts'
+import { isMachine } from '#core/spec/drivers.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
-import { assertRenewed, assertUpgraded, isPreviousSlice } from '../peers/older-host.ts'
-import type { Records } from '../records/records.ts'
-import type { Slices } from '../slices/slices.ts'
 import {
   type MachineRequest,
   machineRequest,
@@ -25,6 +22,7 @@ import {
   type Room,
   serveMachineStream
 } from './machine-streams.ts'
+import { assertCanFetch, assertCanSend, type OverlayGateParts } from './overlay-gate.ts'
 import type { SentFiles } from './sent-files.ts'
 import type { Trash } from './trash.ts'
 
@@ -32,17 +30,7 @@ const protocol = 'moved-files'
 /** `tree` is the purpose of the copy. */
 const copyRequest = machineRequest.and(z.object({ tree: z.enum(['move', 'snapshot']) }))
 
-/** The previous release would take the upper layer for a copy from another image, and so restore deleted files. */
-const lacksOverlays = 'cannot take the files of a `netns` machine with an image'
-
-function hasOverlay(entity: SpecEntity): boolean {
-  return isNamespace(entity) && entity.image.hash !== null
-}
-
-export interface MachineFilesParts {
-  readonly self: HostId
-  readonly records: Records
-  readonly slices: Slices
+export interface MachineFilesParts extends OverlayGateParts {
   readonly mesh: Mesh
   readonly sentFiles: SentFiles
   readonly trash: Trash
@@ -110,15 +98,7 @@ export class MachineFiles {
     diskRoomMiB: number | undefined,
     hasBindStore: boolean
   ): Promise<Duplex> {
-    const { records, slices, self } = this.#parts
-    const { violins, members } = records.view
-    if (hasOverlay(entity))
-      assertRenewed(
-        slices.get(violin),
-        violins.get(violin)?.name ?? violin,
-        members.get(self)?.body.name ?? self,
-        lacksOverlays
-      )
+    assertCanFetch(this.#parts, violin, entity, from)
     return openMachineStream(this.#parts.mesh, from, protocol, {
       violin,
       entity: entity.name,
@@ -173,8 +153,7 @@ export class MachineFiles {
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    if (tree === 'move' && hasOverlay(entity) && !isPreviousSlice(slice))
-      assertUpgraded(records, to, lacksOverlays)
+    assertCanSend(this.#parts, violin as ViolinId, entity, to)
     const room = diskRoomMiB === undefined ? {} : { diskRoomMiB }
     const move = { movesTo: to, ...room, ...(hasBindStore && { hasBindStore }) }
     return slice.session({ violin, copyOf: name, ...(tree === 'move' ? move : {}) })

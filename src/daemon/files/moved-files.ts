@@ -95,7 +95,7 @@ export class MovedFiles {
    */
   waitsFor(violin: ViolinView, entity: SpecEntity & { readonly claim: number }): string | null {
     if (entity.keptSince !== undefined) return null
-    const { files, sharedFiles, losses, nameOf, isLost } = this.#parts
+    const { files, sharedFiles, snapshots, losses, nameOf, isLost } = this.#parts
     const key = `${violin.id} ${entity.name}`
     const existing = this.#transfers.get(key)
     if (existing !== undefined && existing.reason !== '') return existing.reason
@@ -106,7 +106,7 @@ export class MovedFiles {
       existing?.claim === entity.claim &&
       (from === null || performance.now() - existing.endedAt < maxAgeMs)
     )
-      return null
+      return existing.path === null ? snapshots.waitsFor(violin.id, entity) : null
     this.#forget(key)
     const [lost = null] = from === null ? files.otherHosts(violin, entity, isLost) : []
     if (lost !== null && this.#lostHosts.get(key) !== lost)

@@ -9,19 +9,22 @@ import { join } from 'node:path'
 import { type Duplex, PassThrough } from 'node:stream'
 import * as z from 'zod'
 import { SerialQueue } from '#core/async/serial-queue.ts'
+import { sentenceOf } from '#core/base/diagnosis.ts'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { copyKeyOf, hasCopies } from '#core/files/copies.ts'
+import { copyKeyOf, hasCopies, lacksOverlays } from '#core/files/copies.ts'
 import { descendsFrom, type FileHistory, newestCopy } from '#core/files/file-history.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { readHistory } from '#slice/copies/archive-history.ts'
+import { isOverlayCopy } from '#slice/copies/archive.ts'
 import { failSession } from '#process/sessions/fail-session.ts'
 import { sendOutput } from '#process/sessions/send-output.ts'
 import { ReconcileLoop } from '../local/reconcile-loop.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { HostParts } from '../peers/host-parts.ts'
+import { assertUpgraded, upgradeProblem } from '../peers/older-host.ts'
 import { fileHistory } from '#slice/status.ts'
 import { storedViolins } from './last-runs.ts'
 import type { MachineFiles } from './machine-files.ts'
@@ -33,6 +36,7 @@ import {
   receiveArchive,
   serveMachineStream
 } from './machine-streams.ts'
+import { assertCanSend, type OverlayGateParts, sliceProblem, writesOverlay } from './overlay-gate.ts'
 
 /** Interval at which this host looks for copies that are due. */
 const checkMs = 5_000
@@ -56,12 +60,10 @@ interface Copy {
 const storedCopy: z.ZodType<Copy | null> = z.object({ history: fileHistory, at: z.number() }).nullable()
 const snapshotHistoryProtocol = jsonProtocol('snapshot-history', machineRequest, storedCopy)
 
-export interface SnapshotsParts extends HostParts<'records' | 'mesh' | 'eventLog'> {
-  readonly self: HostId
+export interface SnapshotsParts extends HostParts<'mesh' | 'eventLog'>, OverlayGateParts {
   readonly refusesMachinesOf: (violin: ViolinView) => boolean
   readonly files: MachineFiles
   readonly folder: string
-  readonly nameOf: (host: HostId) => string
   /** Returns whether a machine runs on this host. */
   readonly runsHere: (violin: ViolinId, entity: string) => boolean
   /** Called after a copy of a machine on this host was stored. */
@@ -83,9 +85,13 @@ export class Snapshots {
     snapshotHistoryProtocol.serve(parts.mesh, (request, from) =>
       this.#settledCopy(this.#pathFor(request, from))
     )
-    serveMachineStream(parts.mesh, protocol, machineRequest, (request, stream, from) =>
-      sendOutput(stream, createReadStream(this.#pathFor(request, from)))
-    )
+    serveMachineStream(parts.mesh, protocol, machineRequest, (request, stream, from) => {
+      const entity = this.#entityFor(request, from)
+      const path = this.#pathFor(request, from)
+      if (entity !== undefined && isOverlayCopy(path, entity))
+        assertUpgraded(parts.records, from, lacksOverlays)
+      return sendOutput(stream, createReadStream(path))
+    })
   }
 
   close(): void {
@@ -98,11 +104,19 @@ export class Snapshots {
     return this.#isKept(entity) && existsSync(path) ? path : null
   }
 
-  /** Returns a warning if the last copy of a machine has failed; empty: it has not. */
+  /** Returns why the slice here cannot start a machine from this host's copy; null: it can. */
+  waitsFor(violin: ViolinId, entity: SpecEntity): string | null {
+    const problem = sliceProblem(this.#parts, violin)
+    return problem !== null && isOverlayCopy(this.#pathOf(violin, entity), entity)
+      ? sentenceOf(problem)
+      : null
+  }
+
+  /** Returns a warning if the last copy of a machine has failed, or a host cannot get it; empty: neither. */
   warningOf(violin: ViolinId, name: string): string {
     const entity = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
-    const failure =
-      entity?.snapshotSeconds === undefined ? null : this.#loop.failureOf(this.#pathOf(violin, entity))
+    if (entity?.snapshotSeconds === undefined) return ''
+    const failure = this.#loop.failureOf(this.#pathOf(violin, entity)) ?? this.#olderSpare(violin, entity)
     return failure === null ? '' : `its files are not copied: ${failure}`
   }
 
@@ -138,6 +152,7 @@ export class Snapshots {
     const violin = request.violin as ViolinId
     const entity = this.#entityFor(request, to)
     if (entity === undefined || !this.#isKept(entity) || !runsHere(violin, entity.name)) return null
+    assertCanSend(this.#parts, violin, entity, to)
     const open = (): Promise<Duplex> => files.open(self, violin, entity, 'snapshot')
     if (!(await this.#store(violin, entity, open).catch(() => false))) return null
     onOwnCopy(violin)
@@ -174,6 +189,18 @@ export class Snapshots {
       for (const path of kept.length === 0 ? [join(folder, id)] : unused)
         rmSync(path, { recursive: true, force: true })
     }
+  }
+
+  /** Describes a host of the previous release that is a spare of a machine, or a member if the machine has no spare. */
+  #olderSpare(violin: ViolinId, entity: SpecEntity): string | null {
+    const { records } = this.#parts
+    if (entity.pinned || !writesOverlay(this.#parts, violin, entity)) return null
+    for (const host of entity.hosts.length > 1 ? entity.hosts : records.view.members.keys()) {
+      const problem = upgradeProblem(records, host, lacksOverlays)
+      if (problem !== null && records.view.members.get(host)?.body.left !== true)
+        return `${sentenceOf(problem)}, and run \`violin up\``
+    }
+    return null
   }
 
   /** Waits for a copy that is being stored. Otherwise the machine would start from the one before it. */

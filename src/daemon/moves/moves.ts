@@ -14,6 +14,7 @@ import {
   type PlacementHost
 } from '#core/layout/placement/placement.ts'
 import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
+import { hasOverlay, lacksOverlays } from '#core/files/copies.ts'
 import { expectedKeeper } from '#core/files/kept-files.ts'
 import { assertNoLoss } from '#core/files/trash.ts'
 import { waitsForItsFolders } from '#core/files/mirrored-folders.ts'
@@ -29,8 +30,10 @@ import type { Images } from '../images/images.ts'
 import type { DryRuns } from '../violins/dry-run/dry-runs.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { withFilesOf } from '../violins/entity-changes.ts'
+import { hostsToRenew } from '../violins/renew-slices.ts'
 import type { HandoffResult, Handoffs } from '../runtime/handoff.ts'
 import type { Loads } from '../peers/loads.ts'
+import { assertUpgraded } from '../peers/older-host.ts'
 import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { type StatusMap, switchOf } from '../status/show.ts'
@@ -63,11 +66,12 @@ export class Moves {
   /** Moves an entity; reports the progress until it runs on the new host and on no other. Throws ViolinError. */
   async *moveEntity(request: MoveRequest): AsyncGenerator<Progress, void, void> {
     const { violin: name, entity: entityName, to, timeoutMs } = request
-    const { peers, violins, changes, statuses } = this.#parts
+    const { records, peers, violins, changes, statuses } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
     const before = violins.findOwned(name)
     const { target, members } = await this.#findTarget(to, before)
+    if (await this.#hasOverlayFiles(before, entityName)) assertUpgraded(records, target.id, lacksOverlays)
     const { deleted, lost: losses, displaced } = await this.#tryMove(before, entityName, target)
     if (request.discard !== true) assertNoLoss(losses, 'migrate')
     for (const text of deleted) yield { kind: 'warning', text }
@@ -117,6 +121,7 @@ export class Moves {
       if (latest.size < hosts.length || runningHosts(entityName, latest).join() !== target.id) continue
       for (const warning of targetStatus?.warnings ?? [])
         yield { kind: 'warning', text: `${entityName}: ${warning}` }
+      yield* this.#removeOlderSpares(violin, moved)
       const otherHosts = this.#describeOthers(possibleHosts, latest)
       yield {
         kind: 'done',
@@ -129,6 +134,27 @@ export class Moves {
       this.#describeDelay(entityName, target.id, hosts, latest, timeoutMs),
       `the move continues in the background; see \`violin show ${violin.name}\``
     )
+  }
+
+  /** Returns whether a machine has files that the previous release cannot restore. */
+  async #hasOverlayFiles(violin: ViolinView, name: string): Promise<boolean> {
+    const entity = entityOf(violin.spec as Spec, name)
+    const source = hostWithFiles(violin.runs, entity) as HostId
+    if (!hasOverlay(entity) || (entity.stopped === true && entity.keptSince === undefined)) return false
+    if (!this.#parts.records.hasCapability(source, 'thisRelease')) return false
+    return !(await hostsToRenew(this.#parts, violin)).includes(source)
+  }
+
+  /** Ends the failover of a moved machine to hosts that get no more copies of it. Until now, the move needed its former host. */
+  async *#removeOlderSpares(violin: ViolinView, moved: SpecEntity): AsyncGenerator<Progress, void, void> {
+    const { records, changes } = this.#parts
+    const older = moved.hosts.filter((host) => !records.hasCapability(host, 'thisRelease'))
+    const [target] = moved.hosts as [HostId]
+    if (moved.snapshotSeconds === undefined || !hasOverlay(moved) || older.length === 0) return
+    if (older.includes(target) || (await hostsToRenew(this.#parts, violin)).includes(target)) return
+    const isOlder = ({ name, hosts }: SpecEntity, host: HostId): boolean =>
+      name === moved.name && hosts[0] === target && older.includes(host)
+    yield* changes.distribute(await changes.change(violin.id, (spec) => withoutSpares(spec, isOlder)), violin)
   }
 
   /** Returns the host that has the writable bound folders of a machine; null: it has none, or the target has them. */

@@ -5,6 +5,7 @@ import { differsOnlyInWaiting, startGroups, waitingIn } from '#core/layout/start
 import { findByName } from '#core/base/find-by-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
+import { lacksOverlays } from '#core/files/copies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress, ViolinState } from '#api/results.ts'
@@ -133,6 +134,13 @@ export class StateWaiter {
       return again && failed.get(entity.name) !== true
         ? null
         : bootError(violin.name, entity, current, (one) => peers.nameOf(one))
+    // `up --update` renews a slice only after this wait.
+    if (state === 'pending' && reason.includes(lacksOverlays))
+      return new ViolinError(
+        'boot-failed',
+        `${entity.name} cannot start: ${reason}`,
+        'see docs/guides/upgrade.md'
+      )
     const failure = state === 'pending' ? sliceFailureOf(violin, entity, statuses) : null
     if (failure === null) return null
     const where = peers.nameOf(failure.host)

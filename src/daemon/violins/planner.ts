@@ -53,6 +53,7 @@ import type { DryRuns, Forecast } from './dry-run/dry-runs.ts'
 import { distortedInPlan, linkWarnings } from './distorted-links.ts'
 import { type AppliedInputs, type MachineInputs, readingsOf } from './machine-inputs.ts'
 import { olderHostWarnings } from './outdated-hosts.ts'
+import { hostsToRenew } from './renew-slices.ts'
 import type { Violins } from '../status/violins.ts'
 import { lastResortWarnings, leftOutNotes, withChosenHosts } from '#core/layout/placement/unchosen-hosts.ts'
 import type { DistortedLinks } from '#core/wires/distorted-links.ts'
@@ -205,7 +206,7 @@ export class Planner {
     existing: ViolinView | null,
     update: boolean
   ): Promise<Planned> {
-    const hosts = this.#parts.loads.forViolin(existing, await this.#placementHosts(topology))
+    const hosts = await this.#placementHosts(topology, existing, update)
     const running = existing && this.#parts.images.topologyFiles.specOf(existing)
     const formerSpec = running && withoutWaiting(running)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
@@ -267,10 +268,21 @@ export class Planner {
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
   }
 
-  async #placementHosts(topology: Topology): Promise<readonly PlacementHost[]> {
-    const { peers, loads, roundTrips } = this.#parts
+  async #placementHosts(
+    topology: Topology,
+    existing: ViolinView | null,
+    update: boolean
+  ): Promise<readonly PlacementHost[]> {
+    const { peers, records, loads, roundTrips } = this.#parts
     await peers.connectNamed(hostsNamedIn(topology))
-    return withChosenHosts(await roundTrips.addTo(await loads.placementHosts()), topology.chosenHosts ?? [])
+    const hasCopies = topology.entities.some(({ snapshotSeconds }) => snapshotSeconds !== undefined)
+    const unrenewed =
+      existing === null || update || !hasCopies ? [] : await hostsToRenew(this.#parts, existing)
+    const hosts = (await roundTrips.addTo(await loads.placementHosts())).map((host) => ({
+      ...host,
+      isPrevious: unrenewed.includes(host.id) || !records.hasCapability(host.id, 'thisRelease')
+    }))
+    return loads.forViolin(existing, withChosenHosts(hosts, topology.chosenHosts ?? []))
   }
 
   /** Returns the machines whose files this host has. `loaded`: the specification with these files. */

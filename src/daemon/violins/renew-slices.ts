@@ -23,7 +23,10 @@ export interface RenewalParts extends Pick<Status, 'violins'> {
 }
 
 /** Returns the upgraded hosts on which machines of a VIOLIN run in a slice of the previous release. */
-export async function hostsToRenew({ violins }: RenewalParts, violin: ViolinView): Promise<HostId[]> {
+export async function hostsToRenew(
+  { violins }: Pick<Status, 'violins'>,
+  violin: ViolinView
+): Promise<HostId[]> {
   const statuses = await violins.statusesOf(violin)
   return [...statuses].flatMap(([host, status]) => (status?.needsRenewal === true ? host : []))
 }

@@ -13,6 +13,7 @@ import {
   type CopyContent,
   copyContents,
   type FileDigests,
+  hasOverlay,
   topologyChanges
 } from '#core/files/copies.ts'
 import type { FileHistory } from '#core/files/file-history.ts'
@@ -47,12 +48,7 @@ export function isTreeArchive(path: string): boolean {
 export function openCopy(path: string, entity: SpecEntity): IncomingCopy {
   using opened = new DisposableStack()
   const fd = opened.adopt(openSync(path, 'r'), closeSync)
-  let start = readStart(fd, firstReadBytes)
-  const offset = headerOffset(start)
-  if (offset === null) throw damagedError(new TypeError('it has no header'))
-  if (!start.includes('\n')) start = readStart(fd, maxHeaderBytes)
-  const end = start.indexOf('\n')
-  const { base, files } = parseHeader(start.toString('utf8', offset, end))
+  const { base, files, end } = readHeader(fd)
   const content = copyContents.find((one) => base === baseOf(entity, one))
   const hasSameBase = content !== undefined
   const { written, removed } = topologyChanges(files, digestsOf(entity))
@@ -67,6 +63,27 @@ export function openCopy(path: string, entity: SpecEntity): IncomingCopy {
     // An error also reaches the reader.
     stream: pipeline(input, createZstdDecompress({ chunkSize: 2 ** 18 }), () => undefined)
   }
+}
+
+/** Returns whether only this release can restore a copy. False for a damaged one, which the start of its machine reports. */
+export function isOverlayCopy(path: string, entity: SpecEntity): boolean {
+  using opened = new DisposableStack()
+  try {
+    const { base } = readHeader(opened.adopt(openSync(path, 'r'), closeSync))
+    return hasOverlay(entity) && [baseOf(entity, 'changes'), baseOf(entity, 'whole-root')].includes(base)
+  } catch {
+    return false
+  }
+}
+
+/** `end` is the offset of the header's newline. */
+function readHeader(fd: number): Header & { readonly end: number } {
+  let start = readStart(fd, firstReadBytes)
+  const offset = headerOffset(start)
+  if (offset === null) throw damagedError(new TypeError('it has no header'))
+  if (!start.includes('\n')) start = readStart(fd, maxHeaderBytes)
+  const end = start.indexOf('\n')
+  return { ...parseHeader(start.toString('utf8', offset, end)), end }
 }
 
 function parseHeader(text: string): Header {

@@ -19,7 +19,8 @@ import { memoryOf, type EntitySize } from '../limits.ts'
 import { needOfJail, offerWithoutJail } from '../without-jail.ts'
 import type { EntityPlace, Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap, isJailGap } from '../../spec/driver-gaps.ts'
-import { type Acceleration, type DriverName, driverTraits } from '../../spec/drivers.ts'
+import { type Acceleration, type DriverName, driverTraits, isNamespace } from '../../spec/drivers.ts'
+import { tinyImage } from '../../spec/image.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { SpecEntity, TopologyEntity } from '../../spec/spec.ts'
 import { cableCosts } from './cable-costs.ts'
@@ -39,6 +40,8 @@ export interface PlacementHost extends Located, NamedHost {
   readonly isSilent?: boolean
   /** Present if it is unavailable because of its release. */
   readonly upgradeRemedy?: string
+  /** It would run the machines of this VIOLIN with the previous release. */
+  readonly isPrevious?: boolean
   /** Only entities with `on:` may run there. */
   readonly isExcluded?: true
   /** It keeps its entities, and gets those with `on:`. Unless it is refused, it also gets those that fit nowhere else. */
@@ -406,8 +409,10 @@ function addSpares(
   rank: (name: string, host: HostId) => string,
   roundTrip: RoundTrip | null
 ): EntityPlace {
+  const first = placed.hosts[0] as HostId
+  const candidates = roomsForCopies(entity, first, rooms)
   const isUsable = (id: HostId): boolean =>
-    rooms.some(
+    candidates.some(
       ({ host }) =>
         host.id === id && runsOn(entity, host) && (host.unchosen === undefined || id === placed.hosts[0])
     )
@@ -415,14 +420,25 @@ function addSpares(
   const stays = !placed.away && placed.hosts[0] === entity.current?.room.host.id
   const hosts = new Set([...(stays ? [] : placed.hosts), ...before.filter(isUsable), ...placed.hosts])
   if (hosts.size >= hostsPerEntity) return { ...placed, hosts: [...hosts].slice(0, hostsPerEntity) }
-  const first = placed.hosts[0] as HostId
   const delay = ({ host }: Room): number => roundTrip?.(host.id, first) ?? 0
   // The sort is stable: hosts of one site keep their order.
-  const spares = bestFirst(entity, rooms, rank).toSorted(
+  const spares = bestFirst(entity, candidates, rank).toSorted(
     (a, b) => byEmulation(entity, a, b) || delay(a) - delay(b)
   )
   for (const { host } of spares) hosts.add(host.id)
   return { ...placed, hosts: [...hosts].slice(0, hostsPerEntity) }
+}
+
+/**
+ * Omits the hosts that cannot restore the copies of `snapshot:` from `first` (`lacksOverlays` in files/copies.ts). The present
+ * host stays, because the machine moves from there.
+ */
+function roomsForCopies(entity: Candidate, first: HostId, rooms: readonly Room[]): readonly Room[] {
+  if (entity.snapshotSeconds === undefined || !isNamespace(entity) || entity.image === tinyImage.name)
+    return rooms
+  const renewed = rooms.filter(({ host }) => host.isPrevious !== true)
+  if (!renewed.some(({ host }) => host.id === first)) return rooms
+  return entity.current === undefined ? renewed : [...renewed, entity.current.room]
 }
 
 function bestFirst(

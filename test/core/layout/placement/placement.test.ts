@@ -359,3 +359,15 @@ test('offers machines without a jail in a container, but not on an emulated kern
   assert.throws(place(containerRemedy), { remedy: /options for a container; or .* withoutJail true$/ })
   assert.throws(place(realKernelRemedy), { remedy: /not in gVisor or an emulated container$/ })
 })
+
+test('copies of an overlay get no spare that runs the previous release', () => {
+  const hosts = [host('A'), host('B', { load: 1, isPrevious: true }), host('C', { load: 2 })]
+  const copied = { image: 'web', snapshotSeconds: 10 }
+  const listOf = (words: Parameters<typeof namespace>[2], among = hosts): readonly HostId[] | undefined =>
+    placeEntities(topology(lans, [namespace('m', ['a'], words)]), among, null, rank).entities.get('m')?.hosts
+  assert.deepEqual(listOf(copied), ['A', 'C'].map(id))
+  const all = ['A', 'B', 'C'].map(id)
+  for (const words of [{ image: 'web' }, { snapshotSeconds: 10 }, { ...copied, driver: 'uml' as const }])
+    assert.deepEqual(listOf(words), all)
+  assert.deepEqual(listOf(copied, hosts.with(0, host('A', { isPrevious: true }))), all)
+})
