@@ -478,9 +478,11 @@ export class Reconciler {
 
   /** Stops a slice of the previous release when its machines are copied, or when the first of them starts again. */
   async #endPreviousSlice(violin: ViolinId, next: LocalPart): Promise<void> {
-    const { slices, renewals, claims } = this.#parts
+    const { slices, renewals, claims, checkpoints } = this.#parts
     const running = this.violins.getOrAdd(violin)
-    const wasEmpty = running.part?.entities.length === 0 && next.entities.length > 0
+    // A rollback empties the slice, too, but its hold would end with the slice.
+    const wasEmpty =
+      running.part?.entities.length === 0 && next.entities.length > 0 && !checkpoints.running.has(violin)
     if (!isPreviousSlice(slices.get(violin)) || !(wasEmpty || renewals.mustReplace(violin))) return
     this.#closeUnusedDoors(violin, null)
     await slices.remove(violin)
