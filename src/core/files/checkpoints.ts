@@ -66,6 +66,11 @@ export function topologyDigest(spec: Spec, sha256: (bytes: Uint8Array) => Uint8A
   return hex(sha256(ascii(encodeURIComponent(machines.toSorted().join()))).subarray(0, 16))
 }
 
+/** Returns the images that a rollback to a checkpoint of this version needs. */
+export function imagesOf({ entities }: Pick<Spec, 'entities'>): string[] {
+  return [...new Set(entities.flatMap(({ image }) => image.hash ?? []))]
+}
+
 /** Sorts the keys of objects, whose order can differ between releases. */
 function canonical(_: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return hex(value)

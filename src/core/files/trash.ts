@@ -33,7 +33,7 @@ export type TrashContent = { readonly name: string } & (
   | { readonly kind: 'shared' | 'edits' | 'class' }
   /** Without `format`, the daemon restarted between the change of the record and the removal. */
   | { readonly kind: 'kept'; readonly since: number; readonly format?: FilesFormat }
-  /** `images`: those of its machines; absent: unknown, because release 0.6.0 made it. */
+  /** `images`: those of its machines; absent: their list is damaged, or a host of release 0.6.0 has the item. */
   | { readonly kind: 'checkpoint'; readonly checkpoint: Checkpoint; readonly images?: readonly string[] }
 )
 

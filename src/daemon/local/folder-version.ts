@@ -8,7 +8,7 @@ import { nullOn, ViolinError } from '#core/base/errors.ts'
 import { replaceFile } from '#process/durable.ts'
 
 /** The version that this release reads and writes. */
-export const folderVersion = 5
+export const folderVersion = 6
 export const versionName = 'version'
 
 /**

@@ -10,6 +10,7 @@ import { replaceFile } from '#process/durable.ts'
 import type { Store } from '#store/contract.ts'
 import { readFolderVersion, saveFolderVersion } from '../local/folder-version.ts'
 import { recordSetOf } from '../recovery/stored-state.ts'
+import { checkpointImages } from './checkpoint-images.ts'
 import { classHosts } from './class-hosts.ts'
 import { labSources } from './lab-sources.ts'
 import { packedCheckpoints } from './packed-checkpoints.ts'
@@ -23,6 +24,7 @@ export const steps: readonly Step[] = [
   classHosts,
   packedCheckpoints,
   packedCopies,
+  checkpointImages,
   // Release 0.6.0 reads the results of the steps above. So it still runs a folder whose conversion has failed.
   stopOlderReleases
 ]

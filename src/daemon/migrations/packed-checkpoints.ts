@@ -4,16 +4,14 @@
  */
 import { createHash } from 'node:crypto'
 import { createReadStream, existsSync } from 'node:fs'
-import { open, readFile } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import * as z from 'zod'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
-import { nullOn } from '#core/base/errors.ts'
-import { parseJson } from '#core/base/json.ts'
 import { renameDurably, replaceFile } from '#process/durable.ts'
 import { ScratchTree } from './scratch-tree.ts'
-import { type HostFolder, pathsIn, type Step, writeWhole } from './step.ts'
+import { type HostFolder, pathsIn, readJson, type Step, writeWhole } from './step.ts'
 
 const listName = 'part.json'
 const archiveList = z.array(
@@ -37,10 +35,6 @@ export const packedCheckpoints: Step = {
 async function isCheckpoint(item: string): Promise<boolean> {
   return z.object({ kind: z.literal('checkpoint') }).safeParse(await readJson(join(item, 'item.json')))
     .success
-}
-
-async function readJson(path: string): Promise<unknown> {
-  return parseJson((await readFile(path, 'utf8').catch(nullOn('ENOENT', 'ENOTDIR'))) ?? '')
 }
 
 async function convertPart({ dir, log, postpone }: HostFolder, part: string): Promise<void> {

@@ -1,8 +1,9 @@
 /** The contract between the chain of migrations and its steps. */
-import { chmod, readdir, rm, writeFile } from 'node:fs/promises'
+import { chmod, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { nullOn } from '#core/base/errors.ts'
+import { parseJson } from '#core/base/json.ts'
 import type { Log } from '#core/base/log.ts'
 import type { MeshView } from '#core/records/view.ts'
 import { syncPath } from '#process/durable.ts'
@@ -32,6 +33,10 @@ export interface Step {
 export async function pathsIn(folder: string): Promise<string[]> {
   const names = (await readdir(folder).catch(nullOn('ENOENT', 'ENOTDIR'))) ?? []
   return names.map((name) => join(folder, name))
+}
+
+export async function readJson(path: string): Promise<unknown> {
+  return parseJson((await readFile(path, 'utf8').catch(nullOn('ENOENT', 'ENOTDIR'))) ?? '')
 }
 
 /**

@@ -18,6 +18,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import {
   hasStartedElsewhere,
+  imagesOf,
   isCommitted,
   isUndecided,
   savesMemory,
@@ -127,8 +128,7 @@ export class CheckpointStore {
       for await (const _ of readVerified(folder, one, operation.signal)) continue
     }
     const entities = this.#parts.records.view.violins.get(operation.violin)?.spec?.entities ?? []
-    const images = new Set(entities.flatMap(({ image }) => image.hash ?? []))
-    await replaceFile(join(folder, imagesName), encodeJson([...images]), 0o600)
+    await replaceFile(join(folder, imagesName), encodeJson(imagesOf({ entities })), 0o600)
     await replaceFile(join(folder, listName), encodeJson(archives), 0o600)
   }
 
