@@ -6890,6 +6890,7 @@ components:
             - router-silent
             - secrets-exposed
             - settings-invalid
+            - shared-folder-separated
             - too-few-admins
             - violin-degraded
             - violin-previous-release
@@ -8388,6 +8389,7 @@ components:
             - router-silent
             - secrets-exposed
             - settings-invalid
+            - shared-folder-separated
             - too-few-admins
             - violin-degraded
             - violin-previous-release

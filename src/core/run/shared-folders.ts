@@ -1,8 +1,13 @@
 /** Identifies a host's copies of the folders in `shared:`, and decides which of them a machine loses. */
+import type { Diagnosis } from '../base/diagnosis.ts'
+import { listFirst } from '../base/list-first.ts'
 import type { SharedFolder, SpecEntity } from '../spec/spec.ts'
 
 /** Start of the path of the empty file that marks a folder which follows the folder of a lab (client/lab-folder). */
 export const labMarkPrefix = '/.violin-lab-'
+
+/** Hosts, and machines of each host, that one warning names. */
+const maxNamed = 3
 
 /** Returns a text that is equal for the folders that are one copy. Stored copies are named by its digest, so it must not change. */
 export function sharedIdentity({ path, source, files, archive }: SharedFolder): string {
@@ -17,6 +22,29 @@ export function isLabFolder({ files }: SharedFolder): boolean {
 /** Returns the shared folders whose files exist only on the machine's host. A lab's folder fills each new copy again. */
 export function unsyncedFolders({ shared = [] }: Pick<SpecEntity, 'shared'>): SharedFolder[] {
   return shared.filter((folder) => !isLabFolder(folder))
+}
+
+/** Describes each folder whose machines are on several hosts. `hostOf` returns the name of a host; null: the machine has none. */
+export function separatedFolders<Machine extends Pick<SpecEntity, 'name' | 'shared'>>(
+  machines: readonly Machine[],
+  hostOf: (machine: Machine) => string | null
+): Diagnosis[] {
+  const mounts = machines.flatMap((machine) => {
+    const folders = unsyncedFolders(machine)
+    const host = folders.length === 0 ? null : hostOf(machine)
+    return host === null ? [] : folders.map((folder) => ({ folder, host, name: machine.name }))
+  })
+  return [...Map.groupBy(mounts, ({ folder }) => sharedIdentity(folder)).values()].flatMap((group) => {
+    const copies = Array.from(
+      Map.groupBy(group, ({ host }) => host),
+      ([host, users]) => `${host} (${listFirst([...new Set(users.map(({ name }) => name))], maxNamed)})`
+    )
+    if (copies.length === 1) return []
+    return {
+      detail: `the shared folder ${group[0]?.folder.path} has separate copies on ${listFirst(copies, maxNamed)}`,
+      remedy: 'if these machines exchange files there, give them the same `on:`'
+    }
+  })
 }
 
 /** Returns the paths of the shared folders whose files a machine no longer has after a change. */

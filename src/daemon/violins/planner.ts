@@ -26,6 +26,7 @@ import type { Quality } from '#core/layout/placement/best-places.ts'
 import type { Placement } from '#core/layout/resolve.ts'
 import { describeExposure } from '#core/status/exposure.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import { separatedFolders } from '#core/run/shared-folders.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { hostAddressOf, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '#core/spec/spec.ts'
@@ -252,6 +253,7 @@ export class Planner {
       ...accessWarnings(spec).map(sentenceOf),
       ...dnsWarnings(spec).map(sentenceOf),
       ...linkWarnings(distorted),
+      ...separatedFolders(loaded.entities, (one) => this.#parts.peers.nameOf(hostOf(one))).map(sentenceOf),
       ...rootOnlyWarnings(topology, programs, spec, formerSpec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : [])
     ]

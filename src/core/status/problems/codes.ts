@@ -150,6 +150,10 @@ export const problemCodes = {
     severity: 'warning',
     meaning: 'A machine has no space for files, or its log ends with that error.'
   },
+  'shared-folder-separated': {
+    severity: 'warning',
+    meaning: 'Machines that name one folder in `shared:` run on several hosts, so they have separate copies.'
+  },
   'fault-active': { severity: 'warning', meaning: 'A VIOLIN has a fault from `violin fault`.' },
   // Problems that only the command line can find
   'daemon-absent': {

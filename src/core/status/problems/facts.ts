@@ -72,6 +72,8 @@ export interface ViolinFacts {
   readonly olderSlices?: readonly string[]
   readonly lost: string | null
   readonly faults?: readonly PathRule[]
+  /** The shared folders of which its machines have separate copies. */
+  readonly separatedFolders?: readonly Diagnosis[]
 }
 
 export interface MachineFacts extends PartFacts {

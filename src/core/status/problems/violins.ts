@@ -13,7 +13,11 @@ export function violinProblems({ violins, networks, isRevoked }: Facts): Problem
   const troubled = networks.filter(({ diagnoses }) => diagnoses?.trouble !== undefined).map(({ id }) => id)
   return violins
     .filter(({ id }) => !troubled.includes(id))
-    .flatMap((violin) => [...problemsOfViolin(violin), ...renewalProblems(violin)])
+    .flatMap((violin) => [...problemsOfViolin(violin), ...renewalProblems(violin), ...folderProblems(violin)])
+}
+
+function folderProblems({ name, separatedFolders = [] }: ViolinFacts): Problem[] {
+  return separatedFolders.map((diagnosis) => problemOf('shared-folder-separated', name, diagnosis))
 }
 
 function renewalProblems({ name, olderSlices }: ViolinFacts): Problem[] {
