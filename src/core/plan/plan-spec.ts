@@ -3,6 +3,7 @@ import { withBoundAccess } from '../access/bind.ts'
 import { withBoundDns } from '../names/bind.ts'
 import { ascii, hex } from '../base/derive.ts'
 import type { Crypto, HostId } from '../base/ids.ts'
+import { carriedFrom, withCarriedFiles } from '../files/carried-files.ts'
 import { withContainerUsers } from '../layout/container-users.ts'
 import { type Inherited, withInherited } from '../layout/inherited.ts'
 import { type Programs, withInits } from '../layout/inits.ts'
@@ -67,9 +68,15 @@ export function planSpec(request: SpecRequest, crypto: Crypto): PlannedSpec {
     return withMoveSources(safe, former, runs, (host) => request.gone.has(host))
   }
   const placement = topology.among ? placeWhole(topology.among, hosts, former, placeOn) : placeOn(hosts)
-  const resolved = resolveTopology(wanted, placement, former, request.images)
+  const resolved = withCarriedFiles(
+    resolveTopology(wanted, placement, former, request.images),
+    placement.entities,
+    request
+  )
   const loaded = withBoundDns(withBoundAccess(resolved, former), former)
-  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf)
+  const isCarried = (before: SpecEntity, after: SpecEntity): boolean =>
+    carriedFrom(before, after, runs) !== null
+  const changes = planChanges(former, loaded, placement, runnerOf, keeperOf, isCarried)
   // A machine that restarts anyway gets the current values.
   const started = startedBy(changes)
   const staying = inherited.filter(({ entity }) => !started.has(entity.name))

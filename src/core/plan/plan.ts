@@ -27,7 +27,7 @@ export interface Change {
   readonly why: string
   /** Old and new values, for vLANs and entities that exist before and after the change. */
   readonly values?: readonly ValueChange[]
-  /** What a restart or removal does to the files of an entity that has had `keep:`. `kept` also with `snapshot:`. */
+  /** What a restart or removal does to the files of an entity that has had `keep:`. `kept` also if a copy keeps them. */
   readonly keptFiles?: 'kept' | 'deleted'
 }
 
@@ -45,14 +45,15 @@ const maxNamed = 3
 /**
  * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
  * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
- * `keeperOf` describes the host with its kept files.
+ * `keeperOf` describes the host with its kept files. `isCarried` returns whether a new `on:` or `keep:` takes its files along.
  */
 export function planChanges(
   before: Spec | null,
   after: Spec,
   placement: Placement,
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null,
-  keeperOf: (entity: SpecEntity) => Keeper = () => 'member'
+  keeperOf: (entity: SpecEntity) => Keeper = () => 'member',
+  isCarried: (before: SpecEntity, after: SpecEntity) => boolean = () => false
 ): Change[] {
   const changes = violinChanges(before, after)
   for (const lan of after.lans)
@@ -70,8 +71,9 @@ export function planChanges(
       const values = isDeepEqual(former, entity) ? {} : { values: entityValueChanges(former, entity) }
       const runner = runnerOf(former)
       const change = { ...base, ...entityChange([former, entity], machines, placed, runner), ...values }
-      const withFiles =
-        former.keptSince === undefined
+      const withFiles = isCarried(former, entity)
+        ? withCopiedFiles(change, former, entity)
+        : former.keptSince === undefined
           ? withChangedFiles(change, former, entity, {
               isDropped: runner !== null && !entity.hosts.includes(runner),
               isUnfit: placed.isUnfit === true
@@ -132,9 +134,15 @@ function withChangedFiles(
   // A host ends a machine at once if it is no longer listed, or refuses the machine.
   if (host.isDropped) return adding(loss)
   if (host.isUnfit) return adding(`${loss} if its host has no room for it`)
-  if (baseOf(before) !== baseOf(after))
-    return adding('keeps its files, except deletions, links and empty files that hide files of the image')
-  return { ...adding('keeps its files'), keptFiles: 'kept' }
+  return withCopiedFiles(change, before, after)
+}
+
+/** Adds what a machine keeps if it restarts from a fresh copy. */
+function withCopiedFiles(change: Change, before: SpecEntity, after: SpecEntity): Change {
+  if (change.kind !== 'restart') return change
+  const why = `${change.why}; keeps its files`
+  if (baseOf(before) === baseOf(after)) return { ...change, why, keptFiles: 'kept' }
+  return { ...change, why: `${why}, except deletions, links and empty files that hide files of the image` }
 }
 
 /** Returns what a running entity loses if its host ends it at once; empty: nothing. */

@@ -17,6 +17,7 @@ import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
 import { openSharedNotes, SharedFiles } from './shared-files.ts'
 import { PlannedRestarts, type PlannedRestartsParts } from './planned-restarts.ts'
+import { Seeds } from './seeds.ts'
 import { SentFiles } from './sent-files.ts'
 import { SliceRenewals, type SliceRenewalsParts } from './slice-renewals.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
@@ -73,8 +74,7 @@ export interface Files {
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, mesh, peers, slices, settings, log, runtime } = needs
   const { claimOf, configuredIn, isAlive, configured, runsHere, isUnused, freezeOf, hasStarted } = runtime
-  const sentFiles = new SentFiles()
-  const common = { ...commonParts(needs), ...openTrash(needs, cleanup), sentFiles }
+  const common = { ...commonParts(needs), ...openTrash(needs, cleanup), sentFiles: new SentFiles() }
   const takeCopyFor: MachineFilesParts['takeCopyFor'] = (request, to) => snapshots.takeCopyFor(request, to)
   const files = new MachineFiles({ ...common, dir, takeCopyFor })
   const snapshots: Snapshots = cleanup.adopt(
@@ -100,8 +100,9 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const isAllowed = (): boolean => settings.moveMemory
   const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, freezeOf, folder })
   const folders = new MovedFolders({ ...common, files, sharedFiles, keptFolder })
-  const restarts = new PlannedRestarts({ ...common, snapshots, losses, configured, hasStarted })
-  const sources = { files, folders, sharedFiles, memory, snapshots, restarts, renewals }
+  const seeds = new Seeds({ ...common, files, snapshots, folder: join(dir, 'seeds') })
+  const restarts = new PlannedRestarts({ ...common, snapshots, seeds, losses, configured, hasStarted })
+  const sources = { files, folders, sharedFiles, memory, snapshots, seeds, restarts, renewals }
   const movedFiles: MovedFiles = new MovedFiles({ ...common, ...sources, losses, folder })
   const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
     !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))
@@ -131,7 +132,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const trashRequests = new TrashRequests({ ...common, ...stores })
   const diskParts = { trash: common.trash, diskRules: new DiskRules(common), trashForecast, trashRequests }
   const logs = new StoredLogs({ ...common, folder: join(dir, 'logs') })
-  const moving = { movedFiles, restarts, renewals, frozenMachines, sentFiles }
+  const moving = { movedFiles, restarts, renewals, frozenMachines, sentFiles: common.sentFiles }
   return { ...stores, ...diskParts, ...moving, logs, checkpointSteps }
 }
 

@@ -25,6 +25,7 @@ import {
 import { assertCanFetch, assertCanSend, type OverlayGateParts } from './overlay-gate.ts'
 import type { SentFiles } from './sent-files.ts'
 import type { Trash } from './trash.ts'
+import { isPreviousSlice } from '../peers/older-host.ts'
 
 const protocol = 'moved-files'
 /** `tree` is the purpose of the copy. */
@@ -153,6 +154,9 @@ export class MachineFiles {
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
+    // Such a slice would also copy a machine that has kept files.
+    if (entity.keptSince !== undefined && isPreviousSlice(slice))
+      throw new ViolinError('not-running-here', `${name} has no files to copy`, 'see violin show')
     assertCanSend(this.#parts, violin as ViolinId, entity, to)
     const room = diskRoomMiB === undefined ? {} : { diskRoomMiB }
     const move = { movesTo: to, ...room, ...(hasBindStore && { hasBindStore }) }

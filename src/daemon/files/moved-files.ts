@@ -1,7 +1,7 @@
 /**
  * Provides the files with which a machine starts on this host. If another host runs the machine, this host first fetches
  * a copy from there, which freezes it. Otherwise a machine with `snapshot:` gets the newest copy of any host
- * (snapshots.ts).
+ * (snapshots.ts). A machine with `keep:` gets a copy only as the seed of its kept files (seeds.ts).
  */
 import { createHash } from 'node:crypto'
 import { existsSync, linkSync, renameSync, rmSync } from 'node:fs'
@@ -12,6 +12,7 @@ import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
+import { isPinnedMove } from '#core/files/carried-files.ts'
 import { reservedDiskMiB } from '#core/files/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import { fetchFailedReason, fetchingReason } from '#core/status/reasons.ts'
@@ -25,6 +26,7 @@ import type { MachineFiles } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
 import { receiveArchive } from './machine-streams.ts'
 import type { PlannedRestarts } from './planned-restarts.ts'
+import type { Seeds } from './seeds.ts'
 import type { SharedFiles } from './shared-files.ts'
 import type { SliceRenewals } from './slice-renewals.ts'
 import type { Snapshots } from './snapshots.ts'
@@ -43,6 +45,7 @@ export interface MovedFilesParts extends HostParts<'records' | 'slices' | 'log'>
   readonly sharedFiles: SharedFiles
   readonly memory: MachineMemory
   readonly snapshots: Snapshots
+  readonly seeds: Seeds
   readonly restarts: PlannedRestarts
   readonly renewals: SliceRenewals
   readonly losses: FileLosses
@@ -94,13 +97,18 @@ export class MovedFiles {
    * another host may have them.
    */
   waitsFor(violin: ViolinView, entity: SpecEntity & { readonly claim: number }): string | null {
-    if (entity.keptSince !== undefined) return null
-    const { files, sharedFiles, snapshots, losses, nameOf, isLost } = this.#parts
+    const { files, sharedFiles, snapshots, seeds, losses, nameOf, isLost } = this.#parts
+    const isKept = entity.keptSince !== undefined
+    if (isKept && !seeds.isOpen(violin.id, entity)) return null
     const key = `${violin.id} ${entity.name}`
     const existing = this.#transfers.get(key)
     if (existing !== undefined && existing.reason !== '') return existing.reason
     // A host whose daemon restarts still runs the machine. The transfer fails then, and is retried.
-    const sources = files.otherHosts(violin, entity, (host) => !isLost(host))
+    const sources = files.otherHosts(
+      violin,
+      entity,
+      (host) => !isLost(host) && (!isKept || this.#mayHaveSeed(host, violin.id, entity))
+    )
     const [from = null] = sources
     if (
       existing?.claim === entity.claim &&
@@ -108,6 +116,7 @@ export class MovedFiles {
     )
       return existing.path === null ? snapshots.waitsFor(violin.id, entity) : null
     this.#forget(key)
+    if (isKept && from === null && !isPinnedMove(entity)) return null
     const [lost = null] = from === null ? files.otherHosts(violin, entity, isLost) : []
     if (lost !== null && this.#lostHosts.get(key) !== lost)
       losses.expect(violin.id, entity.name, `on ${nameOf(lost)}, which is lost`)
@@ -132,17 +141,28 @@ export class MovedFiles {
     return reason
   }
 
+  /** A host refuses the copy of a machine that runs with kept files, but those of the previous release do not. */
+  #mayHaveSeed(host: HostId, violin: ViolinId, entity: SpecEntity): boolean {
+    const { files, records } = this.#parts
+    if (!entity.hosts.includes(host) || !records.hasCapability(host, 'thisRelease')) return false
+    return isPinnedMove(entity) || files.ranOn(host, violin, entity.name)
+  }
+
   /**
    * Puts the files with which machines start into the folder from which their slice reads them. A copy stays there,
    * because the slice restarts a failed machine by itself.
    */
   provide(violin: ViolinId, entities: readonly SpecEntity[]): void {
-    const { slices, renewals, snapshots } = this.#parts
+    const { slices, renewals, snapshots, seeds } = this.#parts
     const folder = slices.get(violin)?.movedFolder
     if (folder === undefined) return
     for (const entity of entities) {
       const { path: moved = null, files } = this.#transfers.get(`${violin} ${entity.name}`) ?? {}
-      const archive = moved ?? renewals.copyOf(violin, entity) ?? snapshots.ownCopy(violin, entity)
+      const archive =
+        moved ??
+        seeds.of(violin, entity) ??
+        renewals.copyOf(violin, entity) ??
+        snapshots.ownCopy(violin, entity)
       const isCurrent = moved !== null && files === digestOfFiles(entity)
       setLink(join(folder, copyName(entity.name)), isCurrent ? null : archive)
       setLink(join(folder, entity.name), archive)
@@ -165,7 +185,7 @@ export class MovedFiles {
   /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
   started(violin: ViolinView, machine: MachineSpec, status: EntityStatus): void {
     const { run, claim } = status
-    const { losses, restarts, renewals, snapshots, log } = this.#parts
+    const { losses, restarts, renewals, snapshots, seeds, log } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
     const archive = transfer?.path ?? renewals.copyOf(violin.id, machine)
@@ -175,7 +195,9 @@ export class MovedFiles {
     const isComplete = hasMoved || hasFreshCopy || machine.keptSince !== undefined
     const hasFolders = isComplete || transfer?.hasFolders === true
     losses.started(violin, machine, run ?? { id: '', origin: null }, claim, isComplete, hasFolders)
-    if (transfer?.reason !== '' && archive === null) return renewals.prune()
+    const isSeeded =
+      run?.origin != null && run.keptSince === machine.keptSince && seeds.started(violin.id, machine)
+    if (transfer?.reason !== '' && archive === null && !isSeeded) return renewals.prune()
     // After a crash, the machine would start from an older copy.
     if (archive !== null && machine.snapshotSeconds !== undefined)
       snapshots.storeMoved(violin.id, machine, archive).catch((error: unknown) => {
@@ -198,9 +220,10 @@ export class MovedFiles {
 
   /** Deletes all files of machines that their owner has stopped or removed, or that must run on other hosts. */
   async prune(): Promise<void> {
-    const { snapshots, renewals, losses } = this.#parts
+    const { snapshots, seeds, renewals, losses } = this.#parts
     for (const [key, { reason }] of this.#transfers)
       if (reason === '' && !losses.mayStartHere(...(key.split(' ') as [ViolinId, string]))) this.#forget(key)
+    seeds.adoptSnapshots()
     snapshots.prune()
     renewals.prune()
     await losses.prune()
@@ -230,10 +253,12 @@ export class MovedFiles {
         losses.expectNone(violin, name)
         break
       }
-      if (from !== null && transfer.path === null) this.#expectLoss(view, entity, from)
+      const hasOtherFiles = entity.keptSince !== undefined && !isPinnedMove(entity)
+      if (from !== null && transfer.path === null && !hasOtherFiles) this.#expectLoss(view, entity, from)
       if (transfer.path === null && entity.snapshotSeconds !== undefined)
         await this.#fetchCopy(violin, entity)
-      const formerHosts = transfer.path === null ? sharedFiles.formerHosts(violin, entity) : []
+      const formerHosts =
+        transfer.path === null && !hasOtherFiles ? sharedFiles.formerHosts(violin, entity) : []
       for (from of formerHosts) {
         if (!(await folders.fetchLeftBehind({ from, violin, entity }))) continue
         transfer.hasFolders = true
@@ -261,8 +286,9 @@ export class MovedFiles {
     const { files, folders, memory, folder, hasDiskImage } = this.#parts
     const path = join(folder, violin, entity.name)
     const fetchRoot = async (hasBindStore: boolean): Promise<boolean> => {
-      // From here on the programs do not change their files.
-      await memory.fetch(from, violin, entity, memoryPath(path))
+      // From here on the programs do not change their files. After a change of the topology, they start again.
+      if (!entity.pinned && entity.keptSince === undefined)
+        await memory.fetch(from, violin, entity, memoryPath(path))
       const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
       const open = (): Promise<Duplex> => files.openForMove(from, violin, entity, roomMiB, hasBindStore)
       return receiveArchive(open, path, { room: await files.roomFor(entity), isTemporary: true })

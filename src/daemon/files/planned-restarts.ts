@@ -1,22 +1,25 @@
 /**
- * Takes a fresh copy of a machine with `snapshot:` before a change of the topology restarts it. The copy is that of a move
- * to this host, so the machine stays frozen until its slice stops it. If the copy fails, the machine keeps running as it
- * is, and the copy is retried. A daemon that starts meanwhile copies again.
+ * Takes a fresh copy of a machine with `snapshot:` or a new `keep:` before a change of the topology restarts it. The copy is that
+ * of a move to this host, so the machine stays frozen until its slice stops it. If the copy fails, the machine keeps running
+ * as it is, and the copy is retried. A daemon that starts meanwhile copies again.
  */
 import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { acceptsSeed } from '#core/files/carried-files.ts'
 import { copyKeyOf, hasCopies } from '#core/files/copies.ts'
 import { type MachineSpec, restartCauses } from '#core/run/machine-change.ts'
 import type { EntityRun } from '#slice/status.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import type { FileLosses } from './file-losses.ts'
+import type { Seeds } from './seeds.ts'
 import type { Snapshots } from './snapshots.ts'
 
 const retryMs = 10_000
 
 export interface PlannedRestartsParts extends HostParts<'records' | 'eventLog'> {
   readonly snapshots: Pick<Snapshots, 'takeLastCopy'>
+  readonly seeds: Pick<Seeds, 'take'>
   readonly losses: Pick<FileLosses, 'mayRestart' | 'copyKeyOf'>
   /** Returns a machine as its slice last got it. */
   readonly configured: (violin: ViolinId, entity: string) => MachineSpec | undefined
@@ -46,9 +49,10 @@ export class PlannedRestarts {
   }
 
   /** Returns why a running machine must stay as it is; null: it can get `desired`. Starts the copy if it needs one. */
-  waitsFor(violin: ViolinView, desired: MachineSpec, run: string): string | null {
+  waitsFor(violin: ViolinView, desired: MachineSpec, { id: run, keptSince }: EntityRun): string | null {
     const key = `${violin.id} ${desired.name}`
-    if (!this.#needsCopy(violin.id, desired, run)) {
+    const usesCopy = desired.snapshotSeconds !== undefined || acceptsSeed(desired)
+    if (!usesCopy || keptSince !== undefined || !this.#needsCopy(violin.id, desired, run)) {
       this.#restarts.delete(key)
       return null
     }
@@ -80,17 +84,20 @@ export class PlannedRestarts {
 
   #needsCopy(violin: ViolinId, desired: MachineSpec, run: string): boolean {
     const { losses, configured } = this.#parts
-    if (desired.snapshotSeconds === undefined || !losses.mayRestart(violin, desired, run)) return false
+    if (!acceptsSeed(desired) && !losses.mayRestart(violin, desired, run)) return false
     const former = losses.copyKeyOf(violin, desired.name, run)
     return (former ?? copyKeyOf(configured(violin, desired.name) ?? desired)) === copyKeyOf(desired)
   }
 
   async #copy(violin: ViolinView, restart: Restart): Promise<void> {
-    const { snapshots, eventLog, onChange } = this.#parts
+    const { snapshots, seeds, eventLog, onChange } = this.#parts
     const { name } = restart.desired
     restart.state = 'copying'
     try {
-      restart.state = (await snapshots.takeLastCopy(violin.id, restart.desired)) ? 'copied' : 'skipped'
+      const isCopied = acceptsSeed(restart.desired)
+        ? await seeds.take(violin.id, restart.desired)
+        : await snapshots.takeLastCopy(violin.id, restart.desired)
+      restart.state = isCopied ? 'copied' : 'skipped'
     } catch (error: unknown) {
       const problem = `${name} does not restart, because its files cannot be copied: ${errorData(error).message}`
       const reason = `${problem}; to discard them: violin restart ${violin.name}/${name}`
@@ -108,7 +115,8 @@ export class PlannedRestarts {
     for (const key of this.#restarts.keys()) {
       const [violin, name] = key.split(' ') as [ViolinId, string]
       const entities = this.#parts.records.view.violins.get(violin)?.spec?.entities ?? []
-      if (!entities.some((entity) => entity.name === name && hasCopies(entity))) this.#restarts.delete(key)
+      if (!entities.some((entity) => entity.name === name && (hasCopies(entity) || acceptsSeed(entity))))
+        this.#restarts.delete(key)
     }
   }
 }

@@ -100,8 +100,13 @@ export class Snapshots {
 
   /** Returns the path of this host's copy of a machine; null: there is none. */
   ownCopy(violin: ViolinId, entity: SpecEntity): string | null {
+    return this.#isKept(entity) ? this.formerCopy(violin, entity) : null
+  }
+
+  /** As {@link ownCopy}, also for a machine whose copy the next {@link prune} deletes. */
+  formerCopy(violin: ViolinId, entity: SpecEntity): string | null {
     const path = this.#pathOf(violin, entity)
-    return this.#isKept(entity) && existsSync(path) ? path : null
+    return existsSync(path) ? path : null
   }
 
   /** Returns why the slice here cannot start a machine from this host's copy; null: it can. */

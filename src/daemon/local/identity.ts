@@ -409,6 +409,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'moved',
     'renewed',
     'runs',
+    'seeds',
     'shared-notes',
     'snapshots',
     'logs',

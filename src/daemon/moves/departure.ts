@@ -200,8 +200,9 @@ export class Departure {
     const entity = this.#entityOf(violin, name)
     if (entity?.device !== undefined) return 'a device chooses its portal itself'
     const others = (entity?.hosts ?? []).filter((host) => host !== this.#parts.host.identity.id)
-    if (others.length === 0)
-      return entity?.pinned === true ? 'the topology file pins it to this host' : 'no other host may run it'
+    if (entity?.pinned === true && !others.includes(entity.hosts[0] as HostId))
+      return 'the topology file pins it to this host'
+    if (others.length === 0) return 'no other host may run it'
     const isThere = (host: HostId): boolean =>
       this.#parts.mesh.members().includes(host) && view.members.get(host)?.body.draining === false
     return others.some(isThere) ? null : 'no other host that may run it is reachable'

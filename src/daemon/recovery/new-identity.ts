@@ -27,6 +27,7 @@ const formerState = [
   'moved',
   'renewed',
   'runs',
+  'seeds',
   'shared-notes',
   'snapshots',
   'logs',

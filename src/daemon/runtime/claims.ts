@@ -5,7 +5,7 @@
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
-import { hasCopies } from '#core/files/copies.ts'
+import { acceptsSeed, awaitsFetch, isPinnedMove } from '#core/files/carried-files.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import {
   displacedBy,
@@ -82,7 +82,7 @@ export class Claims {
   /** What the last decision wanted to run. */
   #resourceClaims: readonly ResourceClaim[] = []
   readonly #doors: ClaimDoors
-  readonly #slices: Pick<Slices, 'isUnjailed'>
+  readonly #slices: Pick<Slices, 'isUnjailed' | 'get'>
   readonly #ledger: ClaimLedger
   readonly #trunks = new Map<HostId, PeerTrunks>()
   readonly #startedAt = performance.now()
@@ -93,7 +93,7 @@ export class Claims {
     liveness: PeerLiveness,
     limits: () => Limits,
     doors: ClaimDoors,
-    slices: Pick<Slices, 'isUnjailed'>
+    slices: Pick<Slices, 'isUnjailed' | 'get'>
   ) {
     this.#slices = slices
     this.#limits = limits
@@ -289,9 +289,15 @@ export class Claims {
 
   #pendingDecisions(violin: ViolinView, spec: Spec, view: HostView): PendingDecision[] {
     const entries = this.#ledger.entities(violin.id)
-    // A machine that must wait because of `after:` runs until its files are copied (readiness.ts).
-    const isWanted = (entity: SpecEntity): boolean =>
-      entity.stopped !== true || (hasCopies(entity) && entries.get(entity.name)?.state === 'running')
+    const isWanted = (entity: SpecEntity): boolean => {
+      const entry = entries.get(entity.name)
+      // A machine that must wait because of `after:` runs until its files are copied (readiness.ts).
+      // New kept files give it a new claim, which is pending at first.
+      const isRunning = entry?.state === 'running' || (entry?.state === 'pending' && acceptsSeed(entity))
+      if (entity.stopped === true) return entity.waitsFor !== undefined && isRunning
+      if (!isPinnedMove(entity) || entity.hosts[0] === view.self) return true
+      return entry !== undefined && shouldRun(entry) && this.#slices.get(violin.id) !== null
+    }
     const listed = spec.entities.filter(
       (entity) => isWanted(entity) && entity.hosts.includes(view.self) && this.#doors.mayRun(violin, entity)
     )
@@ -339,13 +345,20 @@ export class Claims {
       return Array.from(byViolin, ([violin, rows]): ResourceClaim => ({
         violin: violin.id,
         ...this.#ownersOf(violin),
-        entities: rows.map(({ entity }) => entity),
+        entities: rows.map(({ entity }) => this.#sizeOf(violin.id, entity)),
         prefixes: countPrefixes(violin.spec?.lans ?? []),
         running
       }))
     })
     this.#resourceClaims = claims
     return refusals(claims, this.#limits())
+  }
+
+  /** A machine that leaves this host keeps its former size here. It may leave because the new size does not fit. */
+  #sizeOf(violin: ViolinId, entity: SpecEntity): ResourceClaim['entities'][number] {
+    if (!awaitsFetch(entity, this.#host.identity.id, this.activeClaim(violin, entity.name))) return entity
+    const former = this.#resourceClaims.flatMap((claim) => (claim.violin === violin ? claim.entities : []))
+    return findByName(former, entity.name) ?? entity
   }
 
   #apply(violin: ViolinId, { name }: SpecEntity, decision: Decision, refusal: string | undefined): void {

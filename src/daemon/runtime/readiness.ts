@@ -2,6 +2,7 @@
 import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { acceptsSeed, awaitsFetch } from '#core/files/carried-files.ts'
 import { fileSetsNeededOn } from '#core/run/image-access.ts'
 import type { DesiredViolin, LocalPart } from '#core/run/reconcile.ts'
 import type { ImageHash } from '#core/spec/image.ts'
@@ -16,6 +17,8 @@ import type { Host } from '../peers/host.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { Claims } from './claims.ts'
 import type { RunningViolins } from './running-violins.ts'
+
+const movesLater = 'it moves when the machines of its `after:` run'
 
 interface ReadinessParts {
   readonly host: Host
@@ -98,7 +101,8 @@ export class Readiness {
       if (problem === null) {
         const delay = this.#restartDelay(violin, entity)
         if (delay === null) return entity.stopped === true ? [] : [entity]
-        staying.set(entity.name, delay)
+        // The machines of its `after:` count as running only with the new version.
+        if (delay !== movesLater) staying.set(entity.name, delay)
         return [unchanged(entity)]
       }
       if (!this.#parts.violins.isRunning(violin.id, entity.name)) {
@@ -121,11 +125,16 @@ export class Readiness {
   }
 
   #restartDelay(violin: ViolinView, entity: LocalPart['entities'][number]): string | null {
-    const { violins, restarts, configuring } = this.#parts
+    const { host, violins, restarts, keptFiles, configuring } = this.#parts
     const { state, run } = violins.get(violin.id)?.entities.get(entity.name) ?? {}
+    if (state !== 'running' || run === undefined) return null
+    if (run.keptSince === undefined && awaitsFetch(entity, host.identity.id, entity.claim))
+      return entity.stopped === true ? movesLater : `${entity.name} moves to another host`
+    const needsSeed = run.keptSince === undefined && acceptsSeed(entity)
+    const keptReason = needsSeed ? keptFiles.waitsFor(violin, entity, true) : null
+    if (keptReason !== null) return `${entity.name} does not restart yet: ${keptReason}`
     // No step starts beside one that is under way. That one may stop the machine, which a new copy would thaw.
-    if (state !== 'running' || run === undefined || configuring.has(violin.id)) return null
-    return restarts.waitsFor(violin, entity, run.id)
+    return configuring.has(violin.id) ? null : restarts.waitsFor(violin, entity, run)
   }
 
   /** Returns the configuration without entities whose image or files are missing, and sets their status to pending. */
@@ -137,6 +146,9 @@ export class Readiness {
       const hasFiles =
         (this.#parts.violins.configured(violin.id, name) ?? findByName(starting, name)) !== undefined
       const isRunning = this.#parts.violins.isRunning(violin.id, name)
+      const { run } = this.#parts.violins.get(violin.id)?.entities.get(name) ?? {}
+      // It stays as it is, so it needs no kept files yet.
+      if (isRunning && entity.fileSets !== undefined && run?.keptSince === undefined) return true
       const keptReason = this.#parts.keptFiles.waitsFor(violin, entity, isRunning || hasFiles)
       if (keptReason === null && isRunning) return true
       const imageReason = image.hash === null ? undefined : missing.get(image.hash)

@@ -2,6 +2,7 @@
 import { listFirst, counted } from '#core/base/list-first.ts'
 import { expectedEntities } from '#core/layout/doors.ts'
 import { differsOnlyInWaiting, startGroups, waitingIn } from '#core/layout/start-order.ts'
+import { isPinnedMove } from '#core/files/carried-files.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -140,6 +141,14 @@ export class StateWaiter {
         'boot-failed',
         `${entity.name} cannot start: ${reason}`,
         'see docs/guides/upgrade.md'
+      )
+    const target = isPinnedMove(entity) ? statuses.get(entity.hosts[0] as HostId) : null
+    const arrival = target?.runs === violin.version ? findByName(target.entities, entity.name) : undefined
+    if (arrival?.state === 'failed' && !arrival.again)
+      return new ViolinError(
+        'boot-failed',
+        `${entity.name} did not start on ${peers.nameOf(entity.hosts[0] as HostId)}: ${arrival.reason}`,
+        'it stays on its former host with its files; correct the file, and run `violin up` again'
       )
     const failure = state === 'pending' ? sliceFailureOf(violin, entity, statuses) : null
     if (failure === null) return null

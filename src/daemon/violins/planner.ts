@@ -17,6 +17,7 @@ import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import type { PlannedSpec, SpecRequest } from '#core/plan/plan-spec.ts'
 import type { Change, Keeper } from '#core/plan/plan.ts'
 import { withHiddenValues } from '#core/plan/value-changes.ts'
+import { isPinnedMove } from '#core/files/carried-files.ts'
 import { expectedKeeper, strandedMachines } from '#core/files/kept-files.ts'
 import { nameWarnings, planNotes } from '#core/plan/plan-notes.ts'
 import { sizeProblem, sizeRemedy } from '#core/records/least-size.ts'
@@ -242,7 +243,8 @@ export class Planner {
       ...this.#sharingNotes(existing)
     ]
     const { quality = null } = placement
-    const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
+    const hostOf = (entity: SpecEntity): HostId =>
+      (isPinnedMove(entity) ? entity.hosts[0] : expectedRunner(runs, entity)) as HostId
     const unchosen = lastResortWarnings(placement, hosts)
     const distorted = await distortedInPlan(this.#parts, existing, spec, hosts, hostOf)
     const warnings = [

@@ -4,6 +4,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { isPinnedMove } from '#core/files/carried-files.ts'
 import { isHandedOver } from '#core/files/move-reports.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -44,6 +45,11 @@ export async function findRunningHost(parts: Parts, known: ViolinView, name: str
     const reports = [...answers.values()].flatMap((status) => findByName(status?.entities ?? [], name) ?? [])
     const hasNewMove = findByName(current().spec?.entities ?? [], name)?.generation !== entity.generation
     if (hasNewMove || isHandedOver(reports)) continue
+    // A former host runs the machine with an earlier version, which `entityState` ignores.
+    const runs = (host: HostId): boolean =>
+      findByName(answers.get(host)?.entities ?? [], name)?.state === 'running'
+    const runner = isPinnedMove(entity) ? entity.hosts.find(runs) : undefined
+    if (runner !== undefined) return runner
     const all = new Map(entity.hosts.map((host) => [host, answers.get(host) ?? null]))
     const { host } = entityState(violin, entity, all)
     if (host === null) throw notRunning('has no host yet')

@@ -1,9 +1,11 @@
 /** Plans and applies topologies, and deletes their VIOLINs. Stores the parts of a topology that no record has. */
+import type { Diagnosis } from '#core/base/diagnosis.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { WantedPort } from '#core/doors/port-choice.ts'
+import { withoutFormerHosts } from '#core/files/carried-files.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
@@ -17,7 +19,7 @@ import { Table } from '#store/table.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import type { HostParts } from '../peers/host-parts.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
-import { entityState } from '../status/show.ts'
+import { entityState, type StatusMap } from '../status/show.ts'
 import { refusalError, withRetry } from '../status/start-errors.ts'
 import type { StateWaiter } from '../status/state-waiter.ts'
 import { AppliedLabs } from './applied-labs.ts'
@@ -27,6 +29,7 @@ import type { Forecast } from './dry-run/dry-runs.ts'
 import type { ViolinEditor } from './editor.ts'
 import { untilFilesArrive } from './file-arrival.ts'
 import { MachineInputs } from './machine-inputs.ts'
+import { endPinnedMoves, findCarryProblem } from './pinned-moves.ts'
 import { type Planned, Planner, type PlannerParts } from './planner.ts'
 import {
   describeRenewal,
@@ -158,7 +161,7 @@ export class Topologies {
     const deadline = AbortSignal.timeout(timeoutMs)
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
-    if (update) yield* this.#renewForImages(opened, deadline, timeoutMs)
+    if (update) yield* this.#renewBeforeChange(opened, deadline, timeoutMs)
     const { planned, violin } = await this.#sign(opened, update)
     await this.#onApplied(violin)
     await this.labs.remember(violin.id, topology)
@@ -191,8 +194,8 @@ export class Topologies {
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
-    const untilRunning = () =>
-      this.#parts.waiting.waitUntilRunning(violin, { kind: 'all', away }, deadline, timeoutMs)
+    const untilRunning = (version = violin) =>
+      this.#parts.waiting.waitUntilRunning(version, { kind: 'all', away }, deadline, timeoutMs)
     const renewed = update ? await hostsToRenew(this.#parts, violin) : []
     if (renewed.length > 0) yield* renewSlices(this.#parts, violin, renewed, untilRunning(), deadline)
     if (wait) yield* untilRunning()
@@ -201,6 +204,7 @@ export class Topologies {
     if (wait) yield* untilFilesArrive(this.#parts, violin, deadline)
     if (wait) yield* warnOfFurtherLinks(this.#parts, violin, planned.distorted)
     if (violin.sharing !== null) this.#editor.assertCurrent(violin)
+    if (wait) yield* endPinnedMoves(this.#parts, this.#editor, violin, untilRunning)
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
     yield {
       kind: 'done',
@@ -210,8 +214,8 @@ export class Topologies {
     }
   }
 
-  /** Renews the slices of the previous release before a change whose images they could not start. */
-  async *#renewForImages(
+  /** Renews the slices of the previous release before a change whose images they could not start, or whose files they would lose. */
+  async *#renewBeforeChange(
     opened: OpenedTopology,
     deadline: AbortSignal,
     timeoutMs: number
@@ -221,9 +225,20 @@ export class Topologies {
     const hosts = existing === null ? [] : await hostsToRenew(this.#parts, existing)
     if (existing === null || hosts.length === 0) return
     const { next, away } = await this.#resolve(opened, true)
-    if ((await findSliceWithoutLayers(this.#parts, next, await violins.statusesOf(existing))) === null) return
+    if ((await this.#findLack(existing, next, await violins.statusesOf(existing), false)) === null) return
     const starts = waiting.waitUntilRunning(existing, { kind: 'all', away }, deadline, timeoutMs)
     yield* renewSlices(this.#parts, existing, hosts, starts, deadline)
+  }
+
+  /** Returns why the hosts cannot apply a spec as planned; null: they can. `renews`: slices get this release first. */
+  async #findLack(
+    existing: ViolinView | null,
+    spec: Spec,
+    statuses: StatusMap,
+    renews: boolean
+  ): Promise<Diagnosis | null> {
+    const lack = renews ? null : await findSliceWithoutLayers(this.#parts, spec, statuses)
+    return lack ?? (existing && findCarryProblem(this.#parts, existing, spec, statuses, renews))
   }
 
   /** Plans the changes for a topology, and signs the new version. */
@@ -273,7 +288,7 @@ export class Topologies {
     update: boolean
   ): Promise<Spec> {
     const statuses = existing === null ? new Map() : await this.#parts.violins.statusesOf(existing)
-    const lack = update ? null : await findSliceWithoutLayers(this.#parts, spec, statuses)
+    const lack = await this.#findLack(existing, spec, statuses, update)
     if (lack !== null) throw new ViolinError('refused', lack.detail, lack.remedy)
     const states = new Map(
       existing === null
@@ -301,7 +316,8 @@ export class Topologies {
     this.#editor.assertOwnerValid(existing)
     const planned = await this.#planner.resolve(opened, existing, update)
     const next = await this.#nextSpec(topology, planned, update)
-    const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, spec: next }, topology.labFolder)
+    const afterMoves = { spec: withoutFormerHosts(next), loaded: withoutFormerHosts(planned.loaded) }
+    const forecast = await this.#parts.dryRuns.ofVersion({ ...planned, ...afterMoves }, topology.labFolder)
     const warnings = [...forecast.displaced, ...planned.warnings, ...forecast.warnings]
     return { ...planned, ...forecast, warnings, next }
   }

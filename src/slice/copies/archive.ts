@@ -48,13 +48,14 @@ export function isTreeArchive(path: string): boolean {
 export function openCopy(path: string, entity: SpecEntity): IncomingCopy {
   using opened = new DisposableStack()
   const fd = opened.adopt(openSync(path, 'r'), closeSync)
-  const { base, files, end } = readHeader(fd)
+  const { base, files, end, id } = readHeader(fd)
   const content = copyContents.find((one) => base === baseOf(entity, one))
   const hasSameBase = content !== undefined
   const { written, removed } = topologyChanges(files, digestsOf(entity))
   opened.move()
   const input = createReadStream('', { fd, start: end + 1, highWaterMark: 2 ** 20 })
   return {
+    id,
     hasSameBase,
     content: content ?? 'changes',
     hasOnlyChanges: base === changesBase,
@@ -77,13 +78,14 @@ export function isOverlayCopy(path: string, entity: SpecEntity): boolean {
 }
 
 /** `end` is the offset of the header's newline. */
-function readHeader(fd: number): Header & { readonly end: number } {
+function readHeader(fd: number): Header & { readonly end: number; readonly id: string } {
   let start = readStart(fd, firstReadBytes)
   const offset = headerOffset(start)
   if (offset === null) throw damagedError(new TypeError('it has no header'))
   if (!start.includes('\n')) start = readStart(fd, maxHeaderBytes)
   const end = start.indexOf('\n')
-  return { ...parseHeader(start.toString('utf8', offset, end)), end }
+  const id = createHash('sha256').update(start.subarray(0, end)).digest('hex').slice(0, 16)
+  return { ...parseHeader(start.toString('utf8', offset, end)), end, id }
 }
 
 function parseHeader(text: string): Header {

@@ -15,7 +15,11 @@ export function filesAtStart(
 ): Pick<MachineSetup, 'copy' | 'movedMemory'> & { readonly identity: EntityRun } {
   const { name, keptSince } = entity
   const archive = movedArchive(folder, name)
-  const copy = archive === null ? undefined : openCopy(archive, entity)
+  let copy = archive === null ? undefined : openCopy(archive, entity)
+  if (keptSince !== undefined && copy?.hasSameBase === false) {
+    copy.stream.destroy()
+    copy = undefined
+  }
   return {
     identity: {
       id: randomBytes(8).toString('hex'),

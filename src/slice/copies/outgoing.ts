@@ -59,7 +59,8 @@ export class OutgoingCopies {
   /** Returns the function that sends the copy in session frames. Throws ViolinError. */
   open(request: CopyRequest): (stream: Duplex) => void {
     const copy = this.#copyFor(request)
-    const { freeze } = copy.run
+    const { freeze, spec } = copy.run
+    if (spec.keptSince !== undefined) throw notRunning(request)
     // A host that asks again has discarded its copy.
     if (request.movesTo !== undefined && freeze?.movesTo === request.movesTo) freeze.cancel()
     return (stream) => void this.#serve(copy, stream)

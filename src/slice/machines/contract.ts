@@ -88,8 +88,10 @@ export interface MachineSetup {
   readonly events: MachineEvents
 }
 
-/** The copy of a layer from which a machine starts, after a move or with `snapshot:`. */
+/** The copy of a layer from which a machine starts, after a move or with `snapshot:`. With `keep:`, it replaces the kept files. */
 export interface IncomingCopy {
+  /** Differs for each copy. Kept files note it, so that a second start from one copy does not replace them again. */
+  readonly id: string
   /** The input for `copy-tree receive`. */
   readonly stream: Readable
   /** Whether its machine had the same image and kind of driver. */

@@ -72,3 +72,12 @@ offer() {
   put_aside "$path"
   write "$@"
 }
+
+# Takes the arguments of `write`, for a file that the machine got before it had `keep:`. So an edit or a deletion stays.
+adopt() {
+  local digest="$1" path="$2" original="$staging_folder/$1"
+  [ -z "$3" ] || original=$contents_mount/$3
+  md5sum <"$original" >"$sums/$digest"
+  printf %s "$path" >"$stamps/$digest"
+  offer "$@"
+}

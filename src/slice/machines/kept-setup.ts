@@ -12,6 +12,7 @@ import type { EntityFile } from '#core/spec/spec.ts'
 import { smallFileBytes } from '#core/spec/stored-files.ts'
 import { fileStamp } from '#process/file-stamp.ts'
 import { readShellFile } from '#process/shell-file.ts'
+import type { IncomingCopy } from './contract.ts'
 import { contentsMount } from './stored-files.ts'
 
 /** Folder with the edits that each start has replaced, until the daemon has them in its trash (daemon/files/replaced-edits.ts). */
@@ -27,10 +28,11 @@ const functions = withVariables(readShellFile('kept-setup.sh', import.meta.url),
   contents_mount: contentsMount
 })
 
-/** Returns the files to write into the machine, and the script (`sh -e`, with busybox) that then installs them. `contents`: the folder with its stored files. */
+/** Returns the files to write into the machine, and the script (`sh -e`, with busybox) that then installs them. `contents`: the folder with its stored files. `seed`: the copy with which its kept files begin. */
 export function keptSetup(
   { files, generated = [] }: Pick<MachineSpec, 'files' | 'generated'>,
-  contents: string = ''
+  contents: string = '',
+  seed?: Pick<IncomingCopy, 'files'>
 ): {
   readonly files: readonly EntityFile[]
   readonly script: string
@@ -47,11 +49,13 @@ export function keptSetup(
       }
     }
   )
+  const lacking = seed && new Set(seed.files.map(({ path }) => path))
   const install = (prefix: string, some: typeof entries): string[] => [
     `retire ${quote(prefix)} ${entries.map(({ digest }) => digest).join(' ')}`,
     ...some.map(({ file: { path, mode, stored }, isGenerated, digest }) => {
       const source = stored === undefined ? '' : ` ${stored.hash} ${mode.toString(8)}`
-      return `${isGenerated ? 'write' : 'offer'} ${digest} ${quote(path)}${source}`
+      const command = isGenerated ? 'write' : lacking?.has(path) === false ? 'adopt' : 'offer'
+      return `${command} ${digest} ${quote(path)}${source}`
     })
   ]
   const corrections = entries.filter(({ file }) => isCorrection(file))

@@ -68,7 +68,7 @@ class HostRun {
         jetways: []
       }),
       { mayRun: () => true, hasArrived: () => false },
-      { isUnjailed: () => false }
+      { isUnjailed: () => false, get: () => null }
     )
   }
 

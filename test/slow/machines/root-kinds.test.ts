@@ -44,7 +44,7 @@ async function start(kind: RootKind, copy?: IncomingCopy) {
   const options = { name: 'a', hostname: 'a', memoryMiB: 64, limitMiB: null, tools, memory: null }
   const jail = await startJail(
     { ...options, image, copy: copy?.content },
-    copy && ((staged) => receiveUpper(staged, copy))
+    copy && ((staged) => receiveUpper(staged, copy, false))
   )
   return {
     layer: new JailLayer(jail),
@@ -65,7 +65,15 @@ for (const from of kinds)
     const { content } = source.layer
     for (const to of kinds) {
       const stream = Readable.from([bytes])
-      const copy = { stream, content, hasSameBase: true, hasOnlyChanges: false, files: [], removed: [] }
+      const copy = {
+        id: '',
+        stream,
+        content,
+        hasSameBase: true,
+        hasOnlyChanges: false,
+        files: [],
+        removed: []
+      }
       await using target = await start(to, copy)
       assert.equal(await target.sh(listing), expected, to)
     }

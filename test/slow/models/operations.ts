@@ -179,7 +179,8 @@ const edits: readonly ((context: Context) => string)[] = [
   ({ random, model }) => `mtu: ${(model.mtu = random.pick([1_400, 1_500]))}`,
   ({ machine }) => toggle(machine, 'snapshot', '10s'),
   ({ machine }) => {
-    machine.allowed.files = 'go'
+    // A fault can end the machine before it is copied, which no event of a machine with `keep:` reports.
+    machine.allowed.files = machine.entry.keep === true ? 'go' : 'may-go'
     return toggle(machine, 'keep', true)
   },
   ({ random, machine }) => {
@@ -256,7 +257,6 @@ async function pin(context: Context): Promise<Action> {
   const unpin = await apply(context, `${machine.name} on ${target}, and free again`)
   const { entry, allowed } = machine
   if (entityIn(show, machine.name)?.host !== target) allowMove(machine)
-  if (entry.keep !== true && allowed.files === 'stay') allowed.files = 'may-go'
   allowed.host = target
   const machines = model.machines.map((one) =>
     one === machine ? { ...one, entry: { ...entry, on: world.nameOf(target) } } : one

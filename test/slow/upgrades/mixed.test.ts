@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { joinMesh, Lab } from '#test-mesh/lab.ts'
-import { apply, inside, nearMs, show, succeeded, until } from '../../support/world.ts'
+import { apply, inside, nearMs, refused, show, succeeded, until } from '../../support/world.ts'
 import { unpackRelease } from './release.ts'
 
 const release = unpackRelease()
@@ -49,4 +49,17 @@ test('each release runs a network of the other, and its machines reach each othe
     await inside(owner, `${name}/b`, 'ping', '-c', '3', '10.0.0.1')
     assert.equal((await show(owner, name)).state, 'running')
   }
+})
+
+test('`up` refuses a new `keep:` or `on:` whose files a host of the previous release would lose', async () => {
+  for (const [from, to] of [
+    ['on: old', 'on: old, keep: true'],
+    ['on: old', 'on: newer'],
+    ['on: new', 'on: old']
+  ] as const) {
+    const input = topology('two').replace(from, to)
+    refused(await current.runViolin(['apply', '-'], { input }), /would lose the files of [ab].*upgrade old/s)
+  }
+  await current.violin('stop', 'two/a')
+  await apply(current, topology('two').replace('on: old', 'on: old, keep: true'))
 })

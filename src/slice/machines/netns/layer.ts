@@ -9,14 +9,19 @@ import { foreignCopyPath, installScript } from '../install-script.ts'
 import type { IncomingCopy, Layer } from '../contract.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { type Jail, runInside, runScript } from './inside.ts'
+import { keptMount } from './kept-root.ts'
 import { stagingMount } from './root.ts'
 
 /** Each start creates these again. */
 const skipped = ['/run', '/dev', '/proc', '/sys', '/.names']
 
 /** Fills the upper layer of a jail that has not mounted its image yet. Throws ViolinError `boot-failed`. */
-export function receiveUpper(jail: Pick<Jail, 'pid' | 'groups'>, copy: IncomingCopy): Promise<void> {
-  return receive(jail, ['receive', `${stagingMount}/upper`, ...skipped], copy)
+export function receiveUpper(
+  jail: Pick<Jail, 'pid' | 'groups'>,
+  copy: IncomingCopy,
+  isKept: boolean
+): Promise<void> {
+  return receive(jail, ['receive', `${isKept ? keptMount : stagingMount}/upper`, ...skipped], copy)
 }
 
 export class JailLayer implements Layer {

@@ -58,6 +58,7 @@ import {
   readyScript
 } from '../program-script.ts'
 import { startFolder, watchedProgram } from '../watched-program.ts'
+import { hasSeed, noteSeed } from './kept-root.ts'
 import { needsDiskWatch } from '../full-disk.ts'
 import { reportProgram, watchDisk, watchProgram } from './watch.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
@@ -194,7 +195,9 @@ class NetnsMachine extends BaseMachine implements Machine {
     if (this.#stopping) return
     const { name } = entity
     const memory = await this.#savedMemory()
-    const jail = await this.#startJail(tools, memory)
+    const { copy, kept } = this.#setup
+    const isSeeded = copy !== undefined && kept !== undefined && hasSeed(kept, copy.id)
+    const jail = await this.#startJail(tools, memory, isSeeded ? undefined : this.#upperCopy)
     this.#jail = jail
     if (this.#stopping) return jail.kill()
     this.#flushOutput = readOutput(jail, sourcesOf(this.#setup.entity), events)
@@ -202,8 +205,10 @@ class NetnsMachine extends BaseMachine implements Machine {
     const endWatch = watchMemoryKills(name, (kills) => events.killed(kills, limitOf(this.#entity)))
     void jail.ended.then(endWatch)
     this.layer = new JailLayer(jail)
-    const { copy } = this.#setup
-    if (copy !== undefined) await this.layer.install(copy, this.#upperCopy !== undefined)
+    if (copy !== undefined && !isSeeded) {
+      await this.layer.install(copy, this.#upperCopy !== undefined)
+      if (kept !== undefined) await noteSeed(kept, copy.id)
+    }
     await writeNamespaceSettings(jail, name)
     for (const { name } of entity.nics) await this.#nics.add(jail, name)
     const warnings = await this.#configure(jail, memory)
@@ -214,13 +219,13 @@ class NetnsMachine extends BaseMachine implements Machine {
     events.state('running', '', warnings)
   }
 
-  /** The copy that becomes the upper layer of its image. Any other copy is added to the mounted root. */
+  /** The copy that becomes the upper layer of its image, or of its kept files. Any other copy is added to the mounted root. */
   get #upperCopy(): MachineSetup['copy'] {
     const { copy, entity } = this.#setup
     return entity.image.hash !== null && copy?.hasSameBase === true ? copy : undefined
   }
 
-  async #startJail(tools: string, memory: SavedMemory | null): Promise<Jail> {
+  async #startJail(tools: string, memory: SavedMemory | null, copy: MachineSetup['copy']): Promise<Jail> {
     const { entity, folder, kept } = this.#setup
     const { name, memoryMiB, users, usr } = entity
     const stored = imageFolder(this.#setup)
@@ -231,7 +236,6 @@ class NetnsMachine extends BaseMachine implements Machine {
         : whileRunning.use(
             await prepareRoot(stored, users === true, folder, await findRootKind(dirname(folder)))
           )
-    const copy = this.#upperCopy
     const options = {
       name,
       hostname: entity.container?.hostname ?? name,
@@ -239,7 +243,7 @@ class NetnsMachine extends BaseMachine implements Machine {
       limitMiB: limitOf(entity),
       tools,
       image,
-      copy: copy?.content,
+      copy: kept === undefined ? copy?.content : undefined,
       memory,
       kept,
       sharedHosts: this.#names?.sharedFolder,
@@ -247,7 +251,10 @@ class NetnsMachine extends BaseMachine implements Machine {
       users,
       usr
     }
-    const jail = await startJail(options, copy && ((staged) => receiveUpper(staged, copy)))
+    const jail = await startJail(
+      options,
+      copy && ((staged) => receiveUpper(staged, copy, kept !== undefined))
+    )
     const resources = whileRunning.move()
     void jail.ended.then(() => resources.dispose())
     return jail
@@ -364,7 +371,7 @@ class NetnsMachine extends BaseMachine implements Machine {
   async #writeFiles(jail: Jail): Promise<void> {
     const { entity, kept, contents, copy } = this.#setup
     const { files } = copy ?? entity
-    const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents)
+    const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents, copy)
     for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
     await runScript(jail, own.script + filesAndBindsScript(this.#setup), { timeoutMs: runTimeoutMs })
     // Files count as changed from this time on.

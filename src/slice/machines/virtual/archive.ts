@@ -27,7 +27,7 @@ import { startFolder, watchedProgram } from '../watched-program.ts'
 import { leastFree, needsDiskWatch } from '../full-disk.ts'
 import { installScript } from '../install-script.ts'
 import type { IncomingCopy, MachineSetup } from '../contract.ts'
-import { receiveScript } from './layer.ts'
+import { receiveScript, seedScript } from './layer.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 import { startupWait } from './startup-wait.ts'
 import { filesAndBindsScript } from '../binds/script.ts'
@@ -92,15 +92,21 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
       ? []
       : [text('etc/hostname', `${hostname}\n`), text('etc/motd', motd(entity))])
   ]
-  const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents)
+  const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents, copy)
   const { folders = [] } = input
   if (folders.length > 0) scripts.push(text('violin/mount', input.mountScript ?? mountScript(folders)))
   const stored = filesAndBindsScript(input)
   if (stored !== '') scripts.push(text('violin/stored', stored))
   if (input.beforePrograms !== undefined) scripts.push(text('violin/wait', ''))
   const loaded = (kept ?? copy ?? entity).files.filter(({ stored }) => stored === undefined)
-  if (copy !== undefined)
+  if (copy !== undefined && kept === null)
     return newcArchive([...scripts, ...copyEntries(entity, copy, [...texts, ...loaded.map(imageEntry)])])
+  if (copy !== undefined)
+    scripts.push(
+      text('violin/seed', seedScript(entity.image)),
+      text('violin/seed-id', copy.id),
+      text('violin/install', installScript(copy))
+    )
   if (kept !== null) scripts.push(text('violin/keep', kept.script))
   if (entity.image.hash === null && kept !== null) scripts.push(text('violin/tiny', ''))
   if (entity.image.hash === null && kept === null)

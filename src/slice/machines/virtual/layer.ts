@@ -49,13 +49,21 @@ export function receiveScript(image: Image, { hasSameBase }: IncomingCopy): read
   const command = hasSameBase
     ? `receive ${isLayer ? 'own' : '/'} ${skipped(image)}`
     : `unpack ${foreignCopyPath}`
-  const script = `tries=0
+  return [isLayer ? 'receive-layer' : 'receive', feedScript(command)]
+}
+
+/** Returns the script that receives the seed of kept files into the folder `$1`. */
+export function seedScript(image: Image): string {
+  return feedScript(`receive "$1" ${skipped(image)}`)
+}
+
+function feedScript(command: string): string {
+  return `tries=0
 retry() { [ $((tries += 1)) -lt 3000 ] && usleep 10000; }
 until [ -c /dev/vport0p1 ] && command exec </dev/vport0p1; do retry; done 2>/dev/null
 until read -r _; do retry; done
 exec ${program} ${command} >/dev/null
 `
-  return [isLayer ? 'receive-layer' : 'receive', script]
 }
 
 function startSender(image: Image, sessions: Sessions): TreeSender {
